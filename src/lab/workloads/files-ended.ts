@@ -28,7 +28,7 @@ const MOST_LEAPS = 30
 const SURE_LEAPS = 4
 const PAGE = 1_000
 
-export const RULE: FilesRequest = {
+const RULE: FilesRequest = {
   method: 'PUT',
   path: '?lifecycle',
   body: utf8(
@@ -41,6 +41,8 @@ export const RULE: FilesRequest = {
 
 export interface EndedFiles {
   readonly problems: readonly string[]
+  /** Gives the bucket its rule. If the server refuses because its clock is wrong, `settle` asks again. */
+  prepare(ask: Ask): Promise<void>
   access(turn: Turn, ask: Ask): Promise<void>
   /** Lets days pass, and looks at what is left. */
   settle(world: Settled): Promise<void>
@@ -58,7 +60,12 @@ export type Settled = {
 export function createEnded(time: RightTime): EndedFiles {
   const problems: string[] = []
   const written: string[] = []
+  /** A rule that was accepted is never written again, because that would hide its loss. */
+  let hasRule = false
 
+  const prepare = async (ask: Ask): Promise<void> => {
+    hasRule ||= (await ask(RULE)).status === 200
+  }
   const look = async (path: string, ask: Ask): Promise<void> => {
     const { status } = await ask({ method: 'GET', path })
     if (status === 404 && time.isRight()) problems.push(`rule: ${path} has ended on the day on which it was written`)
@@ -66,6 +73,7 @@ export function createEnded(time: RightTime): EndedFiles {
 
   return {
     problems,
+    prepare,
     async access(turn, ask) {
       const old = written[turn.integer(2, written.length)]
       if (old !== undefined && turn.fraction(3) < 0.4) return look(old, ask)
@@ -79,6 +87,8 @@ export function createEnded(time: RightTime): EndedFiles {
         for (const { clock } of [asker, ...servers.map(({ process }) => process)]) clock.leap(ms)
         await sleep(PAUSE_MS)
       }
+      await prepare(ask)
+      if (!hasRule) return void problems.push('rule: the rule is refused although all clocks are right')
       if (time.isRight()) {
         time.stop()
         await pass(STEADY_MS)

@@ -32,3 +32,11 @@ test('clocks that are half an hour apart keep nobody from judging old versions',
   const { problems } = await runScenario(FILES, FILES.draw(933_030_001), { yieldMacrotask })
   assert.deepEqual(problems, [])
 })
+
+test('files end by a rule that a server with a wrong clock has refused at first', async () => {
+  // A server goes by its own clock until it has heard those of the others, so it refuses signatures in its first moments.
+  const plan = [{ kind: 'wall-jump', atMs: 0, params: { target: 0, byMs: 1_800_000 } }] as const
+  const given = FILES.draw(1_258_000_000, { durationMs: 2_500 })
+  const { problems } = await runScenario(FILES, { ...given, plan }, { yieldMacrotask })
+  assert.deepEqual(problems, [])
+})

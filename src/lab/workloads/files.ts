@@ -24,7 +24,7 @@ import { type Asker, type Asking, askOnce, askSurely, BUCKET, nameOf } from './f
 import { openBucket, type FilesAnswer, type FilesRequest } from './files-client.ts'
 import { watchClocks } from './files-clocks.ts'
 import { judgeCopies } from './files-copies.ts'
-import { createEnded, DAY_MS, type EndedFiles, RULE } from './files-ended.ts'
+import { createEnded, DAY_MS, type EndedFiles } from './files-ended.ts'
 import { EPOCH_MS } from '../sim/clock.ts'
 import { createKept, type Kept } from './files-kept.ts'
 import { createPast, type PastFiles } from './files-past.ts'
@@ -134,7 +134,8 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
   }),
   async prepare(client, state, sleep) {
     state.signer = await openBucket(client, BUCKET, sleep)
-    if (keeps(state.stage)) await askSurely(state, { id: 'prepare-1', integer: () => 0, sleep }, RULE)
+    if (keeps(state.stage))
+      await state.ended.prepare(async (rule) => askSurely(state, { id: 'prepare-1', integer: () => 0, sleep }, rule))
   },
   async act(turn, state) {
     const which = turn.fraction(0)
