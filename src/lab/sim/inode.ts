@@ -16,17 +16,17 @@ export interface CrashDraw {
 const MOST_SIZES = 16
 
 /**
- * The earlier contents of a sector: a copy, or only a number if the write left the old bytes as they were. The number
- * says how many bytes of the sector were in use before. So an append, which is what logs do, copies nothing.
+ * What a write has replaced in a sector, from the byte `from` up to `to`. `bytes` is undefined if there were only zeros.
+ * So an append, which is what logs do, copies nothing.
  */
-type Version = Uint8Array | number
+type Replaced = { readonly from: number; readonly to: number; readonly bytes: Uint8Array | undefined }
 
 export class SimInode {
   /** The sectors by their numbers. A missing sector is all zeros, and so is everything beyond the size. */
   readonly #sectors: (Uint8Array | undefined)[] = []
   #size = 0
-  /** Earlier versions of each sector, by its number. The first one is durable. */
-  readonly #versions = new Map<number, Version[]>()
+  /** What each write since the last sync has replaced, by the sector's number. Without them all, a sector is durable. */
+  readonly #versions = new Map<number, Replaced[]>()
   /** The size before each change since the last sync. The first one is durable. */
   #sizes: number[] = []
   /**
@@ -178,8 +178,7 @@ export class SimInode {
     if (mode !== 0) {
       for (const [sector, versions] of this.#versions) {
         const kept = mode === 1 ? 0 : draw.next(versions.length + 1)
-        const version = versions[kept]
-        if (version !== undefined) this.#restore(sector, version)
+        for (const replaced of versions.slice(kept).reverse()) this.#restore(sector, replaced)
       }
     }
     this.#clearFrom(size)
@@ -222,39 +221,25 @@ export class SimInode {
     for (let sector = Math.floor(from / SECTOR_BYTES); sector * SECTOR_BYTES < to; sector++) {
       this.#dropped.delete(sector)
       const start = sector * SECTOR_BYTES
-      const standing = Math.max(0, from - start)
-      const versions = this.#versions.get(sector) ?? []
-      for (const [at, version] of versions.entries())
-        if (typeof version === 'number' && version > standing) versions[at] = this.#copy(sector, version)
-      const written = Math.min(Math.max(0, this.#size - start), SECTOR_BYTES)
-      versions.push(
-        written > standing ? this.#take(sector, written, standing === 0 && to >= start + SECTOR_BYTES) : written,
-      )
-      if (versions.length === 1) this.#versions.set(sector, versions)
+      const replaced = this.#take(sector, Math.max(0, from - start), Math.min(to - start, SECTOR_BYTES))
+      const versions = this.#versions.get(sector)
+      if (versions === undefined) this.#versions.set(sector, [replaced])
+      else versions.push(replaced)
     }
   }
 
-  /**
-   * Returns what the sector held. If the write replaces the whole sector, this is the content itself and not a copy.
-   */
-  #take(sector: number, written: number, isReplaced: boolean): Version {
-    if (!isReplaced || written < SECTOR_BYTES) return this.#copy(sector, written)
+  /** Returns what this part of the sector holds. If that is the whole sector, it is the content itself and not a copy. */
+  #take(sector: number, from: number, to: number): Replaced {
     const content = this.#sectors[sector]
+    if (content === undefined || isZeros(content, from, to)) return { from, to, bytes: undefined }
+    if (to - from < SECTOR_BYTES) return { from, to, bytes: content.slice(from, to) }
     this.#sectors[sector] = undefined
-    return content ?? 0
+    return { from, to, bytes: content }
   }
 
-  #copy(sector: number, written: number): Version {
-    const content = this.#sectors[sector]
-    if (content === undefined) return 0
-    const copy = new Uint8Array(SECTOR_BYTES)
-    copy.set(content.subarray(0, written))
-    return copy
-  }
-
-  #restore(sector: number, version: Version): void {
-    if (typeof version === 'number') this.#sectors[sector]?.fill(0, version)
-    else this.#sectors[sector] = version
+  #restore(sector: number, { from, to, bytes }: Replaced): void {
+    if (bytes === undefined) this.#sectors[sector]?.fill(0, from, to)
+    else this.#put(bytes, sector * SECTOR_BYTES + from)
   }
 
   #resize(size: number): void {
@@ -271,7 +256,7 @@ export class SimInode {
       const count = Math.min(SECTOR_BYTES - within, content.length - from)
       const piece = count === content.length ? content : content.subarray(from, from + count)
       // Logs write zeros ahead of their entries, and these should take no memory.
-      if (count === SECTOR_BYTES && isZeros(piece)) this.#sectors[sector] = undefined
+      if (count === SECTOR_BYTES && isZeros(piece, 0, count)) this.#sectors[sector] = undefined
       else (this.#sectors[sector] ??= new Uint8Array(SECTOR_BYTES)).set(piece, within)
       from += count
     }
@@ -285,7 +270,7 @@ export class SimInode {
   }
 }
 
-function isZeros(bytes: Uint8Array): boolean {
-  for (let i = 0; i < bytes.length; i++) if (bytes[i] !== 0) return false
+function isZeros(bytes: Uint8Array, from: number, to: number): boolean {
+  for (let i = from; i < to; i++) if (bytes[i] !== 0) return false
   return true
 }
