@@ -48,9 +48,7 @@ export function placeNew(
   sites: readonly Site[],
   spaces: readonly Pick<SpaceRecord, 'copies'>[],
 ): readonly MemberId[] {
-  const staying = spaces.flatMap((space) => space.copies.filter(({ state }) => state !== 'leaving'))
-  const copies = countBy(staying.map(({ server }) => server))
-  const firsts = countBy(spaces.flatMap((space) => space.copies.slice(0, 1).map(({ server }) => server)))
+  const { copies, firsts } = countCopies(spaces)
   const chosen: Site[] = []
   while (chosen.length < wanted) {
     const able = sites.filter((site) => !site.isDrained && !chosen.includes(site))
@@ -114,10 +112,20 @@ export function crowding(site: Site, others: readonly Site[]): number {
   return onMachine * (MAX_LISTED_COPIES + 1) + inZone
 }
 
-function countBy(servers: readonly MemberId[]): (server: MemberId) => number {
-  const counts = new Map<MemberId, number>()
-  for (const server of servers) counts.set(server, (counts.get(server) ?? 0) + 1)
-  return (server) => counts.get(server) ?? 0
+/**
+ * Counts the copies that stay on each server, and those that are the first of their spaces. It makes no lists, because
+ * it runs for each of 256 shards in turn.
+ */
+function countCopies(spaces: readonly Pick<SpaceRecord, 'copies'>[]): { readonly copies: Load; readonly firsts: Load } {
+  const counts = new Map<MemberId, { copies: number; firsts: number }>()
+  for (const { copies } of spaces)
+    for (const copy of copies) {
+      let count = counts.get(copy.server)
+      if (count === undefined) counts.set(copy.server, (count = { copies: 0, firsts: 0 }))
+      if (copy.state !== 'leaving') count.copies++
+      if (copy === copies[0]) count.firsts++
+    }
+  return { copies: (server) => counts.get(server)?.copies ?? 0, firsts: (server) => counts.get(server)?.firsts ?? 0 }
 }
 
 export const compareIds = (a: MemberId, b: MemberId): number => (a < b ? -1 : a > b ? 1 : 0)

@@ -10,7 +10,7 @@ import type { EndStep, Task, Tasks } from '../tasks/index.ts'
 import type { World } from '../world/index.ts'
 import type { Rooms } from './rooms.ts'
 import type { ShardMap } from './shard-map.ts'
-import { unchecked } from './records.ts'
+import { type Shard, unchecked } from './records.ts'
 import type { Plan, Room } from '../placement/index.ts'
 
 const LOOK_MS = 2_000
@@ -34,6 +34,7 @@ export type MovesContext = {
 export function moveShards({ world, tasks, map, leads, rooms, plan }: MovesContext): Task {
   const { clock } = world
   const listedMs = new Map<MemberId, number>()
+  let noted: readonly Shard[] = []
   let askedMs = Number.NEGATIVE_INFINITY
 
   const planned = (room?: Room): readonly Plan[] => {
@@ -49,12 +50,20 @@ export function moveShards({ world, tasks, map, leads, rooms, plan }: MovesConte
     return plan(spaces, (copy) => now - (listedMs.get(copy) ?? now), room)
   }
 
+  const noteListed = (shards: readonly Shard[], now: number): void => {
+    // Every server comes here every two seconds, and the records seldom change.
+    if (shards.length === noted.length && shards.every((shard, at) => shard === noted[at])) return
+    noted = shards
+    const listed = new Set<MemberId>()
+    for (const { copies } of shards) for (const { id } of copies) listed.add(id)
+    for (const id of listed) if (!listedMs.has(id)) listedMs.set(id, now)
+    for (const id of listedMs.keys()) if (!listed.has(id)) listedMs.delete(id)
+  }
+
   const step = (ended: EndStep): void => {
     const shards = map.all()
     const now = clock.monotonicMs()
-    const listed = new Set(shards.flatMap(({ copies }) => copies.map(({ id }) => id)))
-    for (const id of listed) if (!listedMs.has(id)) listedMs.set(id, now)
-    for (const id of listedMs.keys()) if (!listed.has(id)) listedMs.delete(id)
+    noteListed(shards, now)
     if (!leads()) return ended()
     const isMoving = shards.some(({ copies }) => copies.some(({ state }) => state === 'joining'))
     if (!isMoving && planned().length === 0 && now < askedMs + ROOM_MS) return ended()
