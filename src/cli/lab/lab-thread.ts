@@ -1,6 +1,7 @@
 /** A thread that runs one case after another. A run that hangs can be ended with it. */
 import { Worker } from 'node:worker_threads'
 import { type Started, starvedMs } from './lab-starving.ts'
+import { THREAD_LIMITS, tuneForSimulations } from './lab-tuning.ts'
 import type { AskedRun, Outcome } from './lab-worker.ts'
 
 /**
@@ -34,7 +35,8 @@ export function openLabThread(build: string = new URL('./lab-worker.js', import.
     hear?.(result)
   }
   const start = (): Worker => {
-    const started = new Worker(new URL(build))
+    tuneForSimulations()
+    const started = new Worker(new URL(build), { resourceLimits: THREAD_LIMITS })
     let died = 'it ended by itself'
     schedule = undefined
     started.on('message', (told: Outcome | Started) => {
