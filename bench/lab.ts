@@ -12,6 +12,7 @@ import {
   perform,
   runCase,
   type ScenarioRun,
+  SCENARIOS,
   several,
   type Stage,
   type TraceKind,
@@ -23,6 +24,8 @@ import {
   createHistory,
   type HistoryRecorder,
 } from '../src/histories/index.ts'
+import { startCampaign, traceHashOf } from '../src/cli/lab/lab-campaign.ts'
+import { RUN_LIMIT_MS } from '../src/cli/lab/lab-thread.ts'
 import { connectClient } from '../src/client/index.ts'
 import { yieldMacrotask } from '../src/world/node/index.ts'
 import { processorMs } from './processor.ts'
@@ -74,6 +77,44 @@ export async function benchLab(isQuick: boolean): Promise<void> {
   }
   console.log(`${isQuick ? 'all' : 'warm'} seeds: ${describe(measured)}`)
   await countKinds(seeds, durationMs)
+}
+
+/**
+ * Runs a campaign with fixed seeds in one thread, and counts the processor time of the whole process, in which V8 also
+ * compiles and collects garbage. If two builds print the same trace, they have done the same work.
+ */
+export async function benchScenarios(rounds: number, names: readonly string[]): Promise<void> {
+  const scenarios = names.length > 0 ? names : SCENARIOS.map(({ name }) => name)
+  const spentMs = new Map<string, number>()
+  let before = process.cpuUsage()
+  const { outcomes } = await startCampaign({
+    scenarios,
+    firstSeed: 1,
+    from: 0,
+    to: rounds * scenarios.length,
+    runLimitMs: RUN_LIMIT_MS,
+    limitMs: Number.POSITIVE_INFINITY,
+    workers: 1,
+    verifyAll: false,
+    before: [],
+    onOutcome({ scenario }) {
+      const { user, system } = process.cpuUsage(before)
+      before = process.cpuUsage()
+      spentMs.set(scenario, (spentMs.get(scenario) ?? 0) + (user + system) / 1_000)
+    },
+    onFailure: ({ scenario, seed, problems }) => console.log(`${scenario} ${seed}: ${problems.join('; ')}`),
+  }).done
+  const tell = (name: string, runs: typeof outcomes, ms: number): void => {
+    const perHour = Math.round((runs.length / ms) * 3_600_000).toLocaleString('en')
+    console.log(`${name}: ${(ms / 1_000).toFixed(1)} s, ${perHour} seeds an hour, trace ${traceHashOf(runs)}`)
+  }
+  let totalMs = 0
+  for (const [name, ms] of spentMs) {
+    const runs = outcomes.filter(({ scenario }) => scenario === name)
+    tell(name, runs, ms)
+    totalMs += ms
+  }
+  tell('all', outcomes, totalMs)
 }
 
 async function runSeed(seed: number, durationMs: number, onKind?: (kind: TraceKind) => void): Promise<ScenarioRun> {

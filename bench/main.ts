@@ -4,6 +4,7 @@
  * - `mvcc [KEYS]`: the versioned store alone.
  * - `operations [ROW...]`: restart, failover, memory, watchers, leases and more.
  * - `lab`: the speed of the simulator.
+ * - `lab scenarios [ROUNDS [NAME...]]`: how many seeds a campaign runs in an hour of processor time.
  * - `lab-check [OPERATIONS]`: the speed of judging long histories.
  * - `histogram`: the cost of an observation for /metrics.
  * - `counting [KEYS]`: the cost of counting keys, compared with etcd.
@@ -29,7 +30,7 @@ import { benchFiles } from './files/index.ts'
 import { benchListings } from './files/listings.ts'
 import { benchVersions } from './files/versions.ts'
 import { benchHistogram } from './histogram.ts'
-import { benchLab } from './lab.ts'
+import { benchLab, benchScenarios } from './lab.ts'
 import { benchLabCheck } from './lab-check.ts'
 import { benchMvcc } from './mvcc.ts'
 import { benchOperations } from './operations/index.ts'
@@ -52,6 +53,7 @@ else if (what === 'versions') await benchVersions(Number(count ?? (isQuick ? 20_
 else if (what === 'scaling')
   await benchScaling(SPACES, isQuick ? 1_200 : Number(count ?? 12_000), isQuick ? SIZES.slice(0, 2) : SIZES)
 else if (what === 'wide') await benchWide(isQuick, count, more.map(Number))
+else if (what === 'lab' && count === 'scenarios') await benchScenarios(Number(more[0] ?? 1), more.slice(1))
 else if (what === 'lab') await benchLab(isQuick)
 else if (what === 'lab-check') await benchLabCheck(Number(count ?? 1_000_000))
 else if (what === 'beside' && count !== undefined) await benchBeside(count, isQuick)
