@@ -120,7 +120,10 @@ export function createAdoptions({ state, writes, onEnd }: AdoptionsContext): Ado
     if (merge.hasEnds) restore.add(recordKey(options, 'time'), encodeTime(state.nowMs(), false))
     isReplacing = true
     writes.pause(() => {
-      if (state.isClosed) return restore.abort()
+      if (state.isClosed) {
+        restore.abort()
+        return release(merge)
+      }
       return restore.commit(index, ({ ok }) => {
         release(merge)
         if (state.isClosed) return

@@ -37,7 +37,7 @@ export interface Writes {
    * writes.
    */
   add(job: LocalWrite): void
-  /** Begins no further writes, and calls back once none is under way. */
+  /** Begins no further writes, and calls back once none is under way or the copy has closed. */
   pause(idle: () => void): void
   resume(): void
   onLogFull(isFull: boolean): void
@@ -109,7 +109,10 @@ export function createWrites(state: CopyState, stored: (entry: Stored) => void):
     writing = []
     for (const { done } of jobs) done(ok())
     if (waiting.length > 0) schedule()
-    if (isBusy) return
+    if (!isBusy) tellIdle()
+  }
+
+  const tellIdle = (): void => {
     const idle = whenIdle
     whenIdle = undefined
     idle?.()
@@ -147,6 +150,7 @@ export function createWrites(state: CopyState, stored: (entry: Stored) => void):
       waiting = []
       for (const { done } of begun) done(err(failure('outcome-unknown', 'this copy closed while it wrote to its disk')))
       for (const { done } of unsent) done(err(failure('stopping', 'this copy is closing')))
+      tellIdle()
     },
   }
 }
