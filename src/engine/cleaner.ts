@@ -62,7 +62,7 @@ function emptySlot(changes: RouteChanges, slot: number, done: () => void): void 
   let isStillAlone: boolean | undefined
   changes.push({
     make(before) {
-      isStillAlone ??= !isRouted(before, slot) && isAlone(changes, slot)
+      isStillAlone ??= isAlone(changes, slot)
       return isStillAlone ? { ...before, garbage: before.garbage.filter((part) => part.slot !== slot) } : before
     },
     write(transaction) {

@@ -46,7 +46,6 @@ export type Tree = {
 export type Meta = {
   readonly transaction: number
   readonly lastPage: number
-  readonly mapBytes: number
   readonly free: Tree
   readonly main: Tree
 }
@@ -85,7 +84,6 @@ export function metaAt(view: DataView, at: number): Meta | string | { readonly n
   return {
     free,
     main,
-    mapBytes: u64(view, from + 16),
     lastPage: u64(view, from + 24 + 2 * TREE_BYTES),
     transaction: u64(view, from + 32 + 2 * TREE_BYTES),
   }
