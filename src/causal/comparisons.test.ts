@@ -4,34 +4,10 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { utf8 } from '../base/index.ts'
-import { cellOf } from './cells.ts'
-import type { Operation } from './draft.ts'
 import type { Machine, Machines } from './machine.testkit.ts'
 import { createMachines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
-
-const NONE = new Uint8Array(0)
-const register = (name: string): Uint8Array => cellOf({ type: 'register', name: utf8(name), map: NONE })
-
-function put(machine: Machine | undefined, name: string, sizeBytes = 5, ttlMs?: number): void {
-  const value = { type: 'put', cell: register(name), timeMs: 1, bytes: new Uint8Array(sizeBytes) } as const
-  const operation: Operation = ttlMs === undefined ? value : { ...value, ttlMs }
-  machine?.copy?.write([operation], () => undefined)
-}
-
-function has(machine: Machine | undefined, name: string): boolean {
-  let isThere = false
-  machine?.copy?.read(register(name), (held) => (isThere = held.ok && held.value.length > 0))
-  return isThere
-}
-
-const writesOf = ({ copy }: Machine): number => Array.from(copy?.vector.values() ?? []).reduce((sum, n) => sum + n, 0)
-const begin = (count: number, keepEntries: number): Machines => {
-  const machines = createMachines(count, keepEntries, drawsOf(1), () => undefined)
-  machines.run(10)
-  return machines
-}
+import { begin, has, put, writesOf } from './scene.testkit.ts'
 
 /** Writes so much that a comparison takes many messages. */
 function fill(machines: Machines, place: number): void {

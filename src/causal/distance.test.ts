@@ -5,6 +5,8 @@ import { cellOf } from './cells.ts'
 import type { Machines } from './machine.testkit.ts'
 import { createMachines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
+import { changeOf, putOf, solo, upTo } from './scene.testkit.ts'
+import type { CopyDistance } from './types.ts'
 
 const CELL = cellOf({ type: 'counter', name: utf8('views'), map: EMPTY })
 
@@ -59,4 +61,71 @@ test('a copy does not lag behind what another one has lost with its disk', () =>
   machines.renew(0)
   machines.run(10_000)
   for (const place of [0, 1, 2]) assert.deepEqual(behindOf(place), [0, 0, 0])
+})
+
+/** Returns what each copy lacks, and for how many whole seconds it has been behind and away. */
+const briefly = (copies: readonly CopyDistance[]): readonly string[] =>
+  copies
+    .map(({ lacks, behindMs, awayMs }) => [lacks, behindMs, awayMs])
+    .map(([lacks, ...times]) =>
+      [lacks, ...times.map((ms = 0) => (ms === 0 ? 0 : Math.round(ms / 1_000) || 'short'))].join(' '),
+    )
+
+test('a copy tells how many changes each one lacks and since when, and for how long it has been away', () => {
+  const { copy, say, run, write, machines, machine, idOf } = solo(2, 1_000)
+  run(5_000)
+  write(putOf('a'), putOf('b'))
+  run(1_000)
+  for (let number = 1; number <= 40; number++) {
+    say(1, { type: 'ask', vector: upTo(number) })
+    run(1_000)
+  }
+  machines.cut(0, 2)
+  run(3_000)
+  assert.deepEqual(briefly(copy.distances()), ['40 43 0', '2 44 0', '42 44 3'])
+  assert.deepEqual(
+    copy.distances().map(({ server }) => server),
+    [undefined, idOf(1), idOf(2)],
+  )
+  const take = (from: number, length: number): void => {
+    say(1, { type: 'changes', changes: Array.from({ length }, (_, i) => changeOf(from + i, 'c')) })
+    run(1_000)
+  }
+  take(1, 39)
+  assert.equal(briefly(copy.distances())[0], '1 5 0')
+  take(40, 2)
+  assert.deepEqual(briefly(copy.distances()), ['0 0 0', '2 46 0', '43 46 5'])
+  say(1, { type: 'have', number: 99, vector: upTo(50) })
+  run(1_000)
+  assert.equal(briefly(copy.distances())[0], '9 1 0')
+  // Nobody can catch up with a copy that was deleted.
+  machine.unlisted = idOf(1)
+  assert.deepEqual(briefly(copy.distances()), ['0 0 0', '43 47 6'])
+})
+
+test('a peer that was not heard from since the start has been away since then', () => {
+  const { run, machines, machine } = solo(1, 1_000)
+  run(5_000)
+  machines.restart(0)
+  run(2_000)
+  machines.cut(0, 1)
+  assert.deepEqual(briefly(machine.copy?.distances() ?? []), ['0 0 0', ' 0 2'])
+})
+
+test('a measurement asks the peers that are connected, and waits a second at most for what they have', () => {
+  const { copy, say, got, run, machines } = solo(2, 1_000)
+  const measured: (readonly string[])[] = []
+  const measure = (writes: number): void => {
+    copy.measure((copies) => measured.push(briefly(copies)))
+    assert.equal(measured.length, 0)
+    say(1, { type: 'have', number: got(1, 'what')[0]?.number ?? 0, vector: upTo(writes) })
+  }
+  machines.cut(0, 2)
+  run(5_000)
+  measure(0)
+  assert.deepEqual(measured.splice(0), [['0 0 0', '0 0 0', '0 0 5']])
+  run(2_000)
+  measure(3)
+  run(1_000)
+  assert.deepEqual(measured, [['3 3 0', '0 0 0', '3 0 8']])
 })

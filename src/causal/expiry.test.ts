@@ -9,7 +9,7 @@ import { utf8 } from '../base/index.ts'
 import { cellOf } from './cells.ts'
 import { sumOf } from './held.ts'
 import type { Machine } from './machine.testkit.ts'
-import { createMachines } from './machine.testkit.ts'
+import { assertAtRest, createMachines } from './machine.testkit.ts'
 import { drawsOf, SEED } from './random.testkit.ts'
 
 const numRuns = Number(process.env['SKEIN_SEEDS'] ?? 300)
@@ -109,6 +109,7 @@ function tell(history: readonly Step[], first: number, keepEntries: number): voi
   }
   for (const machine of machines.all)
     for (const cell of [COUNTER, ...cells]) assert.equal(read(machine, cell)?.count, 0, 'a value has not ended')
+  for (const machine of machines.all) assertAtRest(machine)
 }
 
 test('no value ends before its time, and each one ends', () => {

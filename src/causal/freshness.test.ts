@@ -11,6 +11,7 @@ import { cellOf } from './cells.ts'
 import type { Machine } from './machine.testkit.ts'
 import { createMachines } from './machine.testkit.ts'
 import { drawsOf, SEED } from './random.testkit.ts'
+import { changeOf, solo, upTo } from './scene.testkit.ts'
 import { covers } from './vectors.ts'
 
 const numRuns = Number(process.env['SKEIN_SEEDS'] ?? 500)
@@ -98,4 +99,66 @@ test('a copy that says it is fresh enough has all that was acknowledged before',
     { numRuns, seed: SEED },
   )
   assert.ok(counts.fresh > numRuns && counts.stale > 0, JSON.stringify(counts))
+})
+
+test('reads share one question to each peer, and one that came after the question needs another', () => {
+  const { copy, say, got, run, machine } = solo(1, 1_000)
+  const fresh: number[] = []
+  const read = (ms: number): void => copy.within(ms, (late) => void (late.length === 0 && fresh.push(ms)))
+  const questions = (): readonly number[] => got(1, 'what').map(({ number }) => number)
+  read(1)
+  run(10)
+  for (const ms of [0, 10, 50]) read(ms)
+  const [first = 0, ...others] = questions()
+  say(1, { type: 'have', number: first + 1, vector: upTo(0) })
+  say(1, { type: 'have', number: first, vector: upTo(1) })
+  read(60)
+  assert.deepEqual([fresh, others, questions()], [[], [], []])
+  say(1, { type: 'changes', changes: [changeOf(1, 'a')] })
+  run(1)
+  assert.deepEqual(fresh.splice(0), [1, 10, 50, 60])
+  const [second = 0] = questions()
+  say(1, { type: 'have', number: first, vector: upTo(1) })
+  assert.deepEqual(fresh, [])
+  say(1, { type: 'have', number: second, vector: upTo(1) })
+  run(490)
+  read(500)
+  assert.deepEqual([fresh, questions(), machine.timers.size], [[0, 500], [], 0])
+})
+
+test('a read names a silent peer after a second, and one that is away at once', () => {
+  const { copy, say, got, run, machines, idOf } = solo(2, 1_000)
+  const late: unknown[] = []
+  const read = (): void => copy.within(0, (some) => void late.push(some))
+  const answer = (place: number, writes = 0): void =>
+    say(place, { type: 'have', number: got(place, 'what').at(-1)?.number ?? 0, vector: upTo(writes) })
+  read()
+  answer(1)
+  run(999)
+  assert.deepEqual(late, [])
+  run(2)
+  assert.deepEqual(late.splice(0), [[idOf(2)]])
+  got(2, 'what')
+  // The question that got no answer is asked again.
+  read()
+  for (const place of [1, 2]) answer(place)
+  assert.deepEqual(late.splice(0), [[]])
+  for (const isAnswered of [false, true]) {
+    run(1)
+    read()
+    if (isAnswered) answer(2, 5)
+    machines.cut(0, 2)
+    read()
+    assert.deepEqual(late.splice(0), [[idOf(2)], [idOf(2)]])
+    machines.heal(0, 2)
+    answer(1)
+    // The peer may have lost what it had said before.
+    read()
+    answer(2)
+    assert.deepEqual(late.splice(0), [[]])
+  }
+  run(1)
+  read()
+  copy.close()
+  assert.deepEqual(late, [[idOf(1), idOf(2)]])
 })

@@ -3,18 +3,21 @@
  * that keep their order and can be cut, and a disk that a crash sets back to what was durable, that can be lost, and of
  * which an earlier image can come back. The copies and their engine are the real ones.
  */
+import assert from 'node:assert/strict'
 import type { GroupId, LogIndex, MemberId, Result } from '../base/index.ts'
 import { EMPTY, err, failure, groupId, logIndex, memberId, ok, term } from '../base/index.ts'
 import type { Engine } from '../engine/index.ts'
 import { openMemoryEngine } from '../engine/index.ts'
 import type { LogEntry, RecoveredGroup, WriteAheadLog } from '../log/index.ts'
 import type { CausalMessage } from '../wire/index.ts'
-import type { World } from '../world/index.ts'
+import type { Timer, World } from '../world/index.ts'
 import { openCopy } from './copy.ts'
-import type { CausalCopy } from './types.ts'
+import type { Strain } from './strained-engine.testkit.ts'
+import { noStrain, strained } from './strained-engine.testkit.ts'
+import type { CausalCopy, CopyOptions } from './types.ts'
 
 const GROUP: GroupId = groupId(9)
-const OPTIONS = {
+export const OPTIONS: Omit<CopyOptions, 'keepEntries'> = {
   group: GROUP,
   interval: { start: new Uint8Array([16, 0, 9]), end: new Uint8Array([16, 0, 10]) },
 }
@@ -33,7 +36,14 @@ export type Machine = {
   compared: number
   /** A copy that its catalogue does not list. */
   unlisted: MemberId | undefined
+  strain: Strain
+  /** The timers of its copy that have neither rung nor been cancelled. */
+  readonly timers: Set<Timer>
+  /** The events that it has logged as warnings or errors. */
+  readonly complaints: string[]
 }
+
+export type Sent = { readonly from: MemberId; readonly to: MemberId; readonly message: CausalMessage }
 
 export interface Machines {
   readonly all: readonly Machine[]
@@ -43,6 +53,10 @@ export interface Machines {
   readonly random: World['random']
   /** The log gives at most so many entries at once. Few, so that most answers are only a part of what is asked for. */
   entriesAtOnce: number
+  /** Hears of each message that a connection takes. */
+  onSent: (sent: Sent) => void
+  /** Called after each step of any machine. */
+  onTurn: () => void
   /** Does what is due within this time. */
   run(forMs: number): void
   cut(a: number, b: number): void
@@ -58,6 +72,24 @@ export interface Machines {
 }
 
 type Task = { readonly atMs: number; readonly order: number; readonly run: () => void }
+
+/** Asserts that a copy with nothing to do holds nothing in its engine, and has no timer that would wake its server. */
+export function assertAtRest({ id, strain, timers }: Machine): void {
+  assert.deepEqual([...strain.open.values()], [], `what copy ${id} holds open`)
+  assert.equal(timers.size, 0, `the timers of copy ${id}`)
+}
+
+/** Returns a clock whose timers are in the set for as long as they wait. */
+export function listing(clock: World['clock'], timers: Set<Timer>): World['clock'] {
+  return {
+    ...clock,
+    setTimer(delayMs, callback) {
+      const timer = clock.setTimer(delayMs, () => timers.delete(timer) && callback())
+      timers.add(timer)
+      return { cancel: () => void (timers.delete(timer) && timer.cancel()) }
+    },
+  }
+}
 
 /** `onEntry` hears of each entry before it is written. */
 export function createMachines(
@@ -100,7 +132,13 @@ export function createMachines(
       clock: clockOf(inLife),
       random: chance,
       endOfTurn: (callback) => void inLife(0, callback),
-      diagnostics: { enabled: () => false, log: (_, event) => void (event === 'copy-compared' && machine.compared++) },
+      diagnostics: {
+        enabled: () => false,
+        log(level, event) {
+          if (event === 'copy-compared') machine.compared++
+          if (level === 'warn' || level === 'error') machine.complaints.push(event)
+        },
+      },
       checksum: () => 0,
       disk: {
         makeDirectory: (_path: string, done: (result: Result<void>) => void) => done(ok()),
@@ -162,6 +200,7 @@ export function createMachines(
     if (cuts.has(linkOf(from.id, to))) return 'down'
     if (full.has(linkOf(from.id, to))) return 'full'
     const target = all.find(({ id }) => id === to) as Machine
+    machines.onSent({ from: from.id, to, message })
     const lives = [from.life, target.life]
     later(delays.get(linkOf(from.id, to)) ?? 1, () => {
       const isUp = !cuts.has(linkOf(from.id, to)) && lives[0] === from.life && lives[1] === target.life
@@ -177,9 +216,11 @@ export function createMachines(
     openMemoryEngine(world, { directory: 'engine', ...limits, onPressure() {}, onDurable }, (engine) => {
       if (!engine.ok) throw new Error(engine.error.message)
       machine.engine = engine.value
+      machine.strain = noStrain()
+      machine.timers.clear()
       const environment = {
-        world,
-        engine: engine.value,
+        world: { ...world, clock: listing(world.clock, machine.timers) },
+        engine: strained(engine.value, machine.strain),
         log: logOf(machine, world),
         recovered: recovered(machine.disk),
         peers: () => all.flatMap(({ id }) => (id === machine.id || id === machine.unlisted ? [] : [id])),
@@ -203,6 +244,9 @@ export function createMachines(
     life: 0,
     compared: 0,
     unlisted: undefined,
+    strain: noStrain(),
+    timers: new Set(),
+    complaints: [],
   }))
 
   const machines: Machines = {
@@ -210,6 +254,8 @@ export function createMachines(
     random: chance,
     clock: (isAlive) => clockOf((delayMs, run) => later(delayMs, () => isAlive() && run())),
     entriesAtOnce: 3,
+    onSent() {},
+    onTurn() {},
     get nowMs() {
       return nowMs
     },
@@ -227,6 +273,7 @@ export function createMachines(
         tasks = tasks.filter((task) => task !== next)
         nowMs = Math.max(nowMs, next.atMs)
         next.run()
+        machines.onTurn()
       }
       nowMs = endMs
     },

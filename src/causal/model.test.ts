@@ -15,7 +15,7 @@ import type { Operation } from './draft.ts'
 import { createDraft } from './draft.ts'
 import { sumOf } from './held.ts'
 import type { Machine, Machines } from './machine.testkit.ts'
-import { createMachines } from './machine.testkit.ts'
+import { assertAtRest, createMachines } from './machine.testkit.ts'
 import { drawsOf, SEED } from './random.testkit.ts'
 import { createModel } from './model.testkit.ts'
 import { includes } from './vectors.ts'
@@ -156,8 +156,9 @@ function tell(history: readonly Step[], first: number, keepEntries: number): voi
     [1, 2],
   ] as const)
     machines.heal(a, b)
-  machines.run(20_000)
+  machines.run(60_000)
   check()
+  for (const machine of machines.all) assertAtRest(machine)
   const [all = new Map()] = machines.all.map(({ copy }) => copy?.vector) as readonly Vector[]
   for (const { copy } of machines.all) assert.deepEqual(copy?.vector, all)
   for (const dot of owed) assert.ok(includes(all, dot), 'an acknowledged write is lost')

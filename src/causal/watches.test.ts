@@ -9,7 +9,7 @@ import { latin1, utf8 } from '../base/index.ts'
 import type { Cell, Vector } from '../wire/index.ts'
 import { cellOf } from './cells.ts'
 import type { Machine } from './machine.testkit.ts'
-import { createMachines } from './machine.testkit.ts'
+import { assertAtRest, createMachines } from './machine.testkit.ts'
 import { drawsOf, SEED } from './random.testkit.ts'
 import type { CausalCopy } from './types.ts'
 import type { Watching, WatchNews } from './watch-types.ts'
@@ -167,10 +167,11 @@ function tell(history: readonly Step[], first: number, keepEntries: number): voi
   mirror.setSlow(false)
   machines.run(20_000)
   mirror.follow()
-  machines.run(5_000)
+  machines.run(40_000)
   const { copy } = machines.all[place] as Machine
   assert.ok(copy !== undefined && mirror.counts.whole > 0)
   assert.deepEqual(inOrder(mirror.known), shown(copy))
+  for (const machine of machines.all) assertAtRest(machine)
 }
 
 test('a watcher that moves between copies always ends up with what they have', () => {

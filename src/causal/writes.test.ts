@@ -2,11 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../base/index.ts'
-import type { Held } from '../wire/index.ts'
+import type { Dot, Held } from '../wire/index.ts'
 import { cellOf } from './cells.ts'
-import { createDraft } from './draft.ts'
+import { createDraft, type Operation } from './draft.ts'
+import { shownFirst, sumOf } from './held.ts'
 import { createMachines, type Machines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
+import { changeOf, has, heldAt, putOf, register, solo } from './scene.testkit.ts'
 
 const cell = cellOf({ type: 'register', name: utf8('title'), map: new Uint8Array() })
 const put = { type: 'put', cell, timeMs: 0, bytes: utf8('Oslo') } as const
@@ -51,4 +53,105 @@ test('a write is answered once, also if the copy closes afterwards', () => {
   machines.all[0]?.copy?.close()
   machines.run(100)
   assert.deepEqual(answers, [true])
+})
+
+test('writes wait while the engine is under pressure, up to 32 MiB of them, and then share entries of 1 MiB', () => {
+  const { copy, machine, run, say } = solo(1, 1_000)
+  const large = putOf('a', 400_000)
+  for (let round = 1; round <= 2; round++) {
+    machine.strain.isUnderPressure = true
+    copy.onEnginePressure(true)
+    const answers: unknown[] = []
+    const write = (): void => copy.write([large], (result) => answers.push(result.ok || result.error.code))
+    for (let i = 0; i < 82; i++) write()
+    // What peers send counts as well.
+    const effect = { type: 'put', timeMs: 0, bytes: large.bytes } as const
+    say(1, { type: 'changes', changes: [{ ...changeOf(round, 'b'), effect }] })
+    write()
+    run(100)
+    assert.deepEqual(answers.splice(0), ['too-many-requests'])
+    machine.strain.isUnderPressure = false
+    copy.onEnginePressure(false)
+    run(30)
+    assert.deepEqual([answers, machine.disk.entries.length], [Array(82).fill(true), 28 * round])
+  }
+})
+
+test('a write that changes nothing is answered without a name, and costs no entry', () => {
+  const { copy, machine, run } = solo(0, 1_000)
+  const answers: unknown[] = []
+  const most = { type: 'add', cell, amount: 2n ** 63n - 1n } as const
+  for (const operations of [[{ type: 'remove', cell }], [], [putOf('a'), most, most]] as const)
+    copy.write(operations, (result) => answers.push(result.ok ? result.value : result.error.code))
+  run(10)
+  assert.deepEqual(answers, [undefined, undefined, 'invalid-request'])
+  assert.deepEqual([machine.disk.entries, has(machine, 'a')], [[], false])
+  copy.write([putOf('a'), putOf('b'), { type: 'remove', cell }], (result) => answers.push(result.ok && result.value))
+  run(10)
+  assert.deepEqual(answers.at(-1), heldAt(machine, register('b'))[0]?.dot, 'the name is that of the last change')
+})
+
+test('an operation that says what it has seen replaces, removes or adds to only that', () => {
+  const [first, second, gone] = [1, 2, 9].map((number) => ({ run: 1n, number })) as [Dot, Dot, Dot]
+  const after = (...operations: readonly Operation[]): readonly Held[] => {
+    const draft = createDraft(() => [], new Map())
+    for (const operation of operations) draft.write(1n, operation, 0)
+    return draft.heldIn(cell)
+  }
+  const beside = { ...put, seen: [] }
+  const left = (last: Operation): string => String(after(beside, beside, last).map(({ dot }) => dot.number))
+  const seens = [[], [first], [second, gone], [first, second]]
+  assert.deepEqual(
+    seens.map((seen) => [left({ ...put, seen }), left({ type: 'remove', cell, seen })]),
+    [
+      ['1,2,3', '1,2'],
+      ['2,3', '2'],
+      ['1,3', '1'],
+      ['3', ''],
+    ],
+  )
+  assert.equal(left({ type: 'end', cell, dot: first }), '2')
+  const add = { type: 'add', cell, amount: 1n } as const
+  const counted = [[], [first], [gone]].map((seen) => after(add, { ...add, seen }))
+  assert.deepEqual(
+    counted.map((held) => `${sumOf(held)} in ${held.length}`),
+    ['2 in 1', '2 in 1', '1 in 1'],
+  )
+  assert.deepEqual([sumOf(after({ ...add, seen: [] })), after({ ...add, seen: [gone] })], [1n, []])
+})
+
+test('every copy shows the same value first: the latest, and of equally late ones that with the highest name', () => {
+  const valueOf = (timeMs: number, run: bigint, number: number): Held => {
+    return { dot: { run, number }, timeMs, bytes: utf8(''), shares: [] }
+  }
+  const shown = [valueOf(9, 1n, 1), valueOf(5, 3n, 1), valueOf(5, 2n, 4), valueOf(5, 2n, 3), valueOf(1, 4n, 1)]
+  for (const order of [shown, shown.toReversed()])
+    for (let i = 0; i < order.length; i++)
+      assert.deepEqual(shownFirst([...order.slice(i), ...order.slice(0, i)]), shown)
+})
+
+test('a copy knows by how much it has grown, so that a quota holds between two measurements', () => {
+  const { copy, write } = solo(0, 1_000)
+  const grown = (operation: Operation): number => {
+    const before = copy.grownBytes
+    write(operation)
+    return copy.grownBytes - before
+  }
+  const name = 'n'.repeat(500)
+  const first = grown(putOf(name, 1_000))
+  assert.ok(first > 1_510 && first < 1_600, `${first}`)
+  assert.equal(grown(putOf(name, 400)), -600)
+  const counter = grown({ type: 'add', cell, amount: 1n })
+  assert.ok(counter > 50 && counter < 100, `${counter}`)
+  write({ type: 'remove', cell }, { type: 'remove', cell: register(name) })
+  assert.equal(copy.grownBytes, 0)
+})
+
+test('a write that is made in the answer to another one is written, whatever that one has changed', () => {
+  for (const first of [put, { type: 'remove', cell } as const]) {
+    const { copy, machine, run } = solo(0, 1_000)
+    copy.write([first], () => copy.write([putOf('next')], () => undefined))
+    run(5)
+    assert.ok(has(machine, 'next'))
+  }
 })
