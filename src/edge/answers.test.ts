@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createTestStore } from './device.testkit.ts'
 import { createEdge } from './edge.ts'
-import type { Stage } from './stage.testkit.ts'
-import { LIKES, play, put, shown, TITLE } from './stage.testkit.ts'
+import { add, LIKES, play, put, refusals, shown, TITLE } from './stage.testkit.ts'
 import type { Store } from './types.ts'
 
 test('a taken write is shown until the mirror has it, and later writes name it as the servers do', () => {
@@ -196,10 +195,6 @@ test('what others have deleted meanwhile does not come back with what a lost dis
   )
 })
 
-const add = ({ device }: Stage, amount: bigint): number =>
-  device.write({ cell: LIKES, kind: 'add', amount }, () => undefined)
-const refusals = ({ device }: Stage): readonly string[] =>
-  Array.from(device.state.refused.values(), ({ write, why }) => `${write.kind} ${write.value} ${why}`)
 const old = [{ name: '5/1', value: 'b2xk', timeMs: 1, sum: 0n }]
 
 test('when its store fails, a device sends what is new under another id, and leaves what is stored to the store', () => {

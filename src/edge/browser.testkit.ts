@@ -4,10 +4,12 @@
  */
 import assert from 'node:assert/strict'
 import type { Machines } from '../causal/machine.testkit.ts'
-import { createMachines } from '../causal/machine.testkit.ts'
+import { createMachines, listing } from '../causal/machine.testkit.ts'
+import type { Timer } from '../world/index.ts'
 import type { SharedDevice } from './device.ts'
 import type { Network } from './device.testkit.ts'
 import { remoteOf } from './device.testkit.ts'
+import { visibleOf } from './invariants.testkit.ts'
 import type { Sharing } from './sharing.ts'
 import type { TabMessage } from './tab-messages.ts'
 import { openTabs } from './tabs.ts'
@@ -25,6 +27,10 @@ export type Tab = {
   thaw(): void
   /** Ends the tab with everything that it still wanted to do, as a crash does. */
   kill(): void
+  /** What the tab showed when it last told its program of a change. */
+  told: string
+  /** Returns what the tab has open: `channel`, `store`, `sleep` while it listens for that, and each `timer` and `stream`. */
+  holds(): readonly string[]
 }
 
 export type TestBrowser = {
@@ -35,6 +41,11 @@ export type TestBrowser = {
   readonly records: ReadonlyMap<string, string>
   /** The values of all writes that have reached the server. */
   readonly arrived: ReadonlySet<string>
+  readonly storage: { isFull: boolean; isUnreadable: boolean }
+  /** What the tabs have said to each other. */
+  readonly said: TabMessage[]
+  /** The server does not take writes with this value. */
+  refuses: string | undefined
   run(forMs: number): void
   open(): Tab
   /** Opens a page that has the lock, and that the test plays. Returns what it says to the others. */
@@ -54,6 +65,7 @@ type Page = {
   act(what: () => void): void
   isDead: boolean
   heard: (message: unknown) => void
+  readonly open: Map<unknown, string>
 }
 
 /** The tabs' locks: one has it, and others wait for it. */
@@ -113,6 +125,8 @@ export function createBrowser(random: () => number): TestBrowser {
   const locks = createLocks((act) => void always.setTimer(random(), act))
   /** The store belongs to the tab that has begun last. */
   let term = 0
+  const storage = { isFull: false, isUnreadable: false }
+  const said: TabMessage[] = []
 
   const storeOf = (page: Page): Sharing['store'] => {
     let own = 0
@@ -128,7 +142,7 @@ export function createBrowser(random: () => number): TestBrowser {
       kept: 'kept',
       load: (done) =>
         ask(() => {
-          const found = new Map(records)
+          const found = storage.isUnreadable ? undefined : new Map(records)
           return () => done(found)
         }),
       begin(done, isOver) {
@@ -142,6 +156,7 @@ export function createBrowser(random: () => number): TestBrowser {
       commit: (changes, done) =>
         ask(() => {
           if (own !== term) return () => over()
+          if (storage.isFull) return () => done(false)
           for (const [name, text] of changes) {
             if (text === undefined) records.delete(name)
             else records.set(name, text)
@@ -154,20 +169,34 @@ export function createBrowser(random: () => number): TestBrowser {
           records.clear()
           return done
         }),
-      close: (done) => done(),
+      close(done) {
+        page.open.delete('store')
+        done()
+      },
     }
   }
 
   const remoteFor = (page: Page): Remote => {
     const remote = remoteOf(machines, network)
     return {
-      pull: (asked, heard, ended) =>
-        remote.pull(
+      pull(asked, heard, ended) {
+        page.open.set(asked, 'stream')
+        const stop = remote.pull(
           asked,
           (news) => page.act(() => heard(news)),
-          (why) => page.act(() => ended(why)),
-        ),
+          (why) => page.open.delete(asked) && page.act(() => ended(why)),
+        )
+        return () => {
+          page.open.delete(asked)
+          stop()
+        }
+      },
       push(request, done) {
+        if (request.writes.some(({ value }) => value === browser.refuses)) {
+          const results = request.writes.map(() => ({ refusal: 'not yours' }))
+          always.setTimer(1, () => page.act(() => done({ type: 'taken', results })))
+          return () => undefined
+        }
         if (network.at !== undefined) for (const { value } of request.writes) arrived.add(value)
         return remote.push(request, (answer) => void always.setTimer(random() * 5, () => page.act(() => done(answer))))
       },
@@ -175,11 +204,17 @@ export function createBrowser(random: () => number): TestBrowser {
   }
 
   const tell = (from: Page, message: unknown): void => {
+    said.push(message as TabMessage)
     for (const other of pages)
       if (other !== from) always.setTimer(1, () => other.act(() => other.heard(structuredClone(message))))
   }
   const play: TestBrowser['play'] = (heard) => {
-    const page: Page = { isDead: false, heard: (message) => heard(message as TabMessage), act: (what) => what() }
+    const page: Page = {
+      isDead: false,
+      heard: (message) => heard(message as TabMessage),
+      act: (what) => what(),
+      open: new Map(),
+    }
     pages.add(page)
     locks.ask({ page, held: () => undefined, lost: () => undefined, state: 'waits' }, false)
     return (message) => tell(page, message)
@@ -193,6 +228,7 @@ export function createBrowser(random: () => number): TestBrowser {
     const page: Page = {
       isDead: false,
       heard: () => undefined,
+      open: new Map(['store', 'channel', 'sleep'].map((one) => [one, one])),
       act(what) {
         if (page.isDead) return
         if (isFrozen) missed.push(what)
@@ -213,12 +249,12 @@ export function createBrowser(random: () => number): TestBrowser {
       channel: {
         post: (message) => tell(page, message),
         listen: (heard) => void (page.heard = heard),
-        close: () => void pages.delete(page),
+        close: () => void (pages.delete(page) && page.open.delete('channel')),
       },
       isVisible: () => tab?.isVisible ?? true,
       watchSleep(asleep, awake) {
         Object.assign(sleeps, { asleep, awake })
-        return () => Object.assign(sleeps, { asleep() {}, awake() {} })
+        return () => page.open.delete('sleep') && Object.assign(sleeps, { asleep() {}, awake() {} })
       },
     }
     const clock = {
@@ -234,15 +270,19 @@ export function createBrowser(random: () => number): TestBrowser {
         }
       },
     }
+    const timers = new Set<Timer>()
     let tab: Tab | undefined
+    const changed = (): void => void (tab && (tab.told = visibleOf(tab.device)))
     openTabs(
-      { clock, random: machines.random, remote: remoteFor(page), sharing },
-      { person: 'ann', keep: [''], changed() {} },
+      { clock: listing(clock, timers), random: machines.random, remote: remoteFor(page), sharing },
+      { person: 'ann', keep: [''], changed },
       (device) => {
         assert.ok(typeof device !== 'string')
         tab = {
           device,
           isVisible: true,
+          told: visibleOf(device),
+          holds: () => [...page.open.values(), ...Array.from(timers, () => 'timer')],
           get isFrozen() {
             return isFrozen
           },
@@ -274,5 +314,19 @@ export function createBrowser(random: () => number): TestBrowser {
     assert.ok(tab !== undefined)
     return tab
   }
-  return { machines, network, tabs, records, arrived, run: (forMs) => machines.run(forMs), open, play }
+  const run = (forMs: number): void => machines.run(forMs)
+  const browser: TestBrowser = {
+    machines,
+    network,
+    tabs,
+    records,
+    arrived,
+    storage,
+    said,
+    refuses: undefined,
+    run,
+    open,
+    play,
+  }
+  return browser
 }

@@ -13,6 +13,7 @@ import type { Device } from './device.ts'
 import { openDevice } from './device.ts'
 import type { Network, TestStore } from './device.testkit.ts'
 import { createTestStore, heldAt, remoteOf, replacedIn } from './device.testkit.ts'
+import { watched } from './invariants.testkit.ts'
 import { keyOf } from './keys.ts'
 import type { DeviceState } from './state.ts'
 import type { CellKey } from './types.ts'
@@ -31,15 +32,16 @@ type Person = {
   /** Begins a new run. `between` is called after the end of the last one. */
   restart(between: () => void): void
   cut(): void
+  check(): void
 }
 
-type Opened = { readonly keep: string; readonly isLate: boolean }
+type Opened = { readonly keep: string; readonly isLate: boolean; readonly isWatched: boolean }
 
 /** `handedBack` collects the values of refused writes. */
 function openPerson(
   machines: Machines,
   random: () => number,
-  { keep, isLate }: Opened,
+  { keep, isLate, isWatched }: Opened,
   handedBack: Set<string>,
 ): Person {
   const store = createTestStore(() => random() < 0.5, isLate)
@@ -59,8 +61,11 @@ function openPerson(
     person.cut = () => remote.cut()
     let opened: Device | undefined
     const clock = machines.clock(() => own === life)
-    const surroundings = { clock, random: machines.random, store, remote }
+    const watch = watched(store, () => opened)
+    person.check = () => void (isWatched && watch.check())
+    const surroundings = { clock, random: machines.random, store: watch.store, remote }
     const changed = (): void => {
+      if (isWatched) watch.changed()
       for (const { write } of opened?.state.refused.values() ?? []) handedBack.add(write.value)
     }
     openDevice(surroundings, { person: 'ann', keep: [keep], changed }, (device) => {
@@ -78,6 +83,7 @@ function openPerson(
     keep,
     device: undefined as unknown as Device,
     cut() {},
+    check() {},
     restart(between) {
       person.device.close(() => undefined)
       between()
@@ -98,7 +104,11 @@ function tell(seed: number, storesFail: 'never' | 'at once' | 'later', isLate = 
   const machines = createMachines(3, 20 + pick(100), random, () => undefined)
   machines.run(20)
   const handedBack = new Set<string>()
-  const people = ['a/', 'a/', 'a/', 'b/'].map((keep) => openPerson(machines, random, { keep, isLate }, handedBack))
+  // Looking at a device after each step takes several times as long as the step, so only some histories do it.
+  const isWatched = seed % 16 === 0
+  const people = ['a/', 'a/', 'a/', 'b/'].map((keep) =>
+    openPerson(machines, random, { keep, isLate, isWatched }, handedBack),
+  )
   const at = (): Person => people[pick(people.length)] as Person
   /** Texts and removals, with the values that each of them had seen, and additions. */
   const written = new Map<
@@ -180,6 +190,7 @@ function tell(seed: number, storesFail: 'never' | 'at once' | 'later', isLate = 
       act()
       break
     }
+    for (const person of people) person.check()
   }
   for (const [a, b] of [
     [0, 1],
@@ -203,6 +214,7 @@ function tell(seed: number, storesFail: 'never' | 'at once' | 'later', isLate = 
   }
   machines.run(40_000)
   for (const { store } of people) store.answerAll()
+  for (const person of people) person.check()
 
   const problems: string[] = []
   for (const { device } of people) {

@@ -1,12 +1,15 @@
 /** A device whose two calls a test plays. */
 import assert from 'node:assert/strict'
-import { createMachines } from '../causal/machine.testkit.ts'
+import { crc32, utf8 } from '../base/index.ts'
+import { createMachines, listing } from '../causal/machine.testkit.ts'
 import { drawsOf } from '../causal/random.testkit.ts'
+import type { Timer } from '../world/index.ts'
 import type { Device } from './device.ts'
 import { openDevice } from './device.ts'
 import { createTestStore } from './device.testkit.ts'
+import { watched } from './invariants.testkit.ts'
 import { keyOf } from './keys.ts'
-import type { CellKey, PullNews, PushAnswer, PushRequest, Store } from './types.ts'
+import type { CellKey, PullNews, PushAnswer, PushRequest, Remote, Store, Surroundings } from './types.ts'
 
 export const TITLE: CellKey = keyOf('REGISTER', 'title')
 export const LIKES: CellKey = keyOf('COUNTER', 'likes')
@@ -24,50 +27,104 @@ export type Stage = {
   changeNetwork(): void
   /** How often the device has asked for news and has told of changes, and how many requests it has ended itself. */
   readonly counts: { pulls: number; changes: number; ended: number }
+  /** What the streams that are open have asked for. */
+  readonly streams: ReadonlySet<Parameters<Remote['pull']>[0]>
+  /** The number of the device's timers that wait. */
+  timers(): number
+  /** The program stands still for this time, so that all its timers are late. */
+  standStill(forMs: number): void
+  /** Runs until the condition holds, and returns how long that took. */
+  until(isSo: () => boolean): number
 }
 
 /** `isOnline`: servers are heard at once. */
-export function play(store: Store = createTestStore(), isOnline = true): Stage {
-  const machines = createMachines(0, 0, drawsOf(1), () => undefined)
+export function play(store: Store = createTestStore(), isOnline = true, keep: readonly string[] = ['']): Stage {
+  // With the same draws, a later run on this store would make the id that the device has already.
+  let seed = 1
+  store.load((records) => (seed += crc32(utf8(records?.get('identity') ?? ''))))
+  const machines = createMachines(0, 0, drawsOf(seed), () => undefined)
   const sent: PushRequest[] = []
   let heard = (_news: PullNews): void => undefined
   let end = (_why: string): void => undefined
   let done = (_answer: PushAnswer): void => undefined
+  let isSending = false
   let device: Device | undefined
   let changeNetwork = (): void => undefined
   const counts = { pulls: 0, changes: 0, ended: 0 }
-  const remote = {
-    pull(_ask: unknown, hear: (news: PullNews) => void, ended: (why: string) => void) {
+  const streams = new Set<Parameters<Remote['pull']>[0]>()
+  const remote: Remote = {
+    pull(ask, hear, ended) {
       counts.pulls++
+      assert.equal(streams.size, 0, 'a device has two streams')
+      streams.add(ask)
       heard = hear
-      end = ended
-      return () => undefined
+      end = (why) => void (streams.delete(ask) && ended(why))
+      return () => void streams.delete(ask)
     },
-    push(request: PushRequest, answered: (answer: PushAnswer) => void) {
+    push(request, answered) {
+      assert.ok(!isSending, 'a device has two requests')
+      isSending = true
       sent.push(request)
-      done = answered
-      return () => void counts.ended++
+      done = (answer) => {
+        isSending = false
+        answered(answer)
+      }
+      return () => {
+        isSending = false
+        counts.ended++
+      }
     },
   }
   const watchNetwork = (changed: () => void): (() => void) => {
     changeNetwork = changed
     return () => void (changeNetwork = () => undefined)
   }
-  const surroundings = { clock: machines.clock(() => true), random: machines.random, store, remote, watchNetwork }
-  openDevice(surroundings, { person: 'ann', keep: [''], changed: () => counts.changes++ }, (opened) => {
+  const timers = new Set<Timer>()
+  let stillMs = 0
+  const clock = {
+    ...listing(
+      machines.clock(() => true),
+      timers,
+    ),
+    monotonicMs: () => machines.nowMs + stillMs,
+  }
+  const watch = watched(store, () => device)
+  const changed = (): void => {
+    counts.changes++
+    watch.changed()
+  }
+  const checked = (act: () => void): void => {
+    watch.check()
+    act()
+    watch.check()
+  }
+  const surroundings: Surroundings = { clock, random: machines.random, store: watch.store, remote, watchNetwork }
+  openDevice(surroundings, { person: 'ann', keep, changed }, (opened) => {
     assert.ok(typeof opened !== 'string')
     device = opened
   })
   assert.ok(device)
-  const hear: Stage['hear'] = (news) => heard({ ...HELLO, ...news })
+  const hear: Stage['hear'] = (news) => checked(() => heard({ ...HELLO, ...news }))
   if (isOnline) hear({})
   return {
     device,
     sent,
     hear,
-    cut: () => end('cut off'),
-    answer: (answer) => done(answer),
-    run: (forMs) => machines.run(forMs),
+    cut: () => checked(() => end('cut off')),
+    answer: (answer) => checked(() => done(answer)),
+    run: (forMs) => checked(() => machines.run(forMs)),
+    streams,
+    timers: () => timers.size,
+    standStill: (forMs) => void (stillMs += forMs),
+    until(isSo) {
+      const sinceMs = machines.nowMs
+      while (!isSo()) {
+        assert.ok(machines.nowMs < sinceMs + 1_000_000, 'it never happens')
+        machines.run(10)
+      }
+      watch.check()
+      return machines.nowMs - sinceMs
+    },
     changeNetwork: () => changeNetwork(),
     counts,
   }
@@ -75,4 +132,8 @@ export function play(store: Store = createTestStore(), isOnline = true): Stage {
 
 export const put = ({ device }: Stage, value: string): number =>
   device.write({ cell: TITLE, kind: 'put', value }, () => undefined)
+export const add = ({ device }: Stage, amount: bigint): number =>
+  device.write({ cell: LIKES, kind: 'add', amount }, () => undefined)
+export const refusals = ({ device }: Stage): readonly string[] =>
+  Array.from(device.state.refused.values(), ({ write, why }) => `${write.kind} ${write.value} ${why}`)
 export const shown = ({ device }: Stage): readonly string[] => device.shown(TITLE).values.map(({ value }) => value)

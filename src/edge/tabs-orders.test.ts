@@ -10,6 +10,7 @@ import { drawsOf, SEED } from '../causal/random.testkit.ts'
 import type { Tab } from './browser.testkit.ts'
 import { createBrowser } from './browser.testkit.ts'
 import { heldAt, replacedIn } from './device.testkit.ts'
+import { visibleOf } from './invariants.testkit.ts'
 import { keyOf } from './keys.ts'
 import type { CellKey } from './types.ts'
 
@@ -102,6 +103,9 @@ function tell(seed: number): readonly string[] {
   }
 
   for (const [tab, isEnded] of closed) if (!isEnded && tabs.includes(tab)) problems.push('a tab is never closed')
+  for (const { device, told } of tabs) if (told !== visibleOf(device)) problems.push('a page was not told of a change')
+  const streams = tabs.flatMap((tab) => tab.holds()).filter((one) => one === 'stream')
+  if (tabs.length > 0 && streams.length !== 1) problems.push(`${streams.length} tabs speak with the server`)
   for (const { device } of tabs)
     if (device.unsent > 0) problems.push(`${device.unsent} writes were never sent: ${device.trouble}`)
   for (const [value, { tab, cell, isText, isStored }] of written) {

@@ -1,0 +1,91 @@
+/** What must hold for a device between any two steps of any test. */
+import assert from 'node:assert/strict'
+import type { Device, SharedDevice } from './device.ts'
+import { readRecords } from './records.ts'
+import type { DeviceState } from './state.ts'
+import type { Store } from './types.ts'
+
+/** Returns everything that a program can read of a device. */
+export function visibleOf(device: SharedDevice): string {
+  const { state, trouble, unsent } = device
+  const cells = device.cellsOf('').flatMap((cell) => {
+    const { values, sum } = device.shown(cell)
+    return values.length === 0 && sum === 0n ? [] : `${cell} ${sum} ${values.map(({ value }) => value).join()}`
+  })
+  return [state.isOnline, state.hasFailed, trouble, unsent, ...state.refused.keys(), ...cells.toSorted()].join('\n')
+}
+
+export type Watched = {
+  /** The device is opened on this store, and with `changed`. */
+  readonly store: Store
+  readonly changed: () => void
+  /**
+   * Asserts that the program was told of the last change, and that the next run would begin with what this one has in
+   * its memory, unless the store is busy or has failed.
+   */
+  check(): void
+}
+
+/** `deviceOf` returns undefined until the device is open. */
+export function watched(store: Store, deviceOf: () => Device | undefined): Watched {
+  const records = new Map<string, string>()
+  let commits = 0
+  let told: string | undefined
+  const load: Store['load'] = (done) =>
+    store.load((found) => {
+      for (const [name, text] of found ?? []) records.set(name, text)
+      done(found)
+    })
+  const commit: Store['commit'] = (changes, done) => {
+    commits++
+    store.commit(changes, (isStored) => {
+      commits--
+      for (const [name, text] of isStored === true ? changes : []) {
+        if (text === undefined) records.delete(name)
+        else records.set(name, text)
+      }
+      done(isStored)
+    })
+  }
+  return {
+    store: { kept: store.kept, clear: (done) => store.clear(done), close: (done) => store.close(done), load, commit },
+    changed() {
+      const device = deviceOf()
+      told = device && visibleOf(device)
+    },
+    check() {
+      const device = deviceOf()
+      const state = device?.state as DeviceState | undefined
+      if (device === undefined || state === undefined || state.isClosed) return
+      told ??= visibleOf(device)
+      assert.equal(visibleOf(device), told, 'the program was not told of a change')
+      if (commits === 0 && !state.hasFailed) assertStored(state, records)
+    },
+  }
+}
+
+function assertStored(state: DeviceState, records: ReadonlyMap<string, string>): void {
+  const { identity, batch, mirror, doubt, formerNames } = state
+  const stored = readRecords(records)
+  const byId = <T extends { readonly id: number }>(all: Map<number, T>): T[] =>
+    Array.from(all.values()).sort((a, b) => a.id - b.id)
+  const inMemory: typeof stored = {
+    identity,
+    // A device that asks about an earlier run stores what it has found out only in the end.
+    batch: doubt === undefined ? batch : stored.batch,
+    seen: Array.from(mirror.seen, ([run, number]) => ({ run, number })),
+    cells: mirror.cells,
+    writes: Array.from(state.writes.values()),
+    kept: byId(state.kept),
+    refused: byId(state.refused),
+    formerNames,
+  }
+  assert.equal(textOf(stored), textOf(inMemory), 'the store differs from the memory')
+  assert.deepEqual([state.unstored.size, state.substitute], [0, undefined])
+}
+
+const textOf = (value: unknown): string =>
+  JSON.stringify(value, (_name, one: unknown) => {
+    if (one instanceof Map) return Array.from(one).sort(([a], [b]) => (a < b ? -1 : 1))
+    return typeof one === 'bigint' ? String(one) : one
+  })

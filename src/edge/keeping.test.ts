@@ -1,0 +1,237 @@
+/** Which writes a device keeps for a lost disk, in which batches it sends, and what it does with news that come in parts. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createTestStore } from './device.testkit.ts'
+import { keyOf } from './keys.ts'
+import type { Stage } from './stage.testkit.ts'
+import { add, LIKES, play, put, refusals, shown, TITLE } from './stage.testkit.ts'
+import type { CellNews, PushAnswer } from './types.ts'
+
+const holding = (cell: string, ...names: readonly string[]): CellNews => ({
+  cell,
+  values: names.map((name) => ({ name, value: 'b25l', timeMs: 1, sum: 1n })),
+})
+const upTo = (number: number, run = '5') => [{ run, number }] as const
+const taken = (name: string, isAlone = true): PushAnswer => ({ type: 'taken', results: [{ name }], isAlone })
+const behind = (known: number): PushAnswer => ({ type: 'behind', known, isWhole: true, lacking: [] })
+const lastWrites = ({ sent }: Stage): readonly string[] =>
+  sent.at(-1)?.writes.map(({ kind, seen }) => [kind, ...seen.map(({ run, number }) => `${run}/${number}`)].join(' ')) ??
+  []
+
+/** Waits for the next question, answers that the servers know only this many batches, and returns what is sent then. */
+function afterLoss(stage: Stage, known = 0): readonly string[] {
+  const { length } = stage.sent
+  stage.run(3_000)
+  if (stage.sent.length === length) return []
+  stage.answer(behind(known))
+  return lastWrites(stage)
+}
+
+test('a batch has at most 64 writes, and fits into a request', () => {
+  for (const [count, length, sizes] of [
+    [130, 4, [64, 64, 2]],
+    [7, 262_144, [3, 3, 1]],
+  ] as const) {
+    const stage = play(createTestStore(), false)
+    for (let i = 0; i < count; i++)
+      stage.device.write(
+        { cell: keyOf('SET', 's', String(i)), kind: 'put', value: 'A'.repeat(length) },
+        () => undefined,
+      )
+    stage.hear({})
+    for (let i = 0; i < 3; i++) stage.answer({ type: 'taken', results: [] })
+    assert.deepEqual(
+      stage.sent.map(({ number, attempt, writes }) => [number, attempt, writes.length]),
+      sizes.map((size, i) => [i + 1, i + 1, size]),
+    )
+  }
+})
+
+test('news are shown only once they are whole, and parts of a stream that broke off are dropped', () => {
+  const stage = play()
+  const other = keyOf('REGISTER', 'other')
+  const cells = (): readonly string[] => stage.device.cellsOf('').toSorted()
+  stage.hear({ cells: [holding(other, '4/1')], seen: upTo(1, '4'), whole: false })
+  stage.cut()
+  stage.device.connect()
+  stage.hear({ cells: [holding(TITLE, '5/1')], seen: upTo(1), whole: false })
+  assert.deepEqual(cells(), [])
+  stage.hear({ cells: [holding(LIKES, '6/1')], seen: upTo(1, '6') })
+  assert.deepEqual(cells(), [LIKES, TITLE])
+  stage.changeNetwork()
+  assert.deepEqual([...stage.streams][0]?.seen, [...upTo(1), ...upTo(1, '6')])
+  stage.hear({ cells: [holding(other, '4/1')], whole: false })
+  stage.hear({ cells: [holding(TITLE, '5/1')], reset: true, whole: false })
+  stage.hear({ seen: upTo(1) })
+  stage.hear({})
+  stage.changeNetwork()
+  assert.deepEqual([cells(), [...stage.streams][0]?.seen], [[TITLE], upTo(1)])
+})
+
+test('a space that was made anew is followed from nothing, whoever tells of it, and batches count from one', () => {
+  for (const isAnswered of [false, true]) {
+    const stage = play()
+    put(stage, 'b25l')
+    stage.answer(taken('5/1', false))
+    add(stage, 1n)
+    stage.answer(taken('5/2'))
+    stage.hear({ cells: [holding(TITLE, '5/1'), holding(LIKES, '5/2')], seen: upTo(2) })
+    put(stage, 'dHdv')
+    if (isAnswered) stage.answer({ type: 'other-life' })
+    else stage.hear({ life: '2' })
+    assert.deepEqual(refusals(stage), ['put dHdv the space was deleted and made anew'])
+    if (isAnswered) stage.hear({ life: '2' })
+    else stage.answer(taken('5/3'))
+    assert.deepEqual([stage.device.cellsOf(''), [...stage.streams][0]?.seen], [[], []])
+    stage.hear({ life: '2' })
+    stage.run(10_000)
+    put(stage, 'bmV3')
+    assert.deepEqual([stage.sent.length, stage.sent[3]?.life, stage.sent[3]?.number], [4, '2', 1])
+    stage.answer(taken('6/1'))
+    stage.hear({ life: '2', cells: [holding(TITLE, '6/1')], seen: upTo(1, '6') })
+    assert.deepEqual(afterLoss(stage), ['put'])
+  }
+})
+
+test('only the batches that the servers have forgotten are sent again, under the same id and in their order', () => {
+  for (const hasComeBack of [0, 2, 3]) {
+    const stage = play()
+    const cells = ['a', 'b', 'c'].map((name) => keyOf('REGISTER', name))
+    for (const [i, cell] of cells.entries()) {
+      stage.device.write({ cell, kind: 'put', value: 'b25l' }, () => undefined)
+      stage.answer(taken(`5/${i + 1}`))
+    }
+    stage.hear({
+      cells: cells.slice(0, hasComeBack).map((cell, i) => holding(cell, `5/${i + 1}`)),
+      seen: upTo(hasComeBack),
+    })
+    assert.deepEqual(afterLoss(stage, 3), [])
+    stage.run(6_000)
+    stage.answer(behind(1))
+    const again = stage.sent.at(-1)
+    assert.deepEqual(
+      [again?.device, again?.number, again?.writes.map(({ cell }) => cell)],
+      [stage.sent[0]?.device, 2, cells.slice(1)],
+    )
+  }
+})
+
+test('a write is kept also if its news come before its answer, and not if another copy has it', () => {
+  for (const isAlone of [true, false]) {
+    const stage = play()
+    put(stage, 'b25l')
+    stage.hear({ cells: [holding(TITLE, '5/1')], seen: upTo(1) })
+    stage.answer(taken('5/1', isAlone))
+    assert.deepEqual([shown(stage), afterLoss(stage)], [['b25l'], isAlone ? ['put'] : []])
+  }
+})
+
+test('an addition is sent again to the life of the counter that it had joined', () => {
+  const stories = [
+    { before: [], after: ['4/1', '5/1'], last: ['5/1'], again: ['add'] },
+    { before: [], after: ['4/1', '5/1'], last: ['4/1'], again: [] },
+    { before: [], after: ['4/1'], last: ['4/1'], again: ['add 4/1'] },
+    { before: ['4/1'], after: ['3/1', '4/1'], last: ['4/1'], again: ['add 4/1'] },
+    { before: ['4/1'], after: ['3/1', '4/1'], last: ['3/1'], again: [] },
+  ]
+  for (const { before, after, last, again } of stories) {
+    const stage = play()
+    stage.hear({ cells: [holding(LIKES, ...before)] })
+    add(stage, 1n)
+    stage.answer(taken('5/1'))
+    for (const lives of [after, last]) stage.hear({ cells: [holding(LIKES, ...lives)], seen: upTo(1) })
+    assert.deepEqual(afterLoss(stage), again, JSON.stringify([before, after, last]))
+  }
+})
+
+test('a write to a name that the device does not keep is sent again as it was', () => {
+  for (const [keep, again] of [
+    [['other'], 'put'],
+    [['other', 'ti'], 'remove'],
+  ] as const) {
+    const stage = play(createTestStore(), true, keep)
+    put(stage, 'b25l')
+    stage.answer(taken('5/1'))
+    stage.hear({ seen: upTo(1) })
+    assert.deepEqual(afterLoss(stage), [again])
+  }
+})
+
+test('a device keeps only its 4,096 newest writes, and the former names of a thousand', () => {
+  const store = createTestStore()
+  const write = { cell: TITLE, kind: 'remove', value: '', amount: '0', timeMs: 0, seen: [], name: '5/1', batch: 1 }
+  const first = play(store)
+  first.hear({ seen: upTo(9) })
+  for (let id = 1; id <= 4_096; id++) store.records.set(`kept ${id}`, JSON.stringify({ id, ...write }))
+  for (const id of [3_097, 3_098]) store.records.set(`renamed ~${id}`, JSON.stringify({ from: `a:${id}`, names: [] }))
+  store.records.set('identity', JSON.stringify({ ...JSON.parse(store.records.get('identity') ?? ''), nextId: 4_097 }))
+  const stage = play(store, true)
+  stage.device.write({ cell: TITLE, kind: 'remove', from: 'a:4097' }, () => undefined)
+  stage.answer(taken('5/9'))
+  const names = ['kept 1', 'kept 2', 'kept 4097', 'renamed ~3097', 'renamed ~3098', 'renamed ~4097']
+  assert.deepEqual(
+    names.map((name) => store.records.has(name)),
+    [false, true, true, false, true, true],
+  )
+})
+
+test('a device asks for the news anew if a copy has started again, or has what its news lack', () => {
+  const answers: readonly (readonly [answer: PushAnswer, pulls: number])[] = [
+    [behind(0), 2],
+    [{ type: 'behind', known: 0, isWhole: false, lacking: [] }, 1],
+    [{ type: 'behind', known: 0, isWhole: true, lacking: ['4/1'] }, 1],
+    [taken('5/1'), 1],
+  ]
+  for (const [answer, pulls] of answers) {
+    const stage = play()
+    put(stage, 'b25l')
+    stage.answer(answer)
+    assert.equal(stage.counts.pulls, pulls)
+  }
+  for (const hasComeBack of [false, true]) {
+    const stage = play()
+    put(stage, 'b25l')
+    stage.answer(taken('5/1'))
+    if (hasComeBack) stage.hear({ cells: [holding(TITLE, '5/1')], seen: upTo(1) })
+    stage.run(3_000)
+    stage.answer({ type: 'taken', results: [], isAlone: true })
+    assert.deepEqual([stage.sent.length, stage.counts.pulls], [2, hasComeBack ? 1 : 2])
+  }
+})
+
+test('a device that has asked in vain for long asks soon again if it hears a server that has started since', () => {
+  const stage = play()
+  put(stage, 'b25l')
+  stage.answer(taken('5/1'))
+  for (let i = 0; i < 30; i++) {
+    stage.run(4_000)
+    stage.answer({ type: 'failed', why: 'a copy is away' })
+    stage.hear({})
+  }
+  stage.hear({ door: '10' })
+  assert.deepEqual(afterLoss(stage), ['put'])
+})
+
+test('a write that has seen a refused one replaces what that would have replaced', () => {
+  const stage = play()
+  stage.hear({ cells: [holding(TITLE, '4/1')] })
+  put(stage, 'dHdv')
+  put(stage, 'bmV3')
+  stage.answer({ type: 'taken', results: [{ refusal: 'too large' }] })
+  assert.deepEqual([lastWrites(stage), shown(stage)], [['put 4/1'], ['bmV3']])
+})
+
+test('the removal of a counter names the additions of this device, and an addition names only lives', () => {
+  const stage = play(createTestStore(), false)
+  for (const amount of [1n, 2n]) add(stage, amount)
+  stage.device.write({ cell: LIKES, kind: 'remove' }, () => undefined)
+  stage.device.write({ cell: LIKES, kind: 'add', amount: 4n, seen: ['~1', '4/1'] }, () => undefined)
+  stage.hear({})
+  assert.deepEqual(
+    [stage.sent[0]?.writes.map(({ own }) => own), lastWrites(stage)],
+    [
+      [[], [], [0, 1], []],
+      ['add', 'add', 'remove', 'add 4/1'],
+    ],
+  )
+})

@@ -1,0 +1,186 @@
+/** A device whose store fails, is tried again, and answers slowly meanwhile. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { TestStore } from './device.testkit.ts'
+import { createTestStore } from './device.testkit.ts'
+import { inOrder } from './in-order.ts'
+import { add, LIKES, play, put, refusals, shown, TITLE } from './stage.testkit.ts'
+import type { Store } from './types.ts'
+
+test('commits that wait for a store go together, and not at all after one that has failed', () => {
+  for (const health of ['well', 'full', 'broken'] as const) {
+    const slow = createTestStore(() => false, true)
+    const store = inOrder(slow)
+    const told: unknown[] = []
+    const commit = (name: string): void => store.commit(new Map([[name, '1']]), (isStored) => told.push(isStored))
+    for (const name of ['a', 'b', 'c']) commit(name)
+    slow.next.push(health, 'well')
+    slow.answer()
+    assert.equal(slow.late?.length, health === 'well' ? 1 : 0)
+    for (const name of ['d', 'e']) commit(name)
+    store.close(() => undefined)
+    slow.answerAll()
+    const first = { well: [true, true, true], full: [false, false, false], broken: [undefined, false, false] }[health]
+    assert.deepEqual(
+      [told, [...slow.records.keys()].join('')],
+      [[...first, true, true], health === 'well' ? 'abcde' : 'de'],
+    )
+  }
+})
+
+test('a full store is tried every ten seconds, and one of which nobody knows what it has is never tried again', () => {
+  for (const health of ['full', 'broken'] as const) {
+    const store = createTestStore()
+    let commits = 0
+    const commit: Store['commit'] = (changes, done) => void (++commits && store.commit(changes, done))
+    const stage = play({ ...store, commit }, false)
+    store.health = health
+    put(stage, 'b25l')
+    commits = 0
+    for (let second = 0; second < 35; second++) {
+      stage.run(1_000)
+      put(stage, 'b25l')
+    }
+    assert.equal(commits, health === 'full' ? 3 : 0)
+  }
+})
+
+/** Returns a store that answers at once until it is told to be slow. */
+function slowLater(isTaken: boolean): { store: TestStore; face: Store; slow: { isOn: boolean } } {
+  const store = createTestStore(() => isTaken, true)
+  const slow = { isOn: false }
+  const commit: Store['commit'] = (changes, done) => {
+    store.commit(changes, done)
+    if (!slow.isOn) store.answerAll()
+  }
+  return { store, face: { ...store, commit }, slow }
+}
+
+test('whatever fails while a device returns to its store, each addition is stored, sent or handed back, once', () => {
+  for (const health of ['well', 'full', 'broken'] as const)
+    for (const isTaken of [true, false])
+      for (let step = 0; step < 3; step++) {
+        const { store, face, slow } = slowLater(isTaken)
+        const stage = play(face, false)
+        store.health = 'full'
+        add(stage, 1n)
+        stage.run(11_000)
+        store.health = 'well'
+        slow.isOn = true
+        store.next.push(...Array<'well'>(step).fill('well'), health)
+        // A device returns with three commits, and the program goes on writing during each.
+        add(stage, 2n)
+        for (const amount of [4n, 8n, 16n]) {
+          add(stage, amount)
+          store.answer()
+        }
+        slow.isOn = false
+        store.answerAll()
+        if (health === 'full') store.health = 'well'
+        stage.run(11_000)
+        add(stage, 32n)
+        const story = `${health} in commit ${step}`
+        const sumOf = (writes: Iterable<{ readonly amount: string }>): number =>
+          Array.from(writes).reduce((sum, { amount }) => sum + Number(amount), 0)
+        assert.equal(stage.device.state.hasFailed, health === 'broken', story)
+        const stored = Number(play({ ...createTestStore(), load: store.load }, false).device.shown(LIKES).sum)
+        const handedBack = sumOf(Array.from(stage.device.state.refused.values(), ({ write }) => write))
+        stage.changeNetwork()
+        stage.hear({})
+        const sent = sumOf(stage.sent[0]?.writes ?? [])
+        if (health !== 'broken') assert.deepEqual([stored, sent, handedBack], [63, 63, 0], story)
+        else assert.deepEqual([stored & sent, handedBack & sent, stored | sent | handedBack], [0, 0, 63], story)
+      }
+})
+
+test('a batch that the store has refused is not sent under the id of the store', () => {
+  const store = createTestStore()
+  const stage = play(store)
+  store.next.push('well', 'full')
+  add(stage, 1n)
+  assert.equal(stage.sent.length, 0)
+  add(stage, 2n)
+  assert.deepEqual(
+    stage.sent.map(({ writes }) => writes.map(({ amount }) => amount)),
+    [['2']],
+  )
+})
+
+test('what is only in memory is sent again if a disk is lost, or under a new id if its id was used before', () => {
+  const store = createTestStore()
+  const stage = play(store)
+  store.health = 'full'
+  add(stage, 1n)
+  stage.answer({ type: 'copied' })
+  stage.answer({ type: 'taken', results: [{ name: '5/1' }] })
+  stage.run(3_000)
+  stage.answer({ type: 'behind', known: 0, isWhole: true, lacking: [] })
+  const [first, second] = stage.sent
+  assert.notEqual(first?.device, second?.device)
+  assert.deepEqual(
+    stage.sent.slice(1).map(({ device, number, writes }) => [device, number, writes.length]),
+    [1, 0, 1].map((length) => [second?.device, 1, length]),
+  )
+  assert.deepEqual(refusals(stage), [])
+})
+
+test('a text that waited in a failed store is sent if nothing has touched its register since', () => {
+  const held = (...names: readonly string[]) => ({
+    cells: [{ cell: TITLE, values: names.map((name) => ({ name, value: 'b2xk', timeMs: 1, sum: 0n })) }],
+  })
+  const stories = [
+    { before: ['4/1'], after: ['4/1'], isSent: true },
+    { before: ['4/1', '4/2'], after: ['4/1'], isSent: false },
+    { before: ['4/1', '4/2'], after: ['4/1', '4/3'], isSent: false },
+    { before: [], after: [], isSent: false },
+  ]
+  for (const { before, after, isSent } of stories) {
+    const store = createTestStore()
+    const stage = play(store)
+    stage.hear(held(...before))
+    stage.cut()
+    put(stage, 'bmV3')
+    const next = play(store)
+    next.answer({ type: 'failed', why: 'no answer' })
+    assert.equal(next.sent.length, 1, 'it pauses before it asks again')
+    next.run(200)
+    next.answer({ type: 'behind', known: 1, isWhole: true, lacking: [] })
+    next.hear({ whole: false })
+    assert.deepEqual([next.counts.pulls, next.sent.length, refusals(next)], [2, 2, []])
+    next.hear(held(...after))
+    assert.deepEqual([shown(next).includes('bmV3'), next.sent.length], [isSent, isSent ? 3 : 2])
+  }
+})
+
+test('the batch in a store that has failed is repeated if the servers have taken it, and else made anew', () => {
+  for (const known of [0, 1]) {
+    const store = createTestStore()
+    const stage = play(store)
+    add(stage, 1n)
+    const [batch] = stage.sent
+    const next = play(store)
+    next.answer({ type: 'behind', known: 1, isWhole: true, lacking: [] })
+    const question = next.sent[1]
+    assert.deepEqual([question?.device, question?.attempt, question?.writes], [batch?.device, batch?.attempt, []])
+    next.answer({ type: 'behind', known, isWhole: true, lacking: [] })
+    next.hear({})
+    assert.deepEqual([next.sent[2]?.device === batch?.device, next.sent[2]?.writes], [known === 1, batch?.writes])
+  }
+})
+
+test('a device goes on sending if its space is made anew while a batch is on its way to the store', () => {
+  const { store, face, slow } = slowLater(true)
+  const stage = play(face)
+  slow.isOn = true
+  put(stage, 'b25l')
+  store.answer()
+  stage.hear({ life: '2' })
+  slow.isOn = false
+  store.answerAll()
+  stage.hear({ life: '2' })
+  put(stage, 'dHdv')
+  assert.deepEqual(
+    stage.sent.map(({ life, writes }) => [life, writes.length]),
+    [['2', 1]],
+  )
+})

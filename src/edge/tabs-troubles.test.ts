@@ -1,0 +1,219 @@
+/** Tabs whose storage is full or does not open, whose writes are refused, and that sleep or close. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { sumOf } from '../causal/index.ts'
+import { drawsOf } from '../causal/random.testkit.ts'
+import type { Tab, TestBrowser } from './browser.testkit.ts'
+import { createBrowser } from './browser.testkit.ts'
+import { heldAt } from './device.testkit.ts'
+import { visibleOf } from './invariants.testkit.ts'
+import { LIKES, TITLE } from './stage.testkit.ts'
+
+const likesAtServer = ({ machines }: TestBrowser): number => Number(sumOf(heldAt(machines, 0, LIKES)))
+const like = ({ device }: Tab, kept: (isStored: boolean) => void = () => undefined): number =>
+  device.write({ cell: LIKES, kind: 'add', amount: 1n }, kept)
+const put = ({ device }: Tab, value: string): number =>
+  device.write({ cell: TITLE, kind: 'put', value }, () => undefined)
+const leads = (tab: Tab): boolean => tab.holds().includes('stream')
+
+/** Returns a browser whose first tab leads. */
+function begin(seed = 1): readonly [TestBrowser, Tab, Tab] {
+  const browser = createBrowser(drawsOf(seed))
+  const [first, second] = [browser.open(), browser.open()]
+  browser.run(100)
+  return [browser, first, second]
+}
+
+/** Runs, and asserts that all tabs that are awake show the same then, and have told their programs so. */
+function settle(browser: TestBrowser, forMs = 100): void {
+  browser.run(forMs)
+  const awake = browser.tabs.filter(({ isFrozen }) => !isFrozen)
+  for (const { device, told } of awake) assert.deepEqual([visibleOf(device), told], Array(2).fill(awake[0]?.told))
+}
+
+function loseNetwork({ network, machines }: TestBrowser): void {
+  network.at = undefined
+  machines.all[0]?.copy?.close()
+}
+
+test('a page is told of its own write at once, and of every change in another tab', () => {
+  const [browser, first, second] = begin()
+  for (const tab of [first, second]) {
+    put(tab, tab === first ? 'YQ==' : 'Yg==')
+    assert.equal(tab.told, visibleOf(tab.device))
+    settle(browser)
+  }
+  loseNetwork(browser)
+  settle(browser)
+  assert.deepEqual([second.device.state.isOnline, second.device.trouble], [false, 'this copy is closing'])
+  like(second)
+  browser.open()
+  settle(browser, 20)
+})
+
+test('tabs that all are well say little, and the lead stays where it is', () => {
+  const [browser, first, second] = begin()
+  loseNetwork(browser)
+  like(second)
+  browser.run(1_000)
+  browser.said.length = 0
+  browser.run(60_000)
+  const asked = browser.said.filter(({ type }) => type === 'who-leads').length
+  assert.ok(asked > 0 && asked <= 12 && browser.said.length <= 40, `${asked} of ${browser.said.length}`)
+  assert.ok(!second.holds().includes('stream') && !browser.said.some(({ type }) => type === 'write'))
+  assert.deepEqual(new Set(browser.said.flatMap((one) => (one.type === 'leads' ? [one.term] : []))), new Set([1]))
+  assert.equal(first.device.unsent, 1)
+})
+
+test('a refused write is shown in all tabs, and any of them dismisses it', () => {
+  for (const place of [0, 1]) {
+    const [browser, , second] = begin()
+    browser.refuses = 'YQ=='
+    const number = put(second, 'YQ==')
+    settle(browser)
+    const outcome = second.device.outcomeOf(number)
+    assert.ok(typeof outcome === 'object' && outcome.why === 'not yours')
+    browser.open()
+    settle(browser)
+    browser.tabs[place]?.device.dismiss(outcome.id)
+    assert.equal(browser.tabs[place]?.device.state.refused.size, 0)
+    settle(browser)
+    assert.deepEqual([second.device.state.refused.size, second.device.shown(TITLE).values], [0, []])
+  }
+})
+
+test('any tab can ask for a connection', () => {
+  for (const place of [0, 1]) {
+    const [browser] = begin()
+    loseNetwork(browser)
+    browser.run(5_000)
+    browser.machines.restart(0)
+    browser.network.at = 0
+    browser.run(20)
+    browser.tabs[place]?.device.connect()
+    settle(browser, 20)
+    assert.equal(browser.tabs[place]?.device.state.isOnline, true)
+  }
+})
+
+test('a tab that sleeps or closes passes the lead on at once, and a closed one holds nothing', () => {
+  for (const end of ['sleep', 'close']) {
+    const [browser, first, second] = begin()
+    if (end === 'sleep') first.freeze(true)
+    else first.device.close(() => undefined)
+    browser.run(100)
+    assert.deepEqual([leads(first), leads(second)], [false, true])
+    if (end === 'close') assert.deepEqual(first.holds(), [])
+    put(second, 'YQ==')
+    browser.run(100)
+    first.thaw()
+    if (end === 'sleep') settle(browser)
+    second.device.close(() => undefined)
+    browser.run(100)
+    assert.deepEqual([leads(first), second.holds()], [end === 'sleep', []])
+  }
+})
+
+test('a tab that sleeps or is closed does not get the lock, so that one which is awake leads at once', () => {
+  for (const end of ['sleep', 'close'])
+    for (let ms = 0; ms < 12; ms += 0.5) {
+      const [browser, first, second] = begin()
+      const third = browser.open()
+      first.kill()
+      browser.run(ms)
+      if (end === 'sleep') second.freeze(true)
+      else second.device.close(() => undefined)
+      browser.run(50)
+      second.thaw()
+      browser.run(50)
+      assert.deepEqual([leads(second), leads(third)], [false, true], `${end} after ${ms} ms`)
+    }
+})
+
+test('a closed tab stores no write, and can be closed again', () => {
+  const [browser, , second] = begin()
+  const told: unknown[] = []
+  for (let i = 0; i < 2; i++) {
+    second.device.close(() => told.push('closed'))
+    like(second, (isStored) => told.push(isStored))
+  }
+  browser.run(10_000)
+  assert.deepEqual([told, likesAtServer(browser)], [['closed', false, 'closed', false], 0])
+})
+
+test('if the storage is full, every tab says so, and what they write is sent once', () => {
+  const [browser, first, second] = begin()
+  browser.storage.isFull = true
+  const told: boolean[] = []
+  for (const tab of [first, second]) like(tab, (isStored) => told.push(isStored))
+  settle(browser, 1_000)
+  assert.deepEqual([told, second.device.state.hasFailed, likesAtServer(browser)], [[false, false], true, 2])
+  first.freeze(true)
+  browser.run(1_000)
+  assert.deepEqual([leads(first), leads(second)], [true, false], 'what only its memory has stays with the first tab')
+})
+
+test('what only the memory of the leading tab has is not lost if another one takes the lead', () => {
+  const [browser, first, second] = begin()
+  loseNetwork(browser)
+  browser.storage.isFull = true
+  for (const value of ['YQ==', 'Yg==']) put(first, value)
+  like(second)
+  browser.run(100)
+  first.freeze()
+  browser.storage.isFull = false
+  browser.run(15_000)
+  first.thaw()
+  browser.machines.restart(0)
+  browser.network.at = 0
+  settle(browser, 40_000)
+  const texts = heldAt(browser.machines, 0, TITLE).map(({ bytes }) => String.fromCharCode(...bytes))
+  assert.deepEqual([texts, likesAtServer(browser), first.device.unsent], [['b'], 1, 0])
+})
+
+test('a tab whose storage does not open says so and tries again, unless it is to close', () => {
+  for (const isClosing of [false, true]) {
+    const [browser, first, second] = begin()
+    browser.storage.isUnreadable = true
+    first.kill()
+    const told: unknown[] = []
+    like(second, (isStored) => told.push(isStored))
+    if (isClosing) second.device.close(() => told.push('closed'))
+    settle(browser, 1_000)
+    assert.match(second.device.trouble ?? '', /does not open the storage/)
+    assert.deepEqual([second.device.state.isOnline, told.splice(0)], [false, isClosing ? [false, 'closed'] : []])
+    second.isVisible = false
+    browser.storage.isUnreadable = false
+    browser.run(6_000)
+    assert.deepEqual([told, likesAtServer(browser)], isClosing ? [[], 0] : [[true], 1])
+  }
+})
+
+test('when one tab deletes everything, the others tell their programs, give up their writes, and hold nothing', () => {
+  for (const place of [0, 1]) {
+    const [browser, first, second] = begin()
+    const [deleting, other] = place === 0 ? [first, second] : [second, first]
+    put(first, 'YQ==')
+    browser.run(100)
+    const told: boolean[] = []
+    deleting.device.close(() => undefined, true)
+    browser.run(0.9)
+    like(other, (isStored) => told.push(isStored))
+    browser.run(20_000)
+    assert.deepEqual([told, other.told, other.device.state.isOnline], [[false], visibleOf(other.device), false])
+    assert.deepEqual([other.holds(), deleting.holds(), other.device.cellsOf('')], [[], [], []])
+  }
+})
+
+test('what a tab says that has led before the present one is ignored', () => {
+  const [browser, first, second] = begin()
+  const third = browser.open()
+  first.kill()
+  browser.run(100)
+  const say = browser.play(() => undefined)
+  const cell = JSON.stringify([{ name: '4/1', value: 'YQ==', timeMs: 1, sum: '0' }])
+  say({ type: 'changed', term: 1, changes: [[`cell ${TITLE}`, cell]], isStored: true })
+  say({ type: 'leads', term: 1, isOnline: false, hasFailed: true, trouble: 'old', taken: [] })
+  settle(browser)
+  assert.deepEqual([leads(second), third.device.trouble, third.device.cellsOf('')], [true, undefined, []])
+})
