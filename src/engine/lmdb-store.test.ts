@@ -9,15 +9,16 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setImmediate as immediate } from 'node:timers/promises'
 import type { Result } from '../base/index.ts'
-import { err, failure, ok, text, utf8 } from '../base/index.ts'
-import type { DiskFile, World } from '../world/index.ts'
+import { text, utf8 } from '../base/index.ts'
+import type { World } from '../world/index.ts'
 import { openNodeWorld } from '../world/node/index.ts'
 import { TREES } from './lmdb-databases.ts'
-import { checkFile } from './lmdb-file.ts'
+import { verdictOn } from './lmdb-image.testkit.ts'
 import { HEADER_BYTES, OVERFLOW, PAGE_BYTES } from './lmdb-pages.ts'
 import { writeInTurn } from './lmdb-writer.ts'
 import { openLmdbStore } from './lmdb.ts'
 import { FIRST_DATA_SLOT, type Store } from './store.ts'
+import { HEAD_BYTES } from './types.ts'
 
 const SLOT = FIRST_DATA_SLOT
 const keyOf = (i: number): Uint8Array => utf8(`key${String(i).padStart(5, '0')}`)
@@ -72,6 +73,24 @@ test('one read returns as many pairs and bytes as were asked for, in either dire
       reverse ? 0 : 1,
     )
   }
+  const plain = { reverse: false, exclusive: false, limit: 100 }
+  for (const headsOnly of [false, true]) {
+    const some = store.read(SLOT, keyOf(3), { ...plain, exclusive: true, until: keyOf(6), headsOnly })
+    assert.deepEqual(
+      some.map(({ key, value }) => [text(key), String(value.length)]),
+      [4, 5].map((i) => [text(keyOf(i)), String(headsOnly ? HEAD_BYTES : 10_000)]),
+    )
+    assert.deepEqual(store.read(SLOT, new Uint8Array(0), { ...plain, reverse: true, headsOnly }), [])
+  }
+  const longest = new Uint8Array(store.maxKeyBytes).fill(1)
+  await told<void>((done) => store.commit((transaction) => transaction.put(SLOT + 1, longest, longest), done))
+  for (const from of [longest, Uint8Array.of(...longest, 0)])
+    for (const reverse of [false, true])
+      for (const exclusive of [false, true]) {
+        const until = reverse ? {} : { until: new Uint8Array(2_048).fill(255) }
+        const { length } = store.read(SLOT + 1, from, { ...plain, reverse, exclusive, ...until })
+        assert.equal(length === 1, from === longest ? !exclusive : reverse)
+      }
   // No key is as long as this one, so the pairs before it are those before its beginning.
   const tooLong = new Uint8Array(3_000).fill(200)
   assert.equal(store.read(SLOT, tooLong, { reverse: true, exclusive: true, limit: 100 }).length, 50)
@@ -153,22 +172,6 @@ test('the library writes one transaction at a time, also if it begins one while 
   )
 })
 
-/** Checks a file that is only in memory, as a start does. */
-function problemOf(bytes: Uint8Array, { checksum }: World): string | undefined {
-  const file = {
-    path: 'data.mdb',
-    size: (done) => done(ok(bytes.length)),
-    read: (offset, length, done) => done(ok(bytes.slice(offset, offset + length))),
-    close: (done) => done(ok()),
-  } as Partial<DiskFile> as DiskFile
-  const disk = { open: (_path: string, _options: object, done: (opened: Result<DiskFile>) => void) => done(ok(file)) }
-  let result: Result<void> = err(failure('internal', 'the check does not end'))
-  checkFile({ disk, checksum } as unknown as World, file.path, TREES, Number.POSITIVE_INFINITY, (checked) => {
-    result = checked
-  })
-  return result.ok ? undefined : result.error.code
-}
-
 test('a start notices nearly every changed byte of keys and values, wherever they are in the file', async (context) => {
   const { world, directory, open } = bench(context)
   const store = await open()
@@ -178,7 +181,8 @@ test('a start notices nearly every changed byte of keys and values, wherever the
   await told<void>((done) => store.close(done))
   const name = readdirSync(directory).find((one) => one.startsWith('data-') && one.endsWith('.mdb'))
   const sound = new Uint8Array(readFileSync(join(directory, name ?? '')))
-  assert.equal(problemOf(sound, world), undefined)
+  const isSound = (): boolean => verdictOn(sound, { trees: TREES, checksum: world.checksum }) === 'sound'
+  assert.ok(isSound())
   const view = new DataView(sound.buffer)
   const kinds = new Map<number, { noticed: number; passed: number }>()
   for (let page = 2; page < sound.length / PAGE_BYTES; page++) {
@@ -192,7 +196,7 @@ test('a start notices nearly every changed byte of keys and values, wherever the
     for (const part of [0, 0.3, 0.7, 0.95]) {
       const place = at + from + Math.floor(part * (PAGE_BYTES - from))
       sound[place] = (sound[place] as number) ^ 0x41
-      if (problemOf(sound, world) === undefined) counts.passed++
+      if (isSound()) counts.passed++
       else counts.noticed++
       sound[place] = sound[place] ^ 0x41
     }

@@ -21,7 +21,8 @@ const nameOf = (group: number): string => `g${String(group).padStart(2, '0')}`
 
 /** Each group has two keys whose values say which step wrote them, or nothing. */
 async function run(steps: readonly Step[]): Promise<void> {
-  const bench = await layeredBench('restores', createTestDisk('restores'))
+  const disk = createTestDisk('restores')
+  const bench = await layeredBench('restores', disk)
   let engine: Engine = await opened(bench, { checkpointDelayMs: 3 })
   const held = new Map<number, string>()
   const staged = new Map<number, { readonly restore: EngineRestore; readonly value: string }>()
@@ -70,6 +71,11 @@ async function run(steps: readonly Step[]): Promise<void> {
   for (const { restore } of staged.values()) restore.abort()
   await bench.pass(1000)
   check(steps.length)
+  const stored = disk.pairsInSlots().reduce((sum, count) => sum + count)
+  assert.equal(stored, 2 * held.size, 'what no reader finds is removed from the store')
+  const { commits } = disk.counts
+  await bench.pass(1000)
+  assert.equal(disk.counts.commits, commits, 'the cleaning ends')
   await bench.end()
 }
 
@@ -97,5 +103,27 @@ test('a restore keeps its pairs if it begins while a full disk delays the emptyi
   await settled<void>(bench, (done) => staged.commit(logIndex(3), done))
   await bench.pass(1_000)
   assert.equal(list(engine), 'a=1 b=newest')
+  await bench.end()
+})
+
+test('a restore keeps its pairs if another one in the same slot is given up', async () => {
+  const disk = createTestDisk('shared')
+  const bench = await layeredBench('shared', disk)
+  const engine = await opened(bench)
+  const first = engine.openRestore(G2, utf8('a'), utf8('b'))
+  for (const [i, name] of ['c', 'd', 'e', 'f', 'g'].entries()) await restore(bench, engine, name, `${name}~`, {}, i + 1)
+  const second = engine.openRestore(G1, utf8('m'), utf8('n'))
+  // Such values go to the store at once.
+  for (const [staged, key] of [
+    [first, 'a'],
+    [second, 'm'],
+  ] as const)
+    staged.add(utf8(key), new Uint8Array(1_100_000))
+  await bench.pass(100)
+  assert.equal(Math.max(...disk.pairsInSlots()), 2)
+  first.abort()
+  await bench.pass(100)
+  await settled<void>(bench, (done) => second.commit(logIndex(9), done))
+  assert.deepEqual([engine.get(utf8('m'))?.length, Math.max(...disk.pairsInSlots())], [1_100_000, 1])
   await bench.end()
 })

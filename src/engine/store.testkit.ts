@@ -2,11 +2,11 @@
  * A store for tests. Its slots are in memory and outlive the simulated process, its commits take simulated time, and
  * its disk can be full. After a crash, the running commits have taken effect up to a random one.
  */
-import { compareBytes, EMPTY, err, failure, ok, type Result } from '../base/index.ts'
+import { compareBytes, EMPTY, err, failure, invariant, ok, type Result } from '../base/index.ts'
 import { drawsOf, type Seed } from '../lab/index.ts'
 import type { World } from '../world/index.ts'
 import { OrderedMap } from './ordered-map.ts'
-import type { Pair, ReadOptions, Store, StoreView } from './store.ts'
+import { FIRST_DATA_SLOT, type Pair, type ReadOptions, type Store, type StoreView } from './store.ts'
 
 const SLOTS = 8
 const TOP = new Uint8Array(64).fill(255)
@@ -21,6 +21,12 @@ export type TestDisk = {
   readonly largestCommit: number
   /** The largest size of the values that one read has returned. */
   readonly largestReadBytes: number
+  /** Counts what the store was asked since the disk was made. */
+  readonly counts: { commits: number; reads: number; pairsRead: number; largestCommitBytes: number }
+  /** Returns the number of pairs in each slot for data, also of those that no reader finds. */
+  pairsInSlots(): readonly number[]
+  /** The number of views that are open. */
+  views: number
   /** Opens the store again. The one before must have been closed, or ended by `crash`. */
   open(world: World): Store
   crash(): void
@@ -38,6 +44,9 @@ export function createTestDisk(seed: Seed): TestDisk {
   const disk: TestDisk = {
     full: false,
     commitMs: 1,
+    counts: { commits: 0, reads: 0, pairsRead: 0, largestCommitBytes: 0 },
+    pairsInSlots: () => slots.slice(FIRST_DATA_SLOT).map(({ size }) => size),
+    views: 0,
     get largestCommit() {
       return largestCommit
     },
@@ -80,10 +89,13 @@ export function createTestDisk(seed: Seed): TestDisk {
           const pairs = readRun(of(view)[slot] as OrderedMap<Uint8Array>, from, options)
           const sizeBytes = pairs.reduce((sum, { value }) => sum + value.length, 0)
           largestReadBytes = Math.max(largestReadBytes, sizeBytes)
+          disk.counts.reads++
+          disk.counts.pairsRead += pairs.length
           return pairs
         },
         pin() {
-          const view: StoreView = { close: () => void views.delete(view) }
+          const view: StoreView = { close: () => void (views.delete(view) && disk.views--) }
+          disk.views++
           views.set(
             view,
             slots.map((slot) => slot.snapshot()),
@@ -93,12 +105,19 @@ export function createTestDisk(seed: Seed): TestDisk {
         commit(write, done) {
           const steps: (() => void)[] = []
           const at = (slot: number): OrderedMap<Uint8Array> => slots[slot] as OrderedMap<Uint8Array>
+          let sizeBytes = 0
+          invariant(life === mine, 'commit-after-close')
           write({
-            put: (slot, key, value) => void steps.push(() => at(slot).set(key, value)),
+            put(slot, key, value) {
+              sizeBytes += value.length
+              steps.push(() => at(slot).set(key, value))
+            },
             remove: (slot, key) => void steps.push(() => void at(slot).delete(key)),
             clear: (slot) => void steps.push(() => void (slots[slot] = new OrderedMap())),
           })
           largestCommit = Math.max(largestCommit, steps.length)
+          disk.counts.commits++
+          disk.counts.largestCommitBytes = Math.max(disk.counts.largestCommitBytes, sizeBytes)
           const apply = (): void => {
             for (const step of steps) step()
           }
@@ -108,6 +127,7 @@ export function createTestDisk(seed: Seed): TestDisk {
         inUseBytes: () => 4096,
         compact: (done) => world.endOfTurn(() => done(ok())),
         close(done) {
+          invariant(underWay.length === 0, 'close-during-commit')
           life++
           world.endOfTurn(() => done(ok()))
         },
