@@ -50,8 +50,9 @@ function closeAfter(turns: number, keepEntries: number): boolean {
     batches = machine.strain.batches
     machines.onSent = ({ from }) => assert.notEqual(from, machine.id, 'a closed copy sends something')
   }
-  for (let i = 0; left >= 0; i++) {
-    if (i % 4 === 0) callAll(copy, expect, () => left < 0)
+  const isClosed = (): boolean => left < 0
+  for (let i = 0; !isClosed(); i++) {
+    if (i % 4 === 0) callAll(copy, expect, isClosed)
     else put(machine, 'busy')
     machines.run(0.6)
   }

@@ -41,8 +41,8 @@ test('a restart gives a value ten seconds more at most, and never less', () => {
 
 test('a value from a peer ends a second later than there, and peers are told how long it has left', () => {
   const change = changeOf(1, 'a')
-  const { key, held } = cellWith('a')
-  const cells = [{ key, held: held.map((one) => ({ ...one, endsMs: 5_000 })) }, cellWith('b', 2)]
+  const value = { dot: change.dot, timeMs: 1, bytes: new Uint8Array(0), shares: [], endsMs: 5_000 }
+  const cells = [{ key: change.cell, held: [value] }, cellWith('b', 2)]
   const effect = { type: 'put', timeMs: 1, bytes: new Uint8Array(0), endsMs: 5_000 } as const
   const messages: readonly CausalMessage[] = [
     { type: 'changes', changes: [{ ...change, effect }, changeOf(2, 'b')] },

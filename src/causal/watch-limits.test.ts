@@ -24,11 +24,13 @@ function watch({ copy }: Solo, beginnings: readonly string[], spec: Partial<Watc
   const told = (): readonly string[] =>
     news
       .splice(0)
-      .flatMap(({ isReset, cells, vector }) => [
-        ...(isReset ? ['reset'] : []),
-        ...cells.map(({ key }) => text(placeOfCell(key)?.name ?? key)),
-        ...(vector === undefined ? [] : ['whole']),
-      ])
+      .flatMap(({ isReset, cells, vector }) =>
+        [
+          isReset ? ['reset'] : [],
+          cells.map(({ key }) => text(placeOfCell(key)?.name ?? key)),
+          vector === undefined ? [] : ['whole'],
+        ].flat(),
+      )
   const own: Watch = { ...opened.value, hasRoom: true, news, told }
   return own
 }

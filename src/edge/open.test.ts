@@ -228,7 +228,10 @@ test('closing keeps what is unsent, forgetting refuses to lose it unless it is f
       await answer({ results: [{ run: '5', number: '1' }] })
     }
     let isClosed = false
-    store.close = (done) => void ((isClosed = true) && done())
+    store.close = (done) => {
+      isClosed = true
+      done()
+    }
     await (end === 'close' ? edge.close() : edge.forget(end === 'force' ? { force: true } : undefined))
     assert.throws(() => edge.register('a').put('late'), { ...INVALID, message: /was closed/ })
     assert.deepEqual([isClosed, calls[0]?.isEnded, store.records.size > 0], [true, true, end === 'close'])

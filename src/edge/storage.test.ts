@@ -83,7 +83,9 @@ test('whatever fails while a device returns to its store, each addition is store
         const sumOf = (writes: Iterable<{ readonly amount: string }>): number =>
           Array.from(writes).reduce((sum, { amount }) => sum + Number(amount), 0)
         assert.equal(stage.device.state.hasFailed, health === 'broken', story)
-        const stored = Number(play({ ...createTestStore(), load: store.load }, false).device.shown(LIKES).sum)
+        const stored = Number(
+          play({ ...createTestStore(), load: (done) => store.load(done) }, false).device.shown(LIKES).sum,
+        )
         const handedBack = sumOf(Array.from(stage.device.state.refused.values(), ({ write }) => write))
         stage.changeNetwork()
         stage.hear({})

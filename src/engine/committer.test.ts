@@ -12,12 +12,19 @@ function begin(count: number) {
   const { world } = simulation.process('a')
   const running: Done<void>[] = []
   const [given, told] = [[] as number[], [] as unknown[]]
-  let turns = 0
+  let isNewTurn = false
+  let asked = 0
   const endOfTurn = (then: () => void): void => {
-    assert.equal(++turns, 1, 'two commits share a turn')
-    world.endOfTurn(() => void (turns-- && then()))
+    assert.equal(++asked, 1, 'two steps wait for the end of the same turn')
+    world.endOfTurn(() => {
+      asked--
+      isNewTurn = true
+      then()
+    })
   }
   const commit: Store['commit'] = (write, done) => {
+    assert.ok(isNewTurn, 'two commits share a turn')
+    isNewTurn = false
     write({} as StoreTransaction)
     running.push(done)
   }

@@ -46,7 +46,12 @@ export const pair = (key: string, sizeBytes = 3): Node => small(utf8(key), summe
 export const leaf = (...nodes: readonly Node[]): Page => ({ kind: LEAF, nodes })
 export const branch = (...below: readonly (readonly [key: string | Uint8Array, page: number])[]): Page => ({
   kind: BRANCH,
-  nodes: below.map(([key, first]) => ({ ...small(typeof key === 'string' ? utf8(key) : key, numbers()), first })),
+  nodes: below.map(([key, first]) => ({
+    key: typeof key === 'string' ? utf8(key) : key,
+    first,
+    flags: 0,
+    data: numbers(),
+  })),
 })
 export const large = (key: Uint8Array, first: number, page: number, pages: number): Node => ({
   ...small(key, numbers(page, 7, pages), BIG),
