@@ -35,6 +35,7 @@ const isApart = ({ status, contentType }: Pick<Answer, 'status' | 'contentType'>
 export function replying(world: World, { method, path }: HttpRequest, out: HttpOutput): Answering {
   const requestId = toHex(world.random.bytes(8)).toUpperCase()
   let sending: Sending | undefined
+  let isStopped = false
   return {
     reply(answer) {
       const reply: Answer = answer.ok ? answer.value : errorAnswer(answer.error, path.replace(/\?.*$/, ''), requestId)
@@ -47,6 +48,8 @@ export function replying(world: World, { method, path }: HttpRequest, out: HttpO
       ] as const
       const fields = method === 'OPTIONS' ? own : [...own, ...forPages(own)]
       if (reply.content !== undefined) {
+        // If the client has gone before its answer, the content would be read for nobody.
+        if (isStopped) return reply.content.close()
         out.begin({ ...reply, fields })
         sending = sendContent(world, reply.content, out)
         return
@@ -58,7 +61,10 @@ export function replying(world: World, { method, path }: HttpRequest, out: HttpO
       })
     },
     onWritable: () => sending?.onWritable(),
-    stop: () => sending?.stop(),
+    stop() {
+      isStopped = true
+      sending?.stop()
+    },
   }
 }
 
