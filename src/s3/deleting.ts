@@ -10,7 +10,7 @@ import type { Context } from './service-types.ts'
 import { NULL_VERSION } from './versions/names.ts'
 import { removeVersion } from './versions/removing.ts'
 import { PLAIN } from './versions/writing.ts'
-import type { Written } from './writing.ts'
+import { changePlain, KEPT, type Written } from './writing.ts'
 
 const CONDITION_ON_VERSION = problem(
   'NotImplemented',
@@ -29,7 +29,10 @@ export function deleteOne(
   return removeVersion(context, ask, { version }, (removed) => {
     if (removed !== PLAIN) return done(removed)
     // The only version that an object has in such a bucket is called `null`.
-    if (version === NULL_VERSION) return deleteOne(context, ask, undefined, done)
-    return done(ok({ isNew: false }))
+    if (version !== NULL_VERSION) return done(ok({ isNew: false }))
+    // If versions are switched on just now, a deletion without a version would leave this one, and hide newer ones.
+    return changePlain(context, { ask, isDone: () => false }, (deleted) =>
+      deleted === KEPT ? deleteOne(context, ask, version, done) : done(deleted),
+    )
   })
 }
