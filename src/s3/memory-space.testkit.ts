@@ -44,7 +44,7 @@ export const knowsVersions = (): Pick<Context, 'kept' | 'lines' | 'rules' | 'day
 })
 
 type Stored = Pick<KeyValue, 'value' | 'createRevision' | 'modRevision' | 'version'>
-type Fate = 'answered' | 'lost before' | 'lost after'
+export type Fate = 'answered' | 'lost before' | 'lost after'
 
 const LOST = problem('ServiceUnavailable', 'lost')
 
@@ -83,10 +83,22 @@ export class MemorySpace {
 
   /** Returns a new blob that no transaction keeps yet. */
   blob(sizeBytes = 9): WrittenBlob {
-    const blob = { shard: 0, id: toHex(Uint8Array.from({ length: 16 }, (_, i) => (i === 0 ? this.#drawn : 0))) }
+    const blob = {
+      shard: 0,
+      id: toHex(Uint8Array.from({ length: 16 }, (_, i) => (i < 2 ? this.#drawn >> (8 * i) : 0))),
+    }
     this.#drawn++
     this.#put(latin1(blobKey(blob)), new Uint8Array())
     return { ...blob, sizeBytes, copies: [], shardRevision: this.#kvs.get(latin1(shardKey(0)))?.modRevision ?? 0 }
+  }
+
+  /** Returns another space with the same records, so that many trials can begin with them. */
+  copy(): MemorySpace {
+    const other = new MemorySpace()
+    for (const [key, stored] of this.#kvs) other.#kvs.set(key, stored)
+    other.#revision = this.#revision
+    other.#drawn = this.#drawn
+    return other
   }
 
   get waiting(): number {
@@ -161,7 +173,7 @@ export class MemorySpace {
     const succeeded = compare.every((one) => this.#holds(one))
     this.#revision++
     const responses = (succeeded ? success : failure).flatMap((operation) => this.#run(operation))
-    return { succeeded, responses }
+    return { header: { clusterId: 1n, memberId: 1n, raftTerm: 1, revision: this.#revision }, succeeded, responses }
   }
 
   #run(operation: RequestOp): { readonly type: 'range'; readonly range: RangeResponse }[] {
