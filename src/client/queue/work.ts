@@ -173,6 +173,11 @@ function isClosed(error: unknown): boolean {
   return error instanceof SkeinError && error.code === 'connection-lost' && !error.retryable
 }
 
+/** A lease ends with this code only if the application has closed its client, and so knows that its work ends. */
+function endedByClosing({ lease: { signal } }: Hold): boolean {
+  return signal.reason instanceof SkeinError && signal.reason.code === 'connection-lost'
+}
+
 /**
  * The jobs that a worker has just done: their number, the time that they took, and the number of operations that end
  * them.
@@ -229,7 +234,7 @@ async function workAtOne(work: Work, session: Session, hold: Hold): Promise<Fini
     // The function may have ended the job itself, or the time limit was reached before.
     if (hold.overtime !== undefined) return undefined
     // What the function returned is not written, so the application has to hear of it.
-    if (hold.isLost() && !isClosed(hold.lease.signal.reason)) onError?.(lost(hold.job.key), hold.job.key)
+    if (hold.isLost() && !endedByClosing(hold)) onError?.(lost(hold.job.key), hold.job.key)
     if (hold.isOver()) return undefined
     if (outcome !== LATE) return { hold, operations: operationsIn(outcome) }
     const reason = await interrupt(session, hold)
