@@ -5,17 +5,9 @@
 import assert from 'node:assert/strict'
 import { messageOf } from '../../base/index.ts'
 import { codeOf } from '../../base/refusals.testkit.ts'
-import type { Client } from '../index.ts'
-import { codecs, connectClient } from '../index.ts'
-import type { Scene } from '../simulated.testkit.ts'
+import { connectClient } from '../index.ts'
 import { story } from '../simulated.testkit.ts'
-
-function bothWays(name: string, tell: (scene: Scene) => Promise<void>): void {
-  story(`${name}, if servers choose`, tell)
-  story(`${name}, if clients choose`, tell, { beginsAsOlder: true })
-}
-
-const queueOf = (client: Client) => client.queue('q', codecs.text)
+import { bothWays, queueOf } from './workers.testkit.ts'
 
 bothWays('a job is begun although the answer was lost by which a worker got it', async (scene) => {
   const { simulation, cluster, clients } = scene
