@@ -43,8 +43,8 @@ export class WatchGroup<W extends { readonly range: WatchedRange }> {
     else known.watchers.add(watcher)
   }
 
-  delete(watcher: W): boolean {
-    if (!this.#all.delete(watcher)) return false
+  delete(watcher: W): void {
+    if (!this.#all.delete(watcher)) return
     const { key, rangeEnd } = watcher.range
     if (rangeEnd.length === 0) {
       deleteFrom(this.#keys, latin1(key), watcher)
@@ -60,7 +60,6 @@ export class WatchGroup<W extends { readonly range: WatchedRange }> {
       known?.watchers.delete(watcher)
       if (known?.watchers.size === 0) this.#ranges.delete(name)
     }
-    return true
   }
 
   /** Visits each watcher whose range contains `key` once. */
