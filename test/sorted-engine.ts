@@ -11,10 +11,13 @@ export interface SortedEngine extends EngineReader {
   readonly writer: EngineWriter
   /** All pairs in key order. */
   readonly pairs: readonly Pair[]
+  /** How many cursors were opened and not closed. In lmdb each of them would keep old pages from being used again. */
+  readonly openCursors: () => number
 }
 
 export function createSortedEngine(): SortedEngine {
   const pairs: Pair[] = []
+  let openCursors = 0
 
   /** Returns the first position whose key is at or after `key`. */
   const find = (key: Uint8Array): number => {
@@ -35,9 +38,12 @@ export function createSortedEngine(): SortedEngine {
   const scan = (start: Uint8Array, end: Uint8Array, reverse: boolean): EngineCursor => {
     let current: Pair | undefined
     let began = false
+    let isOpen = true
+    openCursors++
     const settle = (at: number): boolean => {
       const pair = pairs[at]
-      const inside = pair !== undefined && compareBytes(pair.key, start) >= 0 && compareBytes(pair.key, end) < 0
+      const inside =
+        isOpen && pair !== undefined && compareBytes(pair.key, start) >= 0 && compareBytes(pair.key, end) < 0
       current = inside ? pair : undefined
       return inside
     }
@@ -63,7 +69,10 @@ export function createSortedEngine(): SortedEngine {
       get value() {
         return (current as Pair).value
       },
-      close() {},
+      close() {
+        if (isOpen) openCursors--
+        isOpen = false
+      },
     }
   }
 
@@ -78,6 +87,7 @@ export function createSortedEngine(): SortedEngine {
 
   return {
     pairs,
+    openCursors: () => openCursors,
     get(key) {
       const at = find(key)
       return holds(at, key) ? (pairs[at] as Pair).value : undefined

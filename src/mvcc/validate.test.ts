@@ -5,9 +5,11 @@ import { utf8 } from '../base/index.ts'
 import { txnRequest } from '../../test/mvcc-requests.ts'
 import type { TakeRequest } from '../messages/index.ts'
 import { MAX_KEY_BYTES } from './keys.ts'
-import { MAX_LEASE_TTL, MAX_TAKEN } from './limits.ts'
+import { MAX_TAKEN } from './limits.ts'
 import { validateTxn } from './validate.ts'
 
+/** This is etcd's limit, in seconds. */
+const MAX_LEASE_TTL = 9_000_000_000
 const TAKE: TakeRequest = { queue: utf8('mails'), lease: 7n, mark: 'worker-1', most: 1, spare: 0, ttl: 0 }
 
 const codeOf = (change: Partial<TakeRequest>): string => {

@@ -237,3 +237,39 @@ test('the pair before a change is the one from before its transaction, however l
   it.hub.turn()
   assert.deepEqual(before, [undefined, large, 'small', large, undefined])
 })
+
+test('the hub asks for a turn whenever a stream has something to hear, and each question is answered once', () => {
+  const it = subject()
+  const told: string[] = []
+  let takes = true
+  const sink = sinkInto(told)
+  const stream = it.hub.open({ ...sink, onEvents: (...events) => sink.onEvents(...events) && takes })
+  /** Returns what the turns tell that the step asks for. */
+  const after = (step: () => unknown): readonly string[] => {
+    it.wakes = 0
+    step()
+    if (it.wakes > 0) while (it.hub.turn());
+    return told.splice(0)
+  }
+  const closed = it.hub.open(sink)
+  it.put('a')
+  assert.deepEqual(
+    after(() => stream.create(spec('a', { startRevision: 2 }))),
+    ['0:a@2'],
+  )
+  assert.deepEqual(
+    after(() => [stream.whenSynced(), closed.whenSynced(), closed.close()]),
+    ['synced 2'],
+  )
+  takes = false
+  for (let i = 0; i < 2; i++) {
+    it.put('a')
+    it.hub.turn()
+  }
+  assert.deepEqual([after(() => stream.whenSynced()), stream.isSynced(0)], [['0:a@3'], false])
+  assert.deepEqual(it.hub.stats(), { watchers: 1, behind: 1, streams: 1, pending: 0, sent: 2, puts: 3, deletes: 0 })
+  takes = true
+  assert.deepEqual([after(() => stream.resume()), stream.isSynced(0)], [['0:a@4', 'synced 4'], true])
+  it.hub.turn()
+  assert.deepEqual([told, stream.cancel(0), stream.cancel(0), it.hub.stats().watchers], [[], true, false, 0])
+})
