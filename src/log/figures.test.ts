@@ -1,0 +1,145 @@
+/** What a log tells about itself, and how much it reads, writes and keeps for its work. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { logIndex, type Result } from '../base/index.ts'
+import type { World } from '../world/index.ts'
+import type { LogEntry } from './index.ts'
+import { base, counting, type Counts, entries, G1, G2, readAll, Rig } from './log.testkit.ts'
+
+function begun(options: ConstructorParameters<typeof Rig>[1] = {}): { readonly rig: Rig; readonly counts: Counts } {
+  const rig = new Rig('figures', options)
+  const counts: Counts = { writes: 0, datasyncs: 0, bytes: 0 }
+  rig.open(counting(rig.machine.world, counts))
+  rig.append([G1, G2].map((group) => ({ group, base: base(0, 0) })))
+  return { rig, counts }
+}
+
+test('the figures of a log are those of its disk, also after a restart', () => {
+  const { rig, counts } = begun({ segmentBytes: 16_384 })
+  const sameFiles = (): void => {
+    const { sizeBytes, segments, waitingBytes } = rig.log.stats()
+    const sizes = rig.files().map((name) => rig.content(name).length)
+    assert.deepEqual([sizeBytes, segments, waitingBytes], [sizes.reduce((sum, one) => sum + one), sizes.length, 0])
+  }
+  for (let index = 1; index < 20; index += 2) {
+    rig.log.append([{ group: G1, entries: entries(index, index + 1, 1, 2_000) }], () => {})
+    assert.equal(rig.log.stats().waitingBytes, 21 + 2 * 2_013)
+    for (const to of [index - 5, index - 4]) if (to > 0) rig.log.compact(G1, base(to, 1))
+    rig.rest(200)
+    sameFiles()
+  }
+  const { syncs, batches, syncSeconds, batchBytes, batchEntries, entries: count } = rig.log.stats()
+  assert.deepEqual([syncs, batches, count, batchEntries.sum], [counts.datasyncs, counts.writes, 20, 20])
+  assert.deepEqual([batchBytes.count, batchEntries.count], [syncSeconds.count, syncSeconds.count])
+  assert.ok(batchBytes.sum > 40_000 && batchBytes.sum < counts.bytes && syncSeconds.sum > 0 && syncSeconds.sum < 1)
+  rig.close()
+  rig.open()
+  sameFiles()
+})
+
+test('a write that takes more than a second is told, and measured in seconds', () => {
+  const rig = new Rig('slow')
+  let aheadMs = 0
+  const { world } = rig.machine
+  const clock: World['clock'] = {
+    wallMs: () => world.clock.wallMs(),
+    monotonicMs: () => world.clock.monotonicMs() + aheadMs,
+    setTimer: (ms, run) => world.clock.setTimer(ms, run),
+  }
+  rig.open({ ...world, clock })
+  rig.append([{ group: G1, base: base(0, 0) }])
+  for (const [takesMs, told] of [
+    [900, []],
+    [1_100, ['slow-sync']],
+  ] as const) {
+    rig.machine.disk.fault = (operation) => void (operation === 'write' && (aheadMs += takesMs))
+    rig.append([{ group: G1, entries: entries(1, 1, 1) }])
+    assert.deepEqual(rig.logged, told)
+  }
+  assert.equal(Math.floor(rig.log.stats().syncSeconds.sum), 2)
+})
+
+test('a marker comes a while after the last batch and not between batches, and compactions wait for it', () => {
+  const { rig, counts } = begun()
+  const writesIn = (step: () => void): number => {
+    const before = counts.writes
+    step()
+    return counts.writes - before
+  }
+  for (let index = 1; index <= 5; index++) {
+    assert.equal(
+      writesIn(() => rig.append([{ group: G1, entries: entries(index, index, 1) }])),
+      1,
+    )
+    assert.equal(
+      writesIn(() => rig.rest(40)),
+      0,
+    )
+  }
+  assert.deepEqual(
+    [20, 1_000].map((ms) => writesIn(() => rig.rest(ms))),
+    [1, 0],
+  )
+  assert.equal(
+    writesIn(() => rig.append([{ group: G1, entries: [] }])),
+    0,
+  )
+  for (const index of [1, 2, 2]) rig.log.compact(G1, base(index, 1))
+  assert.deepEqual(
+    [40, 1_000].map((ms) => writesIn(() => rig.rest(ms))),
+    [0, 2],
+  )
+  assert.equal(
+    writesIn(() => rig.close()),
+    0,
+  )
+  rig.open(counting(rig.machine.world, counts))
+  assert.equal(
+    writesIn(() => rig.rest(1_000)),
+    0,
+  )
+})
+
+test('a read returns as much as fits, and takes little else from the disk, however long its segment is', () => {
+  const { rig, counts } = begun({ segmentBytes: 4_194_304 })
+  for (let index = 1; index <= 100; index++) rig.append([{ group: G1, entries: entries(index, index, 1, 3_000) }])
+  const read = (from: number, through: number, maxBytes: number): readonly [entries: number, readBytes: number] => {
+    counts.readBytes = 0
+    const found = rig.must<readonly LogEntry[]>((done) =>
+      rig.log.read(G1, logIndex(from), logIndex(through), maxBytes, done),
+    )
+    return [found.length, counts.readBytes]
+  }
+  for (const [from, through, maxBytes, count] of [
+    [50, 50, 1e9, 1],
+    [50, 99, 5_999, 2],
+    [50, 99, 6_000, 3],
+    [99, 200, 1e9, 2],
+  ] as const) {
+    const [found, readBytes] = read(from, through, maxBytes)
+    assert.ok(found === count && readBytes <= 131_072, `${found} entries for ${readBytes} bytes`)
+  }
+  assert.ok(read(1, 100, 1e9)[1] <= 100 * 4_096)
+  // Nothing is kept of a large append once it was read to its end.
+  rig.append([{ group: G1, entries: entries(101, 104, 1, 300_000) }])
+  assert.deepEqual(
+    [101, 103, 101].map((from) => read(from, 104, 300_000)[1] > 0),
+    [true, false, true],
+  )
+  assert.equal(readAll(rig, G1, 101, 104).length, 4)
+  rig.log.close(() => {})
+  const late = rig.settle<Result<unknown>>((done) => rig.log.read(G1, logIndex(1), logIndex(1), 0, done))
+  assert.equal(!late.ok && late.error.code, 'stopping')
+})
+
+test('entries of an idle group that cannot be read are told once and keep their segment, and the log goes on', () => {
+  const { rig } = begun({ segmentBytes: 16_384 })
+  rig.append([{ group: G2, entries: entries(1, 1, 1) }])
+  rig.machine.disk.fault = (operation) => (operation === 'read' ? 'disk-failed' : undefined)
+  for (let index = 1; index <= 60; index++) {
+    rig.append([{ group: G1, entries: entries(index, index, 1, 3_000) }])
+    rig.log.compact(G1, base(index, 1))
+  }
+  rig.machine.disk.fault = undefined
+  assert.deepEqual([rig.logged, readAll(rig, G2, 1, 1)], [['log-not-cleaned'], entries(1, 1, 1)])
+})
