@@ -178,7 +178,10 @@ export class MemorySpace {
 
   #run(operation: RequestOp): { readonly type: 'range'; readonly range: RangeResponse }[] {
     if (operation.type === 'range') return [{ type: 'range', range: this.#range(operation.range) }]
-    if (operation.type === 'put') this.#put(latin1(operation.put.key), operation.put.value)
+    if (operation.type === 'txn') {
+      const { compare, success, failure: otherwise } = operation.txn
+      for (const inner of compare.every((one) => this.#holds(one)) ? success : otherwise) this.#run(inner)
+    } else if (operation.type === 'put') this.#put(latin1(operation.put.key), operation.put.value)
     else if (operation.type === 'deleteRange')
       for (const [key] of this.#in(operation.deleteRange)) this.#kvs.delete(key)
     return []

@@ -1,7 +1,32 @@
 /** A space for files that has only what a test gives it. */
-import { latin1, ok } from '../base/index.ts'
+import assert from 'node:assert/strict'
+import { latin1, memberId, ok } from '../base/index.ts'
 import type { KeyValue } from '../messages/index.ts'
-import type { FilesSpace } from '../files/index.ts'
+import { type FilesSpace, under } from '../files/index.ts'
+import { Surroundings } from '../s3/surroundings.testkit.ts'
+import type { ShardCopy } from './records.ts'
+
+export const copyOn = (server: number, state: ShardCopy['state'] = 'stays'): ShardCopy => ({
+  id: memberId(BigInt(server + 100)),
+  server: memberId(BigInt(server)),
+  state,
+  reason: 'created',
+  isChecked: false,
+})
+
+/** A space in memory and a clock. Questions must end in time, and transactions must be ones that the space takes. */
+export function memoryFiles(): { readonly around: Surroundings; readonly files: FilesSpace } {
+  const around = new Surroundings()
+  const files: Partial<FilesSpace> = {
+    ...(around.store as Pick<FilesSpace, 'read' | 'commit'>),
+    exists: () => true,
+    range: (prefix, untilMs, done) =>
+      around.store.read([under(prefix)], untilMs, (read) =>
+        done(read.ok ? (read.value[0] ?? assert.fail()) : undefined),
+      ),
+  }
+  return { around, files: files as FilesSpace }
+}
 
 export const storedAs = (key: Uint8Array, value: Uint8Array): KeyValue => {
   const revisions = { createRevision: 7, modRevision: 7, version: 1, lease: 0n }
