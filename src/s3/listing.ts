@@ -75,7 +75,7 @@ export function groupOf(
   key: string,
   { prefix, delimiter }: Pick<ListingRequest, 'prefix' | 'delimiter'>,
 ): string | undefined {
-  if (delimiter === '' || !key.startsWith(prefix)) return undefined
+  if (delimiter === '') return undefined
   const at = key.indexOf(delimiter, prefix.length)
   return at === -1 ? undefined : key.slice(0, at + delimiter.length)
 }
