@@ -36,12 +36,13 @@ function spaceWithFiles(): MemorySpace {
 test('every file that is lost or endangered is named once, in pages that come in time', () => {
   const space = spaceWithFiles()
   let nowMs = 1_000_000
+  let takesMs = 0
   const context: CheckingContext = {
     world: { clock: { monotonicMs: () => nowMs, wallMs: () => 0, setTimer: () => assert.fail() } },
     store: {
       read(ranges, untilMs, done) {
         assert.ok(untilMs > nowMs)
-        nowMs += 70
+        nowMs += takesMs
         space.store.read(ranges, untilMs, done)
       },
     },
@@ -65,7 +66,13 @@ test('every file that is lost or endangered is named once, in pages that come in
     assert.ok(decoded.ok)
     return decoded.value
   }
-  for (const within of ['', 'cats']) {
+  // Quick reads fill a page, and slow ones end it early.
+  for (const [within, eachMs] of [
+    ['', 70],
+    ['cats', 70],
+    ['', 400],
+  ] as const) {
+    takesMs = eachMs
     const found = new Map<string, number>()
     let after: Uint8Array = new Uint8Array()
     do {

@@ -222,6 +222,32 @@ test('a request that reads a damaged record ends as usual or with an error of th
   }
 })
 
+test('a write whose client has gone replaces nothing that was written since then, and its work ends', () => {
+  const many = '<Delete><Object><Key>cat</Key></Object></Delete>'
+  for (const mode of ['never', 'Enabled'] as const)
+    for (const [line, body = ''] of [
+      ['PUT /photos/cat', LONG],
+      ['DELETE /photos/cat'],
+      ['POST /photos?delete', many],
+    ]) {
+      const service = Service.withBucket()
+      if (mode === 'Enabled') service.must('PUT /photos?versioning', switching(mode))
+      service.must('PUT /photos/cat', { body: LONG })
+      const { exchange, seen } = service.open(line ?? '')
+      service.onQuestion = () => {
+        service.onQuestion = () => {}
+        exchange.onCancel()
+        new Service(service, service.space).must('PUT /photos/cat', { body: 'newer' })
+      }
+      exchange.onBody(utf8(body))
+      exchange.onBodyEnd()
+      service.settle()
+      // The memory of a body is counted until its request has an answer, also if nobody reads that.
+      assert.deepEqual([service.must('GET /photos/cat').text, seen.heads.length], ['newer', 1], `${mode}: ${line}`)
+      service.checkBlobs()
+    }
+})
+
 test('a call that is no message is refused, and changes nothing', () => {
   const { start } = begin('Enabled')
   const before = start.space.under('')

@@ -142,3 +142,10 @@ test('a bucket has a name that could be part of a host name', () => {
   ])
     assert.ok(!isBucketName(name), name)
 })
+
+test('a time that no clock shows is no time', () => {
+  for (const time of ['20260001T000000', '20261301T000000', '20260100T000000', '20260431T000000'])
+    assert.equal(parseBasicDate(`${time}Z`), undefined, time)
+  for (const time of ['240000', '006000', '000061']) assert.equal(parseBasicDate(`20260101T${time}Z`), undefined, time)
+  assert.equal(parseBasicDate('20261231T235960Z'), Date.UTC(2027, 0, 1))
+})

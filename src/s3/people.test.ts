@@ -195,7 +195,8 @@ test('files are put back in pages, also from under many markers, and only within
   start.pass(1)
   start.must('DELETE /photos/b/old')
   start.pass(1_001)
-  for (const name of ['a', ...names, ...names.flatMap(() => ['b/100', 'b/none'])]) start.must(`DELETE /photos/${name}`)
+  for (const name of ['a', ...names, ...[...names, ...names.slice(70)].flatMap(() => ['b/100', 'b/none'])])
+    start.must(`DELETE /photos/${name}`)
   // Slow answers make pages shorter.
   for (const takesMs of [0, 500]) {
     const service = new Service(start)

@@ -4,6 +4,8 @@ import { test } from 'node:test'
 import { EMPTY, ok } from '../base/index.ts'
 import { createSimulation } from '../lab/index.ts'
 import type { Done } from '../base/index.ts'
+import type { HttpOutput } from '../port/index.ts'
+import { replying } from './answering.ts'
 import { sendContent } from './sending.ts'
 
 test('a client that reads faster than the disk gets every byte once', () => {
@@ -32,4 +34,20 @@ test('a client that reads faster than the disk gets every byte once', () => {
   assert.equal(asked.length, 3)
   asked[2]?.(ok(EMPTY))
   assert.deepEqual(sent, [1, 2, 'end'])
+})
+
+test('content that is there at once follows its head, and goes on each time that a slow client has read', () => {
+  const { world } = createSimulation({ seed: 1 }).process('server')
+  const left = [Uint8Array.of(1), Uint8Array.of(2), Uint8Array.of(3)]
+  const sent: (number | string)[] = []
+  const out = {
+    begin: () => sent.push('head'),
+    write: (bytes: Uint8Array) => sent.push(...bytes) < 0,
+    end: () => sent.push('end'),
+  }
+  const answering = replying(world, { method: 'GET', path: '/', fields: new Map() }, out as unknown as HttpOutput)
+  const content = { next: (done: Done<Uint8Array>) => done(ok(left.shift() ?? EMPTY)), close() {} }
+  answering.reply(ok({ status: 200, contentType: '', body: EMPTY, content }))
+  for (let i = 0; i < 3; i++) answering.onWritable()
+  assert.deepEqual(sent, ['head', 1, 2, 3, 'end'])
 })

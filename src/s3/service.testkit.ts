@@ -100,6 +100,7 @@ export class Service extends Surroundings {
   /** Begins a request such as `GET /photos/cat`. Its client is slow: it has to read each piece before the next one. */
   open(line: string, { fields = {}, key = this.key, isUnsigned }: Sent = {}): Opened {
     const [method = '', path = ''] = line.split(' ')
+    this.leastRevision = this.store.revision()
     const plain = { method, path, fields: new Map(Object.entries({ host: HOST, ...fields })) }
     const signer = { id: key, secret: `secret of ${key}` }
     const request = isUnsigned ? plain : { ...plain, fields: signedFields(plain, signer, this.world.clock.wallMs()) }

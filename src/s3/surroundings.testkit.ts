@@ -15,6 +15,7 @@ export const DAY_MS = 86_400_000
 /** Tests begin at noon of Thursday, 1 January 2026. */
 export const NOON_MS: number = Date.UTC(2026, 0, 1, 12)
 const MOST_OPERATIONS = 128
+const MOST_READ = 1_100
 const LONGEST_WAIT_MS = 15_000
 
 export class Surroundings {
@@ -30,6 +31,8 @@ export class Surroundings {
   users: (string | undefined)[] | undefined
   /** What the rest of the server answers if it is asked to make the space, or about users, versions and holds. */
   readonly troubles: Partial<Record<'prepare' | 'learn' | 'number' | 'versions' | 'holds', Failure>> = {}
+  /** No read may be from before this revision, because it would miss what was answered. */
+  leastRevision = 0
   /** What is wrong with the disks. */
   disks: 'well' | 'unreadable' | 'full' | 'gone' = 'well'
   /** Is called before the space answers a question, and says what becomes of it. */
@@ -138,6 +141,11 @@ export class Surroundings {
       read: (ranges, untilMs, done) =>
         put(untilMs, ranges.length, () =>
           space.store.read(ranges, untilMs, (read) => {
+            for (const { revision, limit } of ranges)
+              assert.ok(
+                (revision === 0 || revision >= this.leastRevision) && limit <= MOST_READ,
+                `${limit} at ${revision}`,
+              )
             for (const { kvs } of read.ok ? read.value : []) for (const { key } of kvs) this.onRecord(latin1(key))
             done(read)
           }),

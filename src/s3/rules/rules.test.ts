@@ -228,10 +228,10 @@ test('a server knows the rules that others write and delete', () => {
   })
   const ending = (): readonly string[] =>
     ['a', 'b'].filter((bucket) => known.fieldsFor({ bucket, key: '' }, { sizeBytes: 0, modifiedMs: 0 }).length > 0)
-  known.follower.onChange({ stored: stored('a'), isDeleted: false })
+  known.follower.onChange({ stored: stored('a'), isDeleted: false, before: undefined })
   assert.deepEqual(ending(), ['a'])
   known.follower.onRead([stored('b')])
   assert.deepEqual(ending(), ['b'])
-  known.follower.onChange({ stored: stored('b'), isDeleted: true })
+  known.follower.onChange({ stored: stored('b'), isDeleted: true, before: undefined })
   assert.deepEqual(ending(), [])
 })

@@ -77,14 +77,14 @@ function restoreFile(service: Service, content: string, { version, ...wish }: Wi
 
 test('a hold says when it began, also to a repetition, and nothing once it has ended', () => {
   const service = Service.withBucket()
-  const began = hold(service, 'begin')
+  const began = Number(hold(service, 'begin'))
   assert.equal(began, service.store.revision())
-  assert.ok(hold(service, 'renew') > began)
+  assert.ok(Number(hold(service, 'renew')) > began)
   assert.deepEqual(
     [hold(service, 'begin'), hold(service, 'other'), hold(service, 'begin', 'a')],
     [began, 'invalid-request', 'invalid-request'],
   )
-  assert.ok(hold(service, 'end') > began)
+  assert.ok(Number(hold(service, 'end')) > began)
   assert.deepEqual([hold(service, 'renew'), hold(service, 'end'), service.space.under('h/')], [0, 0, []])
 })
 
