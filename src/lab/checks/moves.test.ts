@@ -24,10 +24,18 @@ type Case = {
   readonly reason?: SpaceCopy['reason']
   /** The server of the copy is given away by the newest entry, which the new leader has not applied. */
   readonly isGivenAway?: boolean
+  /** Other servers have applied another placement, of which the leader has not heard. */
+  readonly isOvertaken?: boolean
 }
 
 /** Lets a leader replace a copy, and returns the problems that the check reports. */
-function replaced({ state, awayMs = 0, reason = 'away', isGivenAway = false }: Case): readonly string[] {
+function replaced({
+  state,
+  awayMs = 0,
+  reason = 'away',
+  isGivenAway = false,
+  isOvertaken = false,
+}: Case): readonly string[] {
   const copy = (id: bigint, server: SpaceCopy['server'], now: SpaceCopy['state']): SpaceCopy => {
     return { id: memberId(id), server, state: now, reason }
   }
@@ -87,6 +95,14 @@ function replaced({ state, awayMs = 0, reason = 'away', isGivenAway = false }: C
     comes(former, [], config)
     former.applied(logIndex(2), newer.engine, undefined as never)
   }
+  if (isOvertaken) {
+    const newer = begun().engine
+    newer.applyBatch(groupId(1), logIndex(2), (writer) => {
+      const place = { type: 'place', number, version, wanted, copies } as const
+      assert.ok(openCatalogue(newer, HOME).apply(place, writer, NO_USERS).ok)
+    })
+    moves.observer().applied(logIndex(2), newer, undefined as never)
+  }
   comes(leader, [{ type: 'command', term: 1, data }])
   return problems
 }
@@ -103,4 +119,9 @@ test('a copy goes from a server whose place is given away, also if the new leade
   assert.deepEqual(replaced({ state: 'stays', reason: 'drained', isGivenAway: true }), [])
   const untrue = /copy 48 on 2 goes because of "drained", and that is not so/
   assert.match(replaced({ state: 'stays', reason: 'drained' }).join('\n'), untrue)
+})
+
+test('a leader that is cut off needs no reason for a placement that can have no effect', () => {
+  assert.deepEqual(replaced({ state: 'stays', reason: 'created', isOvertaken: true }), [])
+  assert.match(replaced({ state: 'stays', reason: 'created' }).join('\n'), /goes because of "created"/)
 })

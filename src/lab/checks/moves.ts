@@ -146,6 +146,8 @@ export function createMoves({ tell, reach, wasFull, replaceAfterMs, electionTime
     const before = catalogue.spaces.find(({ number }) => number === placement.number)
     // Another placement came first, so this one will have no effect.
     if (before?.version !== placement.version || judged.get(placement.number) === placement.version) return
+    // The same is true if a leader is cut off and has not heard of that placement, although the space's group has.
+    if (spaces.some(({ number, version }) => number === placement.number && version > placement.version)) return
     judged.set(placement.number, placement.version)
     const stateOf = (id: MemberId): SpaceCopy['state'] | undefined =>
       before.copies.find((copy) => copy.id === id)?.state
