@@ -150,12 +150,18 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
     },
 
     tallies(server, untilMs, done) {
-      const { connection, release } = lineTo(server)
-      connection.call({ path: CHUNKS_PATHS.tallies, metadata, message: EMPTY, deadlineMs: untilMs }, ({ message }) => {
-        release()
-        const told = message === undefined ? undefined : decodeShardTallies(message)
-        done(told?.ok === true ? told.value : undefined)
-      })
+      const ask = (isFirst: boolean): void => {
+        const { connection, release } = lineTo(server)
+        const request = { path: CHUNKS_PATHS.tallies, metadata, message: EMPTY, deadlineMs: untilMs }
+        connection.call(request, ({ message, outcome }) => {
+          release()
+          // If a machine has started again, only the next call shows that the old connection to it is gone.
+          if (isFirst && outcome === 'unknown' && world.clock.monotonicMs() < untilMs) return ask(false)
+          const told = message === undefined ? undefined : decodeShardTallies(message)
+          return done(told?.ok === true ? told.value : undefined)
+        })
+      }
+      ask(true)
     },
   }
 }
