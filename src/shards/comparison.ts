@@ -14,7 +14,7 @@ import type { BlobState, BlobNote } from './lost-blobs.ts'
 import type { MendingContext } from './mending.ts'
 import { mend } from './mending.ts'
 import { findDamage } from './scrubbing.ts'
-import type { ReadingContext, ShardBlobs } from './shard-reading.ts'
+import type { ReadingContext, ReadPages, ShardBlobs } from './shard-reading.ts'
 import type { ShardRecord } from './records.ts'
 import { readShard } from './shard-reading.ts'
 import type { World } from '../world/index.ts'
@@ -30,6 +30,8 @@ export type ComparisonResult = {
   /** The blobs that belong on this disk, and their bytes. */
   readonly blobs: number
   readonly bytes: number
+  /** When these were counted. */
+  readonly pages: ReadPages
   /** Blobs that are not whole here yet. */
   readonly late: number
   /** Blobs that are whole on no server. */
@@ -38,7 +40,14 @@ export type ComparisonResult = {
   readonly mended: number
 }
 
-export const EMPTY_SHARD: Omit<ComparisonResult, 'copies'> = { blobs: 0, bytes: 0, late: 0, lost: 0, mended: 0 }
+export const EMPTY_SHARD: Omit<ComparisonResult, 'copies'> = {
+  blobs: 0,
+  bytes: 0,
+  pages: [],
+  late: 0,
+  lost: 0,
+  mended: 0,
+}
 
 export function compareShard(
   context: ComparisonContext & InTurn,
@@ -50,7 +59,7 @@ export function compareShard(
     if (!listed.ok) return done(listed)
     return readShard(context, shard, (read) => {
       if (!read.ok) return done(read)
-      const { blobs, isHere } = read.value
+      const { blobs, isHere, pages } = read.value
       // Whoever has left the shard keeps what the others have lost, until they have it again.
       const isWanted = (note: BlobNote | undefined): boolean =>
         note !== undefined && (isHere || note.lost !== undefined)
@@ -65,7 +74,7 @@ export function compareShard(
           // A record without a size is that of a blob which is still being written.
           const sizes = Array.from(blobs.values(), ({ sizeBytes }) => sizeBytes).filter((sizeBytes) => sizeBytes > 0)
           const bytes = sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0)
-          done(ok({ copies, blobs: sizes.length, bytes, ...mended }))
+          done(ok({ copies, blobs: sizes.length, bytes, pages, ...mended }))
         })
       })
     })

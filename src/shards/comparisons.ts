@@ -31,11 +31,12 @@ export type ComparisonsContext = ComparisonContext & {
   readonly all: () => readonly number[]
   /** How many blobs of the shard were deleted. One that is fetched at that moment would come back without a record. */
   readonly deletions: (shard: number) => number
+  readonly onBegin: (shard: number) => void
   readonly onCompared: (shard: number, compared: ComparisonResult) => void
 }
 
 export function createComparisons(given: ComparisonsContext): Comparisons {
-  const { world, files, chunks, all, deletions, onCompared } = given
+  const { world, files, chunks, all, deletions, onBegin, onCompared } = given
   const context = {
     ...given,
     files: { ...files, read: joinReads(world, files.read) },
@@ -81,6 +82,7 @@ export function createComparisons(given: ComparisonsContext): Comparisons {
 
   const compare = (shard: number): void => {
     const deleted = deletions(shard)
+    onBegin(shard)
     compareShard(context, chunks, shard, (result) => {
       comparing.delete(shard)
       if (isClosed) return

@@ -96,6 +96,7 @@ export function createKeeper(given: KeeperContext): Keeper {
     ...context,
     all: () => map.all().map(({ number }) => number),
     deletions: deletions.countOf,
+    onBegin: tallies.begin,
     onCompared(number, compared) {
       // If the shard has come here meanwhile, nothing of it was compared.
       tallies.set(number, isHere(compared) && isHere(map.get(number)) ? compared : undefined)
@@ -159,7 +160,7 @@ export function createKeeper(given: KeeperContext): Keeper {
       const blob = { shard: Number.parseInt(name, 16), id }
       if (id !== '' && map.get(blob.shard) === undefined) early.add(blob.shard)
       if (id === '' || !isHere(map.get(blob.shard))) return
-      tallies.change(blob.shard, before, isDeleted ? undefined : stored)
+      tallies.change(blob.shard, { id, revision: stored.modRevision, before, after: isDeleted ? undefined : stored })
       if (isDeleted) {
         written.delete(id)
         deletions.note(blob)

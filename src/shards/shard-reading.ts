@@ -30,11 +30,15 @@ export type ReadingContext = {
   readonly files: Pick<FilesSpace, 'read'>
 }
 
+/** Each page has the blobs whose ids sort behind `after`, up to the next page, as they were at its revision. */
+export type ReadPages = readonly { readonly after: string; readonly revision: number }[]
+
 /** All blobs of a shard by their ids. `isHere` says whether this server has a copy. */
 export type ShardBlobs = {
   readonly shard: ShardRecord & { readonly revision: number }
   readonly isHere: boolean
   readonly blobs: ReadonlyMap<string, BlobNote>
+  readonly pages: ReadPages
 }
 
 /** Records of one kind. */
@@ -47,6 +51,7 @@ export function readShard(context: ReadingContext, number: number, done: Done<Sh
   const { world, self, files } = context
   const records = new Map<string, Omit<BlobNote, 'lost'>>()
   const lost = new Map<string, BlobNote['lost']>()
+  const read: ReadPages[number][] = []
   const blobs: RecordKind = { prefix: shardPrefix(number), take: (id, stored) => records.set(id, blobIn(stored)) }
   const losses: RecordKind = { prefix: lostPrefix(number), take: (id, stored) => lost.set(id, lossIn(stored)) }
 
@@ -62,7 +67,10 @@ export function readShard(context: ReadingContext, number: number, done: Done<Sh
       if (shard === undefined) return done(err(failure('not-found', `nothing is known of the shard ${number}`)))
       // The shard has moved while its records were read, so perhaps other blobs belong here now.
       if (revision !== 0 && revision !== shard.revision) return readShard(context, number, done)
-      const left = open.flatMap(({ kind }, at): readonly PageStart[] => {
+      const left = open.flatMap(({ kind, from }, at): readonly PageStart[] => {
+        // A page begins at the last id of the one before, followed by a zero.
+        if (kind === blobs)
+          read.push({ after: from.slice(kind.prefix.length, -1), revision: others[at]?.header?.revision ?? 0 })
         const stored = others[at]?.kvs ?? []
         for (const one of stored) kind.take(latin1(one.key).slice(kind.prefix.length), one)
         const last = stored.at(-1)
@@ -70,7 +78,7 @@ export function readShard(context: ReadingContext, number: number, done: Done<Sh
       })
       if (left.length > 0) return page(left, shard.revision)
       const all = new Map(Array.from(records, ([id, record]) => [id, { ...record, lost: lost.get(id) }]))
-      return done(ok({ shard, isHere: shard.copies.some(({ server }) => server === self), blobs: all }))
+      return done(ok({ shard, isHere: shard.copies.some(({ server }) => server === self), blobs: all, pages: read }))
     })
   }
   page(

@@ -10,7 +10,7 @@ import { createSimulation } from '../lab/index.ts'
 import type { KeyValue } from '../messages/index.ts'
 import { createDeletions } from './deletions.ts'
 import { storedAs } from './fake-space.testkit.ts'
-import { createTallies } from './tally.ts'
+import { createTallies, type Tally } from './tally.ts'
 
 const SIZES = { chunkBytes: 40, blockBytes: 10 }
 const blobOf = (number: number): BlobName => ({ shard: number % 2, id: String(number).repeat(32) })
@@ -28,13 +28,53 @@ test('after any changes of records a server counts as if it had compared the sha
         const own = Array.from(records).filter(([other]) => other % 2 === 0)
         const sizes = own.map(([, size]) => size).filter((size) => size > 0)
         const expected = { blobs: sizes.length, bytes: sizes.reduce((sum, size) => sum + size, 0), late: 2, lost: 1 }
-        if (at === comparedAt) tallies.set(0, expected)
+        if (at === comparedAt) tallies.set(0, { ...expected, pages: [{ after: '', revision: at }] })
         assert.deepEqual(tallies.get(0), at < comparedAt ? undefined : expected)
-        tallies.change(blob % 2, recordOf(blob, records.get(blob)), recordOf(blob, sizeBytes))
+        const [before, after] = [recordOf(blob, records.get(blob)), recordOf(blob, sizeBytes)]
+        tallies.change(blob % 2, { id: blobOf(blob).id, revision: at + 1, before, after })
         if (sizeBytes === undefined) records.delete(blob)
         else records.set(blob, sizeBytes)
       }
       assert.equal(tallies.get(1), undefined)
+    }),
+    { seed: SEED },
+  )
+})
+
+test('each change counts once, whenever the pages of a comparison are read and however late the watch is', () => {
+  const change = fc.record({ blob: fc.nat(5), sizeBytes: fc.constantFrom(undefined, 0, 7, 300) })
+  const moments = (count: number): fc.Arbitrary<number[]> =>
+    fc.array(fc.nat(20), { minLength: count, maxLength: count }).map((all) => all.toSorted((a, b) => a - b))
+  fc.assert(
+    fc.property(fc.array(change, { minLength: 20, maxLength: 20 }), moments(3), fc.nat(20), (changes, times, heard) => {
+      const [began = 0, first = 0, second = 0] = times
+      const sizeAt = (blob: number, revision: number): number | undefined =>
+        changes.slice(0, revision).findLast((one) => one.blob === blob)?.sizeBytes
+      const count = (revisionOf: (blob: number) => number): Tally => {
+        const sizes = [0, 1, 2, 3, 4, 5].map((blob) => sizeAt(blob, revisionOf(blob)) ?? 0).filter((size) => size > 0)
+        return { blobs: sizes.length, bytes: sizes.reduce((sum, size) => sum + size, 0), late: 0, lost: 0 }
+      }
+      const tallies = createTallies()
+      const hear = (from: number, to: number): void => {
+        for (const [at, { blob, sizeBytes }] of Array.from(changes.entries()).slice(from, to)) {
+          const [before, after] = [recordOf(blob, sizeAt(blob, at)), recordOf(blob, sizeBytes)]
+          tallies.change(0, { id: blobOf(blob).id, revision: at + 1, before, after })
+        }
+      }
+      const ended = Math.max(began, heard)
+      const pages = [
+        { after: '', revision: first },
+        { after: blobOf(2).id, revision: second },
+      ]
+      hear(0, began)
+      tallies.begin(0)
+      hear(began, ended)
+      tallies.set(0, { ...count((blob) => (blob <= 2 ? first : second)), pages })
+      hear(ended, changes.length)
+      assert.deepEqual(
+        tallies.get(0),
+        count(() => changes.length),
+      )
     }),
     { seed: SEED },
   )
