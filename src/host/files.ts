@@ -56,7 +56,7 @@ export function hostFiles(
   { routes, knowsSums }: FilesRoutes,
 ): HostedFiles {
   const { spaces } = server
-  const { inlineBytes, scrubMs, dayMs, ...sizes } = options.tuning?.files ?? {}
+  const { inlineBytes, scrubMs, dayMs, pageRecords, ...sizes } = options.tuning?.files ?? {}
   const calls = createInnerCalls(world, routes)
   // One server with a wrong clock neither ends uploads nor keeps them, refuses no signature, and gives no object a
   // wrong date.
@@ -90,6 +90,7 @@ export function hostFiles(
     leads,
     followers: [rules.follower],
     ...(scrubMs !== undefined && { scrubMs }),
+    pageRecords,
     roomBytes,
     openChunks: (life) =>
       createChunkStore(world, `${options.dataDirectory}/files/${life}`, { ...SIZES, ...sizes }, roomBytes),
@@ -104,6 +105,7 @@ export function hostFiles(
     inspect: shards.inspect,
     ...(inlineBytes !== undefined && { inlineBytes }),
     ...(dayMs !== undefined && { dayMs }),
+    pageRecords,
     rules,
     ...knowledgeOf(world, options, server),
   })

@@ -10,6 +10,7 @@ import { failureOf } from './handlers.ts'
 import type { Problem } from './problem.ts'
 import { problem } from './problem.ts'
 import type { FilesHealth, InspectFiles } from '../files/index.ts'
+import type { Context } from './service-types.ts'
 import type { Store } from './store.ts'
 import {
   behind,
@@ -22,7 +23,7 @@ import {
   versionIn,
 } from '../files/index.ts'
 
-export type CheckingContext = {
+export type CheckingContext = Pick<Context, 'pageRecords'> & {
   readonly world: Pick<World, 'clock'>
   readonly store: Pick<Store, 'read'>
   readonly inspect: InspectFiles
@@ -37,8 +38,8 @@ export type CheckingContext = {
 const PATIENCE_MS = 10_000
 const PAGE = 100
 const LOST_PAGE = 1_000
-/** An answer has no more files, and takes no longer. The caller asks for the rest. */
-const MOST_FILES = 1_000
+/** An answer has no more files than fill so many pages, and takes no longer. The caller asks for the rest. */
+const MOST_PAGES = 10
 const LONGEST_MS = 2_000
 
 export const checkHandler =
@@ -125,7 +126,7 @@ const ALL_LISTS = [LISTS, NAMED_LISTS] as const
 
 /** Reads the lists of blobs of all objects, because only they say to which object a blob belongs. */
 function findFiles(
-  { world: { clock }, store }: CheckingContext,
+  { world: { clock }, store, pageRecords = PAGE }: CheckingContext,
   { lost, endangered, bucket: within, after, untilMs }: Search,
   done: Done<Pick<CheckFilesResponse, 'files' | 'next'>, Problem>,
 ): void {
@@ -133,7 +134,7 @@ function findFiles(
   const prefixes = ALL_LISTS.map((lists) => (within === '' ? lists : `${lists}${within}/`))
   const endMs = Math.min(untilMs, clock.monotonicMs() + LONGEST_MS)
   const page = (prefix: string, at: string): void =>
-    store.read([range(fromLatin1(at), fromLatin1(behind(prefix)), PAGE)], untilMs, (answers) => {
+    store.read([range(fromLatin1(at), fromLatin1(behind(prefix)), pageRecords)], untilMs, (answers) => {
       if (!answers.ok) return done(answers)
       const stored = answers.value[0]?.kvs ?? []
       for (const { key, value } of stored) {
@@ -148,11 +149,12 @@ function findFiles(
         files.push({ bucket, key: fromLatin1(name), sizeBytes, lostBytes, version: id })
       }
       const last = stored.at(-1)
-      const isOver = last === undefined || stored.length < PAGE
+      const isOver = last === undefined || stored.length < pageRecords
       const following = isOver ? prefixes[prefixes.indexOf(prefix) + 1] : prefix
       if (following === undefined) return done(ok({ files, next: EMPTY }))
       const next = isOver ? following : `${latin1(last.key)}\0`
-      if (files.length >= MOST_FILES || clock.monotonicMs() >= endMs) return done(ok({ files, next: fromLatin1(next) }))
+      if (files.length >= MOST_PAGES * pageRecords || clock.monotonicMs() >= endMs)
+        return done(ok({ files, next: fromLatin1(next) }))
       return page(following, next)
     })
   // What the caller sends back is only taken if it lies within the lists.

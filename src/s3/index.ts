@@ -70,7 +70,8 @@ export type FilesContext = {
   readonly hosts: () => readonly string[]
   /** Whether clients ask over TLS. */
   readonly hasTls: boolean
-} & Pick<SavingContext, 'lacksHolds'> &
+} & Pick<Context, 'pageRecords'> &
+  Pick<SavingContext, 'lacksHolds'> &
   Pick<CheckingContext, 'inspect' | 'nameCopies' | 'missingNameCopies' | 'refresh'>
 
 export type Files = {
@@ -86,10 +87,10 @@ export type Files = {
 export function createFiles(context: FilesContext): Files {
   const needVersions: Context['needVersions'] = (untilMs, done) =>
     context.needVersions(untilMs, (known) => done(known.ok ? known : problemFrom(known.error)))
-  const { world, store, blobs, users, rules, dayMs = DAY_MS } = context
+  const { world, store, blobs, users, rules, pageRecords, dayMs = DAY_MS } = context
   const { clock, random } = world
   const versions = { kept: rememberKept(), lines: createLines(), rules, dayMs, needVersions }
-  const operating: Context = { clock, random, digests: digestsOf(world), store, blobs, ...versions }
+  const operating: Context = { clock, random, digests: digestsOf(world), store, blobs, pageRecords, ...versions }
   return {
     applyRules: (by) => applyRules({ ...by, world, context: operating }),
     objects: createObjectService({ ...context, dayMs, needVersions }),

@@ -24,6 +24,8 @@ export type Context = {
   readonly rules: KnownRules
   /** How long a day is for the rules of buckets. It is shorter in tests. */
   readonly dayMs: number
+  /** How many records are read at once. They are fewer in tests, so that a few files fill many pages. */
+  readonly pageRecords?: number | undefined
   /** Calls back without a problem once every server knows versions, and for ever. */
   readonly needVersions: (untilMs: number, done: (known: Result<void, Problem>) => void) => void
 }

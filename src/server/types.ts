@@ -189,7 +189,7 @@ export type Tuning = {
   /**
    * Objects of up to `inlineBytes` are values, and larger ones are in files of `chunkBytes`, with a checksum for each
    * `blockBytes`. Within `scrubMs` each server reads everything once, to find damage. `dayMs` is how long a day is for
-   * rules that end files.
+   * rules that end files. Whatever goes through all files reads `pageRecords` records at once, which is at least 2.
    */
   readonly files: {
     readonly inlineBytes?: number
@@ -197,6 +197,7 @@ export type Tuning = {
     readonly blockBytes?: number
     readonly scrubMs?: number
     readonly dayMs?: number
+    readonly pageRecords?: number
   }
 }
 

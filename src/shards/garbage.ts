@@ -5,11 +5,12 @@
  */
 import { fromLatin1, latin1, whenAll } from '../base/index.ts'
 import type { BlobName } from '../chunks/index.ts'
-import type { KeyValue } from '../messages/index.ts'
+import type { KeyValue, RangeRequest } from '../messages/index.ts'
 import type { EndStep, Task, Tasks } from '../tasks/index.ts'
 import type { World } from '../world/index.ts'
 import type { FilesSpace } from '../files/index.ts'
 import { behind, decodeBlobList, deleting, GARBAGE, HOLDS, lostKey, blobKey, range, under } from '../files/index.ts'
+import type { ReadingContext } from './shard-reading.ts'
 
 const LOOK_MS = 60_000
 /** How long a read may go on after its object was deleted or replaced. */
@@ -19,7 +20,7 @@ const PAGE = 100
 const BLOBS_AT_ONCE = 50
 const PATIENCE_MS = 15_000
 
-export type GarbageContext = {
+export type GarbageContext = Pick<ReadingContext, 'pageRecords'> & {
   readonly world: Pick<World, 'clock'>
   readonly tasks: Tasks
   readonly files: FilesSpace
@@ -27,14 +28,17 @@ export type GarbageContext = {
   readonly leads: () => boolean
 }
 
-export function collectGarbage({ world: { clock }, tasks, files, leads }: GarbageContext): Task {
+export function collectGarbage(context: GarbageContext): Task {
+  const { world, tasks, files, leads, pageRecords = PAGE } = context
+  const { clock } = world
   /** When this server has seen an entry first. Its own clock counts, because others may be wrong. */
   const seenMs = new Map<string, number>()
   const untilMs = (): number => clock.monotonicMs() + PATIENCE_MS
+  const pageFrom = (from: string): RangeRequest => range(fromLatin1(from), fromLatin1(behind(GARBAGE)), pageRecords)
 
   const readOn = (from: string, seen: Set<string>, ended: EndStep): void =>
     // Both are read at one moment, so a hold that begins later has nothing to do with these entries.
-    files.read([range(fromLatin1(from), fromLatin1(behind(GARBAGE)), PAGE), under(HOLDS)], untilMs(), (answers) => {
+    files.read([pageFrom(from), under(HOLDS)], untilMs(), (answers) => {
       if (!answers.ok) return ended(answers)
       const [listed, holds] = answers.value
       const entries = listed?.kvs ?? []
@@ -51,7 +55,7 @@ export function collectGarbage({ world: { clock }, tasks, files, leads }: Garbag
       const freed = whenAll(old.length, (result) => {
         const last = entries.at(-1)
         if (!result.ok) return ended(result)
-        if (last !== undefined && entries.length === PAGE) return readOn(`${latin1(last.key)}\0`, seen, ended)
+        if (last !== undefined && entries.length === pageRecords) return readOn(`${latin1(last.key)}\0`, seen, ended)
         for (const name of seenMs.keys()) if (!seen.has(name)) seenMs.delete(name)
         return ended()
       })

@@ -28,6 +28,8 @@ export type ReadingContext = {
   readonly world: Pick<World, 'clock'>
   readonly self: MemberId
   readonly files: Pick<FilesSpace, 'read'>
+  /** How many records are read at once. They are fewer in tests, so that a few files fill many pages. */
+  readonly pageRecords?: number | undefined
 }
 
 /** Each page has the blobs whose ids sort behind `after`, up to the next page, as they were at its revision. */
@@ -48,7 +50,7 @@ type PageStart = { readonly kind: RecordKind; readonly from: string }
 
 /** Reads the records of all blobs, and which of them are lost. */
 export function readShard(context: ReadingContext, number: number, done: Done<ShardBlobs>): void {
-  const { world, self, files } = context
+  const { world, self, files, pageRecords = PAGE } = context
   const records = new Map<string, Omit<BlobNote, 'lost'>>()
   const lost = new Map<string, BlobNote['lost']>()
   const read: ReadPages[number][] = []
@@ -57,7 +59,7 @@ export function readShard(context: ReadingContext, number: number, done: Done<Sh
 
   /** Reads a page of each kind that has more. */
   const page = (open: readonly PageStart[], revision: number): void => {
-    const pages = open.map(({ kind, from }) => range(fromLatin1(from), fromLatin1(behind(kind.prefix)), PAGE))
+    const pages = open.map(({ kind, from }) => range(fromLatin1(from), fromLatin1(behind(kind.prefix)), pageRecords))
     const ranges = [range(shardKey(number)), ...pages]
     return files.read(ranges, world.clock.monotonicMs() + PATIENCE_MS, (answers) => {
       if (!answers.ok) return done(err(failure('no-leader', answers.error.message)))
@@ -74,7 +76,7 @@ export function readShard(context: ReadingContext, number: number, done: Done<Sh
         const stored = others[at]?.kvs ?? []
         for (const one of stored) kind.take(latin1(one.key).slice(kind.prefix.length), one)
         const last = stored.at(-1)
-        return last !== undefined && stored.length === PAGE ? [{ kind, from: `${latin1(last.key)}\0` }] : []
+        return last !== undefined && stored.length === pageRecords ? [{ kind, from: `${latin1(last.key)}\0` }] : []
       })
       if (left.length > 0) return page(left, shard.revision)
       const all = new Map(Array.from(records, ([id, record]) => [id, { ...record, lost: lost.get(id) }]))

@@ -26,6 +26,7 @@ import type { ChunkServices } from './serving.ts'
 import { chunkServices } from './serving.ts'
 import { createRooms } from './rooms.ts'
 import { createShardMap } from './shard-map.ts'
+import type { ReadingContext } from './shard-reading.ts'
 import { everySource } from './sources.ts'
 import type { InspectFiles, FilesSpaceContext, Follower } from '../files/index.ts'
 import { BLOB_RECORDS, createFilesSpace, createBlobLeases } from '../files/index.ts'
@@ -37,6 +38,7 @@ const PATIENCE_MS = 10_000
 
 export type ShardsContext = FilesSpaceContext &
   Pick<PeersContext, 'lineTo'> &
+  Pick<ReadingContext, 'pageRecords'> &
   Pick<MovesContext, 'leads' | 'plan'> & {
     readonly world: World
     readonly tasks: Tasks
@@ -110,7 +112,7 @@ export function createShards(given: ShardsContext): Shards {
         chunks = hearWrites(openChunks(life.value.toString(16)), (blob) => keeper?.onWritten(blob))
         keeper = createKeeper({ ...context, files, readAnywhere: readAnywhere(chunks), map, chunks })
         const working = [
-          collectGarbage({ world, tasks, files, leads }),
+          collectGarbage({ ...context, files }),
           endHolds({ world, tasks, files, leads, leastRoomBytes: rooms.askLeast }),
           moveShards({ world, tasks, map, leads, plan, rooms }),
         ]

@@ -46,7 +46,7 @@ export function walkBucket(walk: Walk, done: Done<BucketCounts, Problem>, at: At
   if (!goesOn()) return done(ok(at.counts))
   const beganMs = context.clock.monotonicMs()
   const afterVersion = at.after === '' ? '' : versionPlace(at.after, at.id)
-  const wanted = { prefix: '', delimiter: '', after: at.after, afterVersion, most: PAGE }
+  const wanted = { prefix: '', delimiter: '', after: at.after, afterVersion, most: context.pageRecords ?? PAGE }
   return listVersions(context, askOf(walk, ''), wanted, (page) => {
     // The bucket may be gone.
     if (!page.ok) return done(page.error.code === 'NoSuchBucket' ? ok(at.counts) : page)
