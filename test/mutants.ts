@@ -10,6 +10,7 @@ import { CLOCK_MUTANTS } from './mutants-clocks.ts'
 import { COPIES_MUTANTS } from './mutants-copies.ts'
 import { DEVICE_MUTANTS } from './mutants-devices.ts'
 import { FILE_VERSION_MUTANTS } from './mutants-file-versions.ts'
+import { MANY_FILES_MUTANTS } from './mutants-files-many.ts'
 import { FILES_MUTANTS } from './mutants-files.ts'
 import { LAB_MUTANTS } from './mutants-lab.ts'
 import { LINKS_MUTANTS } from './mutants-links.ts'
@@ -43,6 +44,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LAB_MUTANTS,
   ...USERS_MUTANTS,
   ...FILES_MUTANTS,
+  ...MANY_FILES_MUTANTS,
   ...FILE_VERSION_MUTANTS,
   ...NOTARY_MUTANTS,
 ]

@@ -19,6 +19,7 @@ import { DEVICES } from './workloads/devices.ts'
 import { FILES } from './workloads/files.ts'
 import { HALF_CUT } from './workloads/half-cut.ts'
 import { HOLDERS } from './workloads/holders.ts'
+import { MANY_FILES } from './workloads/many-files.ts'
 import { MOVED } from './workloads/moved.ts'
 import { WAITING } from './workloads/waiting.ts'
 import { WATCH } from './workloads/watch.ts'
@@ -80,6 +81,7 @@ export const SCENARIOS: readonly Scenario[] = [
   APPLICATION,
   USERS,
   FILES,
+  MANY_FILES,
   BACKUPS,
   BROKEN,
   DEVICES,

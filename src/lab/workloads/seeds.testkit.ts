@@ -4,11 +4,11 @@ import { yieldMacrotask } from '../../world/node/index.ts'
 import { type Case, runScenario, type ScenarioRun, scenarioOf, verifyRun, type Workload } from '../index.ts'
 
 /** The first seed and their number can be set, to look for more: SKEIN_SEED=17 SKEIN_SEEDS=100. */
-const FIRST = setNumber('SKEIN_SEED', 0) ?? 1
+export const FIRST_SEED: number = setNumber('SKEIN_SEED', 0) ?? 1
 const SEEDS = setNumber('SKEIN_SEEDS', 1)
 
 /** A mistyped number is refused, because the test would run other seeds, or none, and pass. */
-function setNumber(name: string, least: number): number | undefined {
+export function setNumber(name: string, least: number): number | undefined {
   const text = process.env[name]
   if (text === undefined) return undefined
   const number = /^\d+$/.test(text) ? Number(text) : -1
@@ -38,7 +38,7 @@ export async function passSeeds(
   const scenario = scenarioOf(name)
   assert.ok(scenario !== undefined)
   const sum: Record<string, number> = {}
-  for (let seed = FIRST; seed < FIRST + seeds; seed++) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
     const given: Case = scenario.draw(seed, changes)
     const run = await runScenario(scenario, given, { yieldMacrotask })
     const other = changes === undefined ? '' : ` and ${JSON.stringify(changes)}`
