@@ -9,6 +9,6 @@ const TABLE: Readonly<Uint32Array> = Uint32Array.from({ length: 256 }, (_, byte)
 /** Computes the checksum of `bytes`. To continue an earlier checksum, pass it as `seed`. */
 export function crc32c(bytes: Uint8Array, seed: number = 0): number {
   let crc = ~seed
-  for (const byte of bytes) crc = (crc >>> 8) ^ (TABLE[(crc ^ byte) & 0xff] as number)
+  for (let at = 0; at < bytes.length; at++) crc = (crc >>> 8) ^ (TABLE[(crc ^ (bytes[at] as number)) & 0xff] as number)
   return ~crc >>> 0
 }

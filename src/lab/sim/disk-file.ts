@@ -21,7 +21,7 @@ export function openFile(life: Life, path: string, inode: SimInode, isDurable: b
     sizeBytes: number,
     done: Done<void>,
     settle: () => Result<void>,
-    options: LaterOptions = {},
+    { atStart, isInner }: Pick<LaterOptions, 'atStart' | 'isInner'> = {},
   ): void {
     writing = true
     const syncs = operation === 'datasync' || (operation === 'write' && isDurable)
@@ -29,7 +29,7 @@ export function openFile(life: Life, path: string, inode: SimInode, isDurable: b
       writing = false
       if (fault !== undefined && fault !== 'disk-full' && syncs) inode.failSync()
     }
-    later(life, { operation, path, sizeBytes }, done, settle, { ...options, atEnd })
+    later(life, { operation, path, sizeBytes }, done, settle, { atStart, atEnd, isInner })
   }
   function sync(done: Done<void>): void {
     exclusively('datasync', 0, done, () => {

@@ -16,10 +16,10 @@ export type Step = { readonly operation: DiskOperation; readonly path: string; r
 export type LaterOptions = {
   readonly notBeforeMs?: number
   /** Called before anything else, with the failure that the operation will have. */
-  readonly atStart?: (fault: FailureCode | undefined) => void
+  readonly atStart?: ((fault: FailureCode | undefined) => void) | undefined
   readonly atEnd?: (fault: FailureCode | undefined) => void
   /** If true, the operating system handles the result itself, and the process has no turn for it. */
-  readonly isInner?: boolean
+  readonly isInner?: boolean | undefined
 }
 
 /**

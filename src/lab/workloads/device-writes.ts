@@ -60,14 +60,14 @@ export function createDeviceWrites(disks: Disks): DeviceWrites {
   /** Writes of which their device was told that two copies have them. */
   const shared = new Set<string>()
   /** What each disk had when it was last looked at. */
-  const known = new Map<string, ReadonlyMap<string, number>>()
+  const known = new Map<string, Map<string, number>>()
 
   const look = (): void => {
     for (const { disk, vector } of disks.copies()) {
-      const before = known.get(disk) ?? new Map<string, number>()
-      const now = Array.from(vector, ([run, number]) => [String(run), number] as const)
+      const had = known.get(disk) ?? new Map<string, number>()
+      known.set(disk, had)
       // A copy that moves to another disk hands over what it had, so that is owed as well.
-      known.set(disk, new Map([...before, ...now.filter(([run, number]) => number > (before.get(run) ?? 0))]))
+      for (const [run, number] of vector) if (number > (had.get(String(run)) ?? 0)) had.set(String(run), number)
     }
   }
   const isOwed = (name: string): boolean => {
@@ -105,7 +105,11 @@ export function createDeviceWrites(disks: Disks): DeviceWrites {
           }
           if (answer.type === 'taken' && answer.isAlone !== true)
             for (const [key, heard] of answers)
-              if (key.startsWith(`${person} `) && heard.some(({ name }) => name !== undefined && isOwed(name)))
+              if (
+                !shared.has(key) &&
+                key.startsWith(`${person} `) &&
+                heard.some(({ name }) => name !== undefined && isOwed(name))
+              )
                 shared.add(key)
           done(answer)
         })
