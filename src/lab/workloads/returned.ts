@@ -4,6 +4,7 @@
  * good. Another one finds its log damaged, and must not take that for the traces of a crash.
  */
 import type { Fault, FaultPlan } from '../faults/fault.ts'
+import { withMildFaults } from '../faults/mild.ts'
 import type { Scenario } from '../scenario.ts'
 import { type Draws, drawsOf, type Seed } from '../sim/draws.ts'
 import { type Character, runKv } from './kv.ts'
@@ -26,7 +27,7 @@ export const RETURNED: Scenario = {
     const removed = draws.integer(0, workload.servers)
     const damaged = (removed + 1 + draws.integer(1, Math.max(1, workload.servers - 1))) % workload.servers
     const others = Array.from({ length: workload.servers }, (_, place) => place).filter((place) => place !== removed)
-    const plan = [...removal(draws, removed, others), damage(draws, damaged)].sort((a, b) => a.atMs - b.atMs)
+    const plan = withMildFaults([...removal(draws, removed, others), damage(draws, damaged)], seed, workload)
     return { seed, plan, workload }
   },
   run: runKv(characterOf),

@@ -4,6 +4,7 @@
  * anything by then, it must not take part again.
  */
 import type { Fault } from '../faults/fault.ts'
+import { withMildFaults } from '../faults/mild.ts'
 import type { Scenario } from '../scenario.ts'
 import { drawsOf, type Seed } from '../sim/draws.ts'
 import { type Character, runKv } from './kv.ts'
@@ -44,7 +45,7 @@ export const YOUNG: Scenario = {
       untilMs: atMs + REPLACED_AFTER_MS,
       params: { target, part },
     }
-    return { seed, plan: [...crashes, missing].sort((a, b) => a.atMs - b.atMs), workload }
+    return { seed, plan: withMildFaults([...crashes, missing], seed, workload), workload }
   },
   run: runKv(characterOf),
 }
