@@ -13,15 +13,11 @@ import type { SpaceChange } from '../wire/index.ts'
 import { encodeSpaceChange } from '../wire/index.ts'
 import type { EndStep } from '../tasks/index.ts'
 import { UNTIL_WOKEN } from '../tasks/index.ts'
+import { createAbsences } from './absences.ts'
 import type { SpaceKeeping } from './keeping.ts'
 import type { PlacementContext, Plan, Site } from '../placement/index.ts'
 import { drawCopyId, planMoves } from '../placement/index.ts'
 
-/**
- * The other servers are looked at in each election timeout, or later while changes are written. If more of them have
- * passed, this server stood still.
- */
-const STOOD_STILL_TIMEOUTS = 4
 /** So many spaces change at the same time. Between regions each change of the catalogue takes a fifth of a second. */
 const AT_ONCE = 16
 
@@ -49,21 +45,20 @@ export function createMover({ member, home, served }: SpaceKeeping): Mover {
   const { world, self, settings, links, tasks } = member
   const { electionTimeoutMs, replaceAfterMs } = settings
   const nowMs = (): number => world.clock.monotonicMs()
-  const reachedMs = new Map<MemberId, number>()
+  const isUp = (id: MemberId): boolean => id === self || links.isUp(id, 'control')
+  const absences = createAbsences(nowMs, isUp, electionTimeoutMs)
   const listedMs = new Map<MemberId, number>()
-  let measuredMs = nowMs()
 
   const sites = (): readonly Site[] => {
     const { members } = home.status().membership
     const replaced = new Set(members.map(({ replaces }) => replaces))
     const voters = members.filter(({ role }) => role === 'voter')
     const drained = home.drained()
-    const isUp = (id: MemberId): boolean => id === self || links.isUp(id, 'control')
     const holders = new Set(home.spaces().flatMap(({ copies }) => copies.map(({ server }) => server)))
     // A server that was added and has never started may never start, and one that is still joining has no catalogue
     // yet.
     const hasStarted = ({ id, instance }: MemberView): boolean =>
-      isUp(id) || instance !== undefined || reachedMs.has(id) || holders.has(id)
+      isUp(id) || instance !== undefined || absences.knows(id) || holders.has(id)
     // The only voter keeps its vote until its copies have moved, so they move to a successor that does not vote yet.
     const isSuccessor = ({ role, replaces }: MemberView): boolean =>
       role === 'joining' && replaces !== undefined && voters.every(({ id }) => id === replaces)
@@ -71,7 +66,7 @@ export function createMover({ member, home, served }: SpaceKeeping): Mover {
       .filter((one) => (one.role === 'voter' || one.role === 'learner' || isSuccessor(one)) && hasStarted(one))
       .map(({ id, leaves }) => ({
         server: id,
-        awayMs: isUp(id) ? 0 : Math.max(1, nowMs() - (reachedMs.get(id) ?? nowMs())),
+        awayMs: absences.awayMs(id),
         isDrained: drained.has(id) || replaced.has(id) || leaves,
         isFull: served.isFull(id),
         zone: served.siteOf(id).zone,
@@ -88,13 +83,7 @@ export function createMover({ member, home, served }: SpaceKeeping): Mover {
 
   const measure = (): void => {
     const now = nowMs()
-    const sinceMs = now - measuredMs
-    measuredMs = now
-    // This server was paused, and heard nothing from the others meanwhile. So that time does not count as their
-    // absence.
-    if (sinceMs > STOOD_STILL_TIMEOUTS * electionTimeoutMs)
-      for (const [server, atMs] of reachedMs) reachedMs.set(server, atMs + sinceMs)
-    for (const { server, awayMs } of sites()) if (awayMs === 0 || !reachedMs.has(server)) reachedMs.set(server, now)
+    absences.look(sites().map(({ server }) => server))
     const listed = new Set(home.spaces().flatMap(({ copies }) => copies.map(({ id }) => id)))
     for (const id of listed) if (!listedMs.has(id)) listedMs.set(id, now)
     for (const id of listedMs.keys()) if (!listed.has(id)) listedMs.delete(id)
