@@ -10,6 +10,7 @@ export type {
   ActiveJob,
   AddOptions,
   Allowance,
+  AllowanceWith,
   AvailableBackup,
   AvailableChange,
   AvailableCounter,

@@ -34,6 +34,7 @@ import { createNameCheck, tellUnknown } from './option-names.ts'
 
 const CALL: OptionNames<CallOptions> = { timeoutMs: true, signal: true }
 const READ: OptionNames<ReadOptions> = { ...CALL, trustClocks: true }
+const TOUCH = { ...CALL, known: true } as const
 const KEYS: OptionNames<Keys> = { key: true, rangeEnd: true, prefix: true }
 const SERIALIZABLE = { ...CALL, serializable: true } as const
 const GET = { ...SERIALIZABLE, trustClocks: true } as const
@@ -61,7 +62,7 @@ const CLIENT: Table<Client> = {
   scan: [0, { ...KEYS, ...SCAN }],
   history: [0, { ...KEYS, ...CALL, since: true, withinMs: true }],
   put: [2, { ...CALL, ttlSeconds: true, lease: true, prevKv: true, ignoreLease: true, ignoreValue: true }],
-  touch: [2, CALL],
+  touch: [2, TOUCH],
   writeMany: [1, CALL],
   delete: [1, CALL],
   deleteRange: [1, CALL],
@@ -91,7 +92,7 @@ const CLIENT: Table<Client> = {
 const VIEW: Table<View<unknown>> = {
   get: [1, GET],
   put: [2, { ...CALL, ...PUT, ttlSeconds: true }],
-  touch: [2, CALL],
+  touch: [2, TOUCH],
   getMany: [1, READ],
   delete: [1, CALL],
   deleteRange: [1, CALL],

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import type { SimCluster, Simulation } from '../lab/index.ts'
 import { createSimCluster, createSimulation } from '../lab/index.ts'
 import { yieldMacrotask } from '../world/node/index.ts'
-import type { Client } from './index.ts'
+import type { CallReport, Client } from './index.ts'
 import { connectClient } from './index.ts'
 
 export type Scene = {
@@ -15,6 +15,8 @@ export type Scene = {
   readonly clients: readonly [Client, Client]
   /** What the applications of the clients were warned of. */
   readonly warnings: readonly string[]
+  /** Resolves with the names of the calls that the clients have made while `work` ran. */
+  readonly callsOf: (work: () => Promise<unknown>) => Promise<readonly string[]>
 }
 
 /** With `beginsAsOlder` servers choose no jobs, as before the end of an upgrade, so that clients have to. */
@@ -29,10 +31,17 @@ export function story(name: string, tell: (scene: Scene) => Promise<void>, serve
       await simulation.sleep(3_000)
       const warnings: string[] = []
       const warn = (code: string, message: string): void => void warnings.push(`${code}: ${message}`)
+      const calls: string[] = []
+      const onCall = ({ method }: CallReport): void => void calls.push(method)
+      const callsOf: Scene['callsOf'] = async (work) => {
+        const before = calls.length
+        await work()
+        return calls.slice(before)
+      }
       const connect = (process: string): Client =>
-        connectClient({ ...simulation.process(process).world, warn }, { endpoints, timeoutMs: 5_000 })
+        connectClient({ ...simulation.process(process).world, warn }, { endpoints, timeoutMs: 5_000, onCall })
       const clients = [connect('ann'), connect('bob')] as const
-      await tell({ simulation, cluster, clients, warnings })
+      await tell({ simulation, cluster, clients, warnings, callsOf })
       for (const client of clients) client.close()
     })
   })

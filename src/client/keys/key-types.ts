@@ -17,7 +17,16 @@ import type { TtlOptions } from '../leases/ttl-leases.ts'
 import type { CallOptions, Keys, ReadOptions, WriteAnswer } from '../types.ts'
 import type { History, HistoryOptions } from './history.ts'
 import type { Scan, ScanOptions } from './scan.ts'
+import type { Entry } from './entry.ts'
 import type { Operation, Transaction } from './transaction.ts'
+
+export type TouchOptions = CallOptions & {
+  /**
+   * The key's entry, if it was read a moment ago. It saves the read, so that most calls ask no server. A deletion since
+   * then may go unnoticed, but the key is never brought back.
+   */
+  readonly known?: Pick<Entry<unknown>, 'keyBytes' | 'lease'> | undefined
+}
 
 /** A request about keys. */
 type RangeOf<Request> = Omit<Request, 'key' | 'rangeEnd'> & Keys
@@ -78,7 +87,7 @@ export interface KeyCalls {
       },
   ): Promise<WriteAnswer<PutResponse>>
   /** The same as `View.touch`. */
-  touch(key: Bytes, ttlSeconds: number, options?: CallOptions): Promise<boolean>
+  touch(key: Bytes, ttlSeconds: number, options?: TouchOptions): Promise<boolean>
   /**
    * Runs any number of operations in their order, as many together as fit into a transaction. If it rejects,
    * `details.done` of the error says how many operations have run. After `outcome-unknown`, up to `details.maybe` may

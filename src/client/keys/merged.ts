@@ -176,9 +176,13 @@ async function commit(txn: KeyCalls['txn'], parts: readonly MergedCall[]): Promi
       }
     }
   } catch (error) {
-    const isRefusal = error instanceof SkeinError && REFUSALS.includes(error.code)
-    await Promise.all(parts.map(async (part) => (isRefusal ? commit(txn, [part]) : part.reject(error))))
+    await Promise.all(parts.map(async (part) => (isRefusal(error) ? commit(txn, [part]) : part.reject(error))))
   }
+}
+
+/** Returns whether the parts of a transaction that has failed like this may be tried by themselves. */
+export function isRefusal(error: unknown): boolean {
+  return error instanceof SkeinError && REFUSALS.includes(error.code)
 }
 
 async function commitAlone<T>(

@@ -1,11 +1,11 @@
 /** Lets a key live longer. */
-import { EMPTY } from '../../base/index.ts'
+import { EMPTY, equalBytes } from '../../base/index.ts'
 import type { KeyValue, RequestOp } from '../../messages/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../messages/index.ts'
 import type { OthersLeases } from '../leases/others-leases.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { CallOptions } from '../types.ts'
-import type { KeyCalls } from './key-types.ts'
+import type { KeyCalls, TouchOptions } from './key-types.ts'
 import { merged } from './merged.ts'
 import type { Operation } from './transaction.ts'
 import { expected } from './transaction.ts'
@@ -22,9 +22,11 @@ export async function touch(
   { ttlLeases, othersLeases }: KeyLeases,
   key: Uint8Array,
   ttlSeconds: number,
-  options?: CallOptions,
+  options?: TouchOptions,
 ): Promise<boolean> {
-  const found = await find(client, key, options)
+  const known = options?.known
+  const isKnown = known?.keyBytes !== undefined && equalBytes(known.keyBytes, key)
+  const found = isKnown ? known : await find(client, key, options)
   if (found === undefined) return false
   return ttlLeases.withLease(ttlSeconds, async (lease) => {
     if (found.lease === lease.id || (await othersLeases.isAsGood(found.lease, lease, ttlSeconds))) return true

@@ -123,6 +123,13 @@ export function isOperation(given: unknown): given is Operation<unknown> {
   }
 }
 
+/** Throws `invalid-request` unless an application has given a list of operations. */
+export function checkOperations(given: readonly Operation<unknown>[]): void {
+  if (!Array.isArray(given))
+    throw new SkeinError(failure('invalid-request', 'operations are given as a list: [view.op.put(key, value)]'))
+  for (const operation of given) requestOf(operation)
+}
+
 function requestOf(operation: Operation<unknown>): RequestOp {
   if (isOperation(operation)) return operation.request
   const message = 'a transaction is made of operations, such as view.op.put(key, value), and was given something else'

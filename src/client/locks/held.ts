@@ -1,10 +1,11 @@
 /** What a client holds: a lock or a leadership, from its turn until its release. */
 import { failure, SkeinError, text, DEFAULT_TTL_SECONDS } from '../../base/index.ts'
-import type { Comparison } from '../keys/transaction.ts'
+import type { Comparison, Operation, ResultsOf } from '../keys/transaction.ts'
+import { checkOperations } from '../keys/transaction.ts'
 import type { CoordinationHost, Place } from './line.ts'
 import type { Ground } from '../scope.ts'
 import { willPass } from '../scope.ts'
-import { leave, stillThere } from './line.ts'
+import { deletionOf, leave, stillThere } from './line.ts'
 
 /** Something that a client holds until it releases it or loses its lease. */
 export interface Held {
@@ -26,6 +27,20 @@ export interface Held {
    * expires by itself, unless the caller gave the lease. Then the client goes on trying to delete the holder's key.
    */
   release(): Promise<void>
+  /**
+   * Runs the operations and releases in one transaction, which saves a write. They run only if this is still held, and
+   * otherwise it rejects with `lease-lost`. It also rejects as `Transaction.commit` does. In every case it has released
+   * when it ends.
+   *
+   * ```ts
+   * const lock = await client.lock('ada')
+   * const balance = (await accounts.get('ada'))?.value ?? 0
+   * await lock.releaseWith([accounts.op.put('ada', balance + 10)])
+   * ```
+   */
+  releaseWith<const Operations extends readonly Operation<unknown>[]>(
+    operations: Operations,
+  ): Promise<{ readonly revision: number; readonly results: ResultsOf<Operations> }>
   /** The same as `release`. */
   [Symbol.asyncDispose](): Promise<void>
 }
@@ -61,10 +76,15 @@ export function heldOf(
     }
     spares.keep(ttlSeconds, lease)
   }
-  const leaveAll = async (): Promise<void> => {
+  const endWork = (): void => {
     off()
-    const isSpare = isOwn && !isShown && place.isDoubtful !== true && !lease.signal.aborted && spares.wants(ttlSeconds)
     if (!controller.signal.aborted) controller.abort(new SkeinError(failure('cancelled', 'it was released')))
+  }
+  const leaveAll = async (isDeleted: boolean): Promise<void> => {
+    const isSpare = isOwn && !isShown && place.isDoubtful !== true && !lease.signal.aborted && spares.wants(ttlSeconds)
+    endWork()
+    if (isDeleted && !isOwn) return
+    if (isDeleted && isSpare) return spares.keep(ttlSeconds, lease)
     let attempts = 0
     await leaving.leave(place.key, lease, async () => {
       if (!isOwn) return leave(client, place)
@@ -74,7 +94,18 @@ export function heldOf(
   }
   /** After the first release the lease may belong to another lock, so a second release must do nothing. */
   let released: Promise<void> | undefined
-  const release = (): Promise<void> => (released ??= leaveAll())
+  const release = (): Promise<void> => (released ??= leaveAll(false))
+  const releaseWith = async (operations: readonly Operation<unknown>[]): Promise<Committed> => {
+    if (released !== undefined) throw notHeld(place)
+    const committed = commitAndDelete(client, place, operations)
+    released = committed.then(
+      async () => leaveAll(true),
+      async () => leaveAll(false),
+    )
+    endWork()
+    await released
+    return committed
+  }
   return {
     key: text(place.key),
     token: place.token,
@@ -85,6 +116,29 @@ export function heldOf(
     },
     held: stillThere(place),
     release,
+    releaseWith: releaseWith as Held['releaseWith'],
     [Symbol.asyncDispose]: release,
   }
+}
+
+type Committed = { readonly revision: number; readonly results: readonly unknown[] }
+
+async function commitAndDelete(
+  client: CoordinationHost['client'],
+  place: Place,
+  operations: readonly Operation<unknown>[],
+): Promise<Committed> {
+  checkOperations(operations)
+  const deletion = { request: deletionOf(place.key), read: () => undefined }
+  const { succeeded, revision, results } = await client
+    .txn()
+    .if(stillThere(place))
+    .do(...operations, deletion)
+    .commit()
+  if (!succeeded) throw notHeld(place)
+  return { revision, results: results.slice(0, -1) }
+}
+
+function notHeld({ key }: Place): SkeinError {
+  return new SkeinError(failure('lease-lost', `${text(key)} is not held any more, so nothing was done`))
 }

@@ -191,7 +191,7 @@ export async function leaveSince(client: StoreCalls, key: Uint8Array, revision: 
   const operand = { type: 'create', revision } as const
   await client.txn({
     compare: [{ key, rangeEnd: EMPTY, result: COMPARE_RESULT.greater, target: COMPARE_TARGET.create, operand }],
-    success: [{ type: 'deleteRange', deleteRange: { key, rangeEnd: EMPTY, prevKv: false } }],
+    success: [deletionOf(key)],
     failure: [],
   })
 }
@@ -200,7 +200,11 @@ export async function leaveSince(client: StoreCalls, key: Uint8Array, revision: 
 export async function leave(client: StoreCalls, place: Place): Promise<void> {
   await client.txn({
     compare: [stillThere(place).compare],
-    success: [{ type: 'deleteRange', deleteRange: { key: place.key, rangeEnd: EMPTY, prevKv: false } }],
+    success: [deletionOf(place.key)],
     failure: [],
   })
+}
+
+export function deletionOf(key: Uint8Array): RequestOp {
+  return { type: 'deleteRange', deleteRange: { key, rangeEnd: EMPTY, prevKv: false } }
 }

@@ -7,9 +7,9 @@
 import { failure, latin1, SkeinError, text } from '../../base/index.ts'
 import type { Codec } from '../codec.ts'
 import { createGatherer } from '../keys/gather.ts'
-import { merged } from '../keys/merged.ts'
+import { isRefusal, merged } from '../keys/merged.ts'
 import type { Lease } from '../lease.ts'
-import type { Comparison } from '../keys/transaction.ts'
+import type { Comparison, Operation } from '../keys/transaction.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { View } from '../watches/view.ts'
@@ -25,20 +25,29 @@ export type Change<T, Answer> = {
   readonly isRenewed?: boolean
   /** The value may be created only if these hold. If they do not, the change rejects with Displaced. */
   readonly onlyIf?: readonly Comparison[]
+  /** These run in the transaction that writes the value, and only if this change alters it. */
+  readonly operations?: readonly Operation<unknown>[]
 }
+
+/** `results` are those of the change's operations. There are none if the change has left the value as it was. */
+export type Changed<Answer> = { readonly answer: Answer; readonly results: readonly unknown[] }
 
 /** The value of a cell cannot be here, because something else uses its key or because it is elsewhere. */
 export class Displaced extends Error {}
 
-/** A value to be written, and the time for which it is kept. */
-type NewValue = { readonly value: unknown; readonly lasts: Omit<Change<unknown, unknown>, 'step'> }
+/** A value to be written, the time for which it is kept, and what is done together with it. */
+type NewValue = {
+  readonly value: unknown
+  readonly lasts: Omit<Change<unknown, unknown>, 'step'>
+  readonly operations: readonly Operation<unknown>[]
+}
 
 export interface Cells {
   /**
    * Applies a change. Rejects with `contended` if other clients were quicker 64 times, with `outcome-unknown` if the
    * change may have been made, and with whatever `step` throws.
    */
-  change<T, Answer>(key: Uint8Array, codec: Codec<T>, change: Change<T, Answer>): Promise<Answer>
+  change<T, Answer>(key: Uint8Array, codec: Codec<T>, change: Change<T, Answer>): Promise<Changed<Answer>>
   /** The value was changed in another way, so the next change reads it again. */
   forget(key: Uint8Array, codec: Pick<Codec<unknown>, 'name'>): void
 }
@@ -51,10 +60,12 @@ type Cell<T> = {
   readonly change: (change: Change<T, unknown>) => Promise<ChangeOutcome>
 }
 /** The outcome of one change. */
-type ChangeOutcome = { readonly answer: unknown } | { readonly error: unknown }
+type ChangeOutcome = Changed<unknown> | { readonly error: unknown }
 
 const ATTEMPTS = 64
 const MOST_CHANGES = 10_000
+/** Changes share a write while they have at most so many operations together. Servers take 128 unless told otherwise. */
+const MOST_OPERATIONS = 64
 /** The number of recently changed values that a client remembers, so that it need not read them first. */
 const MOST_CELLS = 10_000
 /** If a change does not alter a value, the known value is used without reading it again, for at most this long. */
@@ -80,7 +91,7 @@ export function createCells(parts: CellParts): Cells {
       cells.set(name, cell)
       const done = await cell.change(change as Change<unknown, unknown>)
       if ('error' in done) throw done.error
-      return done.answer as never
+      return done as never
     },
     forget: (key, codec) => void cells.delete(nameOf(key, codec)),
   }
@@ -91,25 +102,52 @@ function createCell(parts: CellParts, view: View<unknown>): Cell<unknown> {
   const cell: Cell<unknown> = {
     known: undefined,
     readMs: Number.NEGATIVE_INFINITY,
-    change: createGatherer(async (changes) => {
-      try {
-        return await changeAll(parts, view, cell, changes)
-      } catch (error) {
-        // The value may be one that cannot be decoded, and somebody may correct it. So it is forgotten here, and the
-        // next change reads it again.
-        cell.known = undefined
-        throw error
-      }
-    }, MOST_CHANGES),
+    change: createGatherer(async (changes) => inTurn(sharingWrites(changes)), MOST_CHANGES),
+  }
+  const inTurn = async (lists: readonly Changes[]): Promise<readonly ChangeOutcome[]> => {
+    const outcomes: (readonly ChangeOutcome[])[] = []
+    for (const changes of lists) outcomes.push(await together(changes))
+    return outcomes.flat()
+  }
+  const together = async (changes: Changes): Promise<readonly ChangeOutcome[]> => {
+    try {
+      return await changeAll(parts, view, cell, changes)
+    } catch (error) {
+      // The value may be one that cannot be decoded, and somebody may correct it. So it is forgotten here, and the
+      // next change reads it again.
+      cell.known = undefined
+      // No change is refused because of the operations of another one, or because two of them write the same key.
+      const isShared = changes.length > 1 && changes.some(({ operations = [] }) => operations.length > 0)
+      if (!isShared || !isRefusal(error)) return changes.map(() => ({ error }))
+      const half = changes.length >> 1
+      return inTurn([changes.slice(0, half), changes.slice(half)])
+    }
   }
   return cell
+}
+
+type Changes = readonly Change<unknown, unknown>[]
+
+/** Divides changes, in their order, into lists of which each fits into one transaction. */
+function sharingWrites(changes: Changes): readonly Changes[] {
+  const lists: Change<unknown, unknown>[][] = []
+  let count = 0
+  for (const change of changes) {
+    const more = change.operations?.length ?? 0
+    const last = lists.at(-1)
+    const fits = last !== undefined && (more === 0 || count + more <= MOST_OPERATIONS)
+    if (fits) last.push(change)
+    else lists.push([change])
+    count = fits ? count + more : more
+  }
+  return lists
 }
 
 async function changeAll(
   parts: CellParts,
   view: View<unknown>,
   cell: Cell<unknown>,
-  changes: readonly Change<unknown, unknown>[],
+  changes: Changes,
 ): Promise<readonly ChangeOutcome[]> {
   const { client, nowMs, pause } = parts
   const lasts = changes.find(({ ttlSeconds }) => ttlSeconds !== undefined) ?? {}
@@ -119,13 +157,14 @@ async function changeAll(
   }
   if (cell.known === undefined) await read()
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
-    const { value, done } = runSteps(cell.known?.value, changes)
+    const { value, done, operations } = runSteps(cell.known?.value, changes)
     if (value === undefined) {
       if (nowMs() - cell.readMs < FRESH_MS) return done
       await read()
       continue
     }
-    if (await write(parts, view, cell, { value, lasts })) return done
+    const results = await write(parts, view, cell, { value, lasts, operations: operations.flat() })
+    if (results !== undefined) return withResults(done, operations, results)
     await pause(attempt)
   }
   const message = `others changed ${text(view.when('').exists().compare.key)} before each of ${ATTEMPTS} attempts`
@@ -134,32 +173,53 @@ async function changeAll(
 
 /**
  * Applies all changes to the value, one after the other. The result's `value` is undefined if nothing has to be
- * written.
+ * written. Its `operations` are those that are to run, for each change.
  */
 function runSteps(
   current: unknown,
-  changes: readonly Change<unknown, unknown>[],
-): { readonly value: unknown; readonly done: readonly ChangeOutcome[] } {
+  changes: Changes,
+): { readonly value: unknown; readonly done: readonly ChangeOutcome[]; readonly operations: OperationsOfEach } {
   let value: unknown
-  const done = changes.map(({ step }): ChangeOutcome => {
+  const toRun: (readonly Operation<unknown>[])[] = changes.map(() => [])
+  const done = changes.map(({ step, operations }, i): ChangeOutcome => {
     try {
       const { next, answer } = step(value ?? current)
       value = next ?? value
-      return { answer }
+      if (next !== undefined && operations !== undefined) toRun[i] = operations
+      return { answer, results: [] }
     } catch (error) {
       return { error }
     }
   })
-  return { value, done }
+  return { value, done, operations: toRun }
 }
 
-/** Writes the value. Resolves with false if another client has changed it meanwhile. Then the value is read again. */
+type OperationsOfEach = readonly (readonly Operation<unknown>[])[]
+
+/** Gives each change its share of the results of a transaction. */
+function withResults(
+  done: readonly ChangeOutcome[],
+  operations: OperationsOfEach,
+  results: readonly unknown[],
+): readonly ChangeOutcome[] {
+  let end = 0
+  return done.map((outcome, i) => {
+    const start = end
+    end += operations[i]?.length ?? 0
+    return 'error' in outcome || start === end ? outcome : { ...outcome, results: results.slice(start, end) }
+  })
+}
+
+/**
+ * Writes the value, and resolves with the results of the operations. Resolves with undefined if another client has
+ * changed the value meanwhile. Then it is read again.
+ */
 async function write(
   { client, ttlLeases, nowMs }: CellParts,
   view: View<unknown>,
   cell: Cell<unknown>,
-  { value, lasts: { ttlSeconds, isRenewed, onlyIf = [] } }: NewValue,
-): Promise<boolean> {
+  { value, lasts: { ttlSeconds, isRenewed, onlyIf = [] }, operations }: NewValue,
+): Promise<readonly unknown[] | undefined> {
   const { known } = cell
   const commit = async (lease?: Lease) => {
     // A value that exists keeps its lease, and so ends at the same time as before.
@@ -168,7 +228,7 @@ async function write(
     const change = client
       .txn()
       .if(isSame, ...(known === undefined ? onlyIf : []))
-      .do(view.op.put('', value, options))
+      .do(view.op.put('', value, options), ...operations)
       .else(view.op.get(''))
     return merged(client).write(change.nested())
   }
@@ -180,5 +240,5 @@ async function write(
   cell.readMs = nowMs()
   // The value is as little there as before, so the other conditions do not hold.
   if (!result.succeeded && known === undefined && cell.known === undefined && onlyIf.length > 0) throw new Displaced()
-  return result.succeeded
+  return result.succeeded ? result.results.slice(1) : undefined
 }

@@ -85,7 +85,7 @@ export function createCounter(client: StoreCalls, cells: Cells, name: Bytes): Co
         const sum = whole(count + by)
         return { next: sum, answer: sum }
       }
-      return tellMeeting(cells.change(toBytes('the name', name), codec, { ttlSeconds, step }))
+      return (await tellMeeting(cells.change(toBytes('the name', name), codec, { ttlSeconds, step }))).answer
     },
     async compareAndSet(expected, next, options) {
       const is = view.when(name)

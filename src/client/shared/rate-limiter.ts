@@ -6,8 +6,10 @@
 import { failure, SkeinError, text } from '../../base/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
-import type { Cells, Change } from './cell.ts'
+import type { Cells, Change, Changed } from './cell.ts'
 import { Displaced } from './cell.ts'
+import type { Operation, ResultsOf } from '../keys/transaction.ts'
+import { checkOperations } from '../keys/transaction.ts'
 import type { CommonTime } from './common-time.ts'
 import type { Names } from './names.ts'
 import type { LimitPlace } from './limit-places.ts'
@@ -21,6 +23,10 @@ import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import { newName } from '../whole-names.ts'
 
+/** The answer of `takeWith`. There are results only if the call was allowed, because nothing was done otherwise. */
+export type AllowanceWith<Results> = Allowance &
+  ({ readonly allowed: true; readonly results: Results } | { readonly allowed: false; readonly results?: undefined })
+
 export interface RateLimiter {
   /**
    * Asks for `cost` calls at once, 1 if it is left out, for `subject`: a user, an address, or a key. Either all of them
@@ -28,6 +34,20 @@ export interface RateLimiter {
    * `Counter.add` does.
    */
   take(subject: string, cost?: number): Promise<Allowance>
+  /**
+   * Does the same as `take`, and if the call is allowed, runs the operations in the transaction that counts it. This
+   * saves a write, and no call is counted without its effect or has one without being counted. It also rejects as
+   * `Transaction.commit` does.
+   *
+   * ```ts
+   * const { allowed } = await limiter.takeWith(user, [mails.op.push({ to: user })])
+   * ```
+   */
+  takeWith<const Operations extends readonly Operation<unknown>[]>(
+    subject: string,
+    operations: Operations,
+    cost?: number,
+  ): Promise<AllowanceWith<ResultsOf<Operations>>>
   /** Forgets the calls of a subject. Other clients may refuse it for another second. */
   reset(subject: string, options?: CallOptions): Promise<void>
 }
@@ -65,7 +85,7 @@ export function createRateLimiter(
   const asked = (subject: string) => ({ name: label, nameBytes, subject: callerOf(subject) })
   /** Subjects whose first key was taken, or is again theirs. */
   const moved = new Map<string, LimitPlace>()
-  const count = async (subject: string, change: Change<Use, Allowance>): Promise<Allowance> => {
+  const count = async (subject: string, change: Change<Use, Allowance>): Promise<Changed<Allowance>> => {
     const place = moved.get(subject) ?? firstPlace(asked(subject))
     return tellMeeting(cells.change(place.key, place.codec, { ...change, onlyIf: place.onlyIf }))
   }
@@ -75,27 +95,38 @@ export function createRateLimiter(
     moved.set(subject, place)
   }
   const judge = ruleOf({ ...rate, kind })
+  const take = async (
+    subject: string,
+    cost: number,
+    operations: readonly Operation<unknown>[],
+  ): Promise<Changed<Allowance>> => {
+    if (!(Number.isSafeInteger(cost) && cost > 0 && cost <= limit))
+      throw new SkeinError(failure('invalid-request', `cost is from 1 to the limit of ${limit}, not ${String(cost)}`))
+    newName('the subject', subject)
+    names.useKey(`the rate limit ${label} for ${callerOf(subject)}`, `${label}/${callerOf(subject)}`)
+    await time.heard()
+    const change: Change<Use, Allowance> = {
+      // The value has to last for two windows, because the previous one counts as well.
+      ttlSeconds: Math.ceil((2 * windowMs) / 1_000),
+      isRenewed: true,
+      operations,
+      step: (use) => judge(use, time.wallMs(), cost),
+    }
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await count(subject, change)
+      } catch (error) {
+        if (!isDisplaced(error) || attempt >= ATTEMPTS) throw error
+        await move(subject)
+      }
+    }
+  }
   return {
-    async take(subject, cost = 1) {
-      if (!(Number.isSafeInteger(cost) && cost > 0 && cost <= limit))
-        throw new SkeinError(failure('invalid-request', `cost is from 1 to the limit of ${limit}, not ${String(cost)}`))
-      newName('the subject', subject)
-      names.useKey(`the rate limit ${label} for ${callerOf(subject)}`, `${label}/${callerOf(subject)}`)
-      await time.heard()
-      const change: Change<Use, Allowance> = {
-        // The value has to last for two windows, because the previous one counts as well.
-        ttlSeconds: Math.ceil((2 * windowMs) / 1_000),
-        isRenewed: true,
-        step: (use) => judge(use, time.wallMs(), cost),
-      }
-      for (let attempt = 1; ; attempt++) {
-        try {
-          return await count(subject, change)
-        } catch (error) {
-          if (!isDisplaced(error) || attempt >= ATTEMPTS) throw error
-          await move(subject)
-        }
-      }
+    take: async (subject, cost = 1) => (await take(subject, cost, [])).answer,
+    async takeWith(subject, operations, cost = 1) {
+      checkOperations(operations)
+      const { answer, results } = await take(subject, cost, [...operations])
+      return (answer.allowed ? { ...answer, results } : answer) as never
     },
     async reset(subject, options) {
       await forgetCalls(client, asked(subject), options)

@@ -5,6 +5,7 @@
 import type { OptionNames } from '../../base/index.ts'
 import { callback } from '../../base/index.ts'
 import { codecs } from '../codec.ts'
+import type { Entry } from '../keys/entry.ts'
 import { merged } from '../keys/merged.ts'
 import { createTtlLeases } from '../leases/ttl-leases.ts'
 import { tellUnknown } from '../option-names.ts'
@@ -57,7 +58,7 @@ function lifeOf({ cookie }: SessionData, ttlSeconds: number): number | 'over' {
 
 /**
  * Makes a store for `express-session`. Sessions end by themselves, and a request whose session has most of its time
- * left writes nothing for it.
+ * left asks the servers only once, to read it.
  *
  * ```ts
  * app.use(session({ store: sessionStore(session.Store, client), secret, resave: false, saveUninitialized: false }))
@@ -77,10 +78,13 @@ export function sessionStore<Store extends object>(
    * must not restore the session. So these sessions are written only if they still exist.
    */
   const stored = new WeakSet<object>()
+  /** The entries from which sessions were read. They tell how long a session lasts, so `touch` need not ask again. */
+  const entries = new WeakMap<object, Entry<SessionData>>()
 
   const save = async (id: string, data: SessionData): Promise<void> => {
     const life = lifeOf(data, ttlSeconds)
     if (life === 'over') return destroy(id)
+    entries.delete(data)
     await leases.withLease(life, async (lease) => {
       const put = sessions.op.put(id, data, { lease })
       if (!stored.has(data)) return merged(client).write(put)
@@ -92,8 +96,11 @@ export function sessionStore<Store extends object>(
   const destroy = async (id: string): Promise<void> => void (await sessions.delete(id))
   const renew = async (id: string, data: SessionData): Promise<void> => {
     const life = lifeOf(data, ttlSeconds)
-    if (life === 'over') await destroy(id)
-    else await sessions.touch(id, life)
+    if (life === 'over') return destroy(id)
+    const known = entries.get(data)
+    // After this the session may have another lease.
+    entries.delete(data)
+    await sessions.touch(id, life, known && { known })
   }
 
   const tell = callback(merged(client).warn, 'the answer to a session', (done: () => void) => done())
@@ -103,8 +110,12 @@ export function sessionStore<Store extends object>(
       (error) => tell(() => done?.(error)),
     )
   }
-  const find = async (id: string): Promise<SessionData | null> =>
-    (await merged(client).read(sessions.op.get(id))).result?.value ?? null
+  const find = async (id: string): Promise<SessionData | null> => {
+    const { result: entry } = await merged(client).read(sessions.op.get(id))
+    const data = entry?.value ?? null
+    if (entry !== undefined && typeof data === 'object' && data !== null) entries.set(data, entry)
+    return data
+  }
   const count = async (): Promise<number> => (await client.range({ prefix, countOnly: true })).count
   const clear = async (): Promise<void> => void (await sessions.deleteRange({}))
   const store: SessionStore = {
@@ -122,6 +133,8 @@ export function sessionStore<Store extends object>(
     whole.createSession = (request, data) => {
       const session = createSession.call(whole, request, data)
       stored.add(session)
+      const entry = entries.get(data)
+      if (entry !== undefined) entries.set(session, entry)
       // A request that only reads a session does not write it, so the time in the stored cookie may be over although
       // the session was used.
       session.touch()
@@ -135,4 +148,4 @@ export function sessionStore<Store extends object>(
  * `express-session` makes the session of a request with this function if the store had the session. New sessions are
  * made elsewhere.
  */
-type Loading = { createSession?: (request: unknown, data: unknown) => { touch(): unknown } }
+type Loading = { createSession?: (request: unknown, data: object) => { touch(): unknown } }

@@ -6,6 +6,7 @@ import type { Operations, PutOptions, ViewRange } from '../keys/operations.ts'
 import type { Scan, ScanOptions } from '../keys/scan.ts'
 import type { Transaction, When } from '../keys/transaction.ts'
 import type { TtlOptions } from '../leases/ttl-leases.ts'
+import type { TouchOptions } from '../keys/key-types.ts'
 import type { CallOptions, ReadOptions, WatchOptions } from '../types.ts'
 
 export type ViewOptions<T> = {
@@ -80,7 +81,7 @@ export interface View<T> {
    * Lets a key live for this many seconds from now. This costs a read, and a write only if the key would end much
    * earlier. Resolves with false if the key does not exist.
    */
-  touch(key: Bytes, ttlSeconds: number, options?: CallOptions): Promise<boolean>
+  touch(key: Bytes, ttlSeconds: number, options?: TouchOptions): Promise<boolean>
   /** Reads any number of keys at one revision, in the order of the keys. What does not exist is undefined. */
   getMany(keys: readonly Bytes[], options?: ReadOptions): Promise<readonly (Entry<T> | undefined)[]>
   /** Deletes one key. Resolves with false if it did not exist. */

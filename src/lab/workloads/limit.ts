@@ -1,15 +1,24 @@
 /**
  * Many clients ask for calls under one rate limit, whose window outlasts the run. It must not let more calls through
- * than it allows, and must refuse none while there is room.
+ * than it allows, and must refuse none while there is room. Half of the calls write a key in the transaction that counts
+ * them, which must exist exactly if the call was let through.
  */
-import type { Client, RateLimiter } from '../../client/index.ts'
+import type { Client, RateLimiter, View } from '../../client/index.ts'
+import { codecs } from '../../client/index.ts'
 import { isUnknown, type Sketch } from './sketch.ts'
 
 /**
  * `allowed` counts the calls that were let through, and `maybe` those that may have been. `refusedAt` is the lowest sum
  * of both at which a call was refused.
  */
-type State = { allowed: number; maybe: number; refusedAt: number | undefined }
+type State = {
+  allowed: number
+  maybe: number
+  refusedAt: number | undefined
+  /** For each call with a key, whether it was let through. A call without an answer is left out. */
+  readonly answers: Map<string, boolean>
+  readonly problems: string[]
+}
 
 const LIMIT = 60
 const WINDOW_MS = 1e11
@@ -17,15 +26,22 @@ const WINDOW_MS = 1e11
 const limiterOf = (client: Client): RateLimiter =>
   client.rateLimiter('limit', { limit: LIMIT, windowMs: WINDOW_MS, kind: 'fixed' })
 
+const effectsOf = (client: Client): View<string> => client.with({ codec: codecs.text, prefix: 'effects/' })
+
 export const LIMIT_OF_RATE: Sketch<State> = {
   name: 'limit',
   summary: 'many ask for calls under a rate limit: as many are let through as it allows',
-  begin: () => ({ allowed: 0, maybe: 0, refusedAt: undefined }),
-  async act({ client }, state) {
+  begin: () => ({ allowed: 0, maybe: 0, refusedAt: undefined, answers: new Map(), problems: [] }),
+  async act({ client, id, number }, state) {
     // The server may count this call before others that end earlier, so it counts as possible from its beginning.
     state.maybe++
     try {
-      const { allowed } = await limiterOf(client).take('all')
+      const hasKey = number % 2 === 0
+      const limiter = limiterOf(client)
+      const { allowed } = await (hasKey
+        ? limiter.takeWith('all', [effectsOf(client).op.put(id, '')])
+        : limiter.take('all'))
+      if (hasKey) state.answers.set(id, allowed)
       state.maybe--
       if (allowed) state.allowed++
       else state.refusedAt = Math.min(state.refusedAt ?? LIMIT, state.allowed + state.maybe)
@@ -35,13 +51,20 @@ export const LIMIT_OF_RATE: Sketch<State> = {
     }
   },
   async settle(client, state) {
+    const effects = new Set((await effectsOf(client).scan().all()).map(({ key }) => key))
+    for (const [id, allowed] of state.answers)
+      if (effects.has(id) !== allowed)
+        state.problems.push(
+          `limit-effect: call ${id} was ${allowed ? 'let through, and its key is missing' : 'refused, and its key exists'}`,
+        )
     for (;;) {
       const { allowed } = await limiterOf(client).take('all')
       if (!allowed) return
       state.allowed++
     }
   },
-  judge: ({ allowed, maybe, refusedAt }) => [
+  judge: ({ allowed, maybe, refusedAt, problems }) => [
+    ...problems,
     ...(allowed > LIMIT ? [`limit-over: ${allowed} calls were let through, and ${LIMIT} are allowed`] : []),
     ...(allowed + maybe < LIMIT
       ? [`limit-under: only ${allowed} calls were let through, and ${maybe} may have been`]

@@ -139,6 +139,7 @@ async function work(name: string, draws: Draws, state: State): Promise<void> {
       state.holds++
       state.hadBy.push({ holder: name, token: lock.token })
       state.holder = name
+      let isReleased = false
       try {
         const writes = 2 + draws.integer(item, 3)
         for (let i = 1; i <= writes && !lock.signal.aborted; i++) {
@@ -148,15 +149,17 @@ async function work(name: string, draws: Draws, state: State): Promise<void> {
           await simulation.sleep(isLate ? draws.fraction(item + 10 + i) * LONGEST_WRITE_MS : 5)
           if (lock.token < state.newest) state.overlaps++
           state.newest = Math.max(state.newest, lock.token)
-          await client
-            .txn()
-            .if(lock.held)
-            .do(view.op.put(GUARDED_KEY, String(lock.token)))
-            .commit()
+          const write = view.op.put(GUARDED_KEY, String(lock.token))
+          if (i < writes || n % 2 === 0) await client.txn().if(lock.held).do(write).commit()
+          else {
+            if (lock.signal.aborted) state.losses++
+            isReleased = true
+            await lock.releaseWith([write])
+          }
         }
       } finally {
         if (state.holder === name) state.holder = undefined
-        if (lock.signal.aborted) state.losses++
+        if (lock.signal.aborted && !isReleased) state.losses++
         await lock.release()
       }
     } catch (error) {

@@ -1,0 +1,173 @@
+/** Calls that do in one turn of the servers what would take two: the end of a lock, a limit, and the use of a session. */
+import assert from 'node:assert/strict'
+import { promisify } from 'node:util'
+import type { Client } from '../index.ts'
+import { codecs, sessionStore } from '../index.ts'
+import { story } from '../simulated.testkit.ts'
+
+const textsOf = (client: Client) => client.with({ codec: codecs.text, prefix: 'texts/' })
+const keysOf = async (client: Client) => (await textsOf(client).scan().all()).map(({ key }) => key)
+const limitOf = (client: Client, limit: number) => client.rateLimiter('limit', { limit, windowMs: 3_600_000 })
+
+story('a lock with a write and its release takes two calls, and the next in line sees the write', async (scene) => {
+  const [ann, bob] = scene.clients
+  await (await ann.lock('door')).release()
+  const calls = await scene.callsOf(async () => {
+    const lock = await ann.lock('door')
+    const { results, revision } = await lock.releaseWith([textsOf(ann).op.put('a', '1'), textsOf(ann).op.get('a')])
+    assert.equal(results.length, 2)
+    assert.deepEqual([results[1]?.value, results[1]?.modRevision, lock.signal.aborted], ['1', revision, true])
+    await lock.release()
+  })
+  assert.deepEqual(calls, ['KV/Txn', 'KV/Txn'])
+  const lock = await ann.lock('door')
+  const next = bob.lock('door').then(async () => (await textsOf(bob).get('a'))?.value)
+  await scene.simulation.sleep(100)
+  await lock.releaseWith([textsOf(ann).op.put('a', '2')])
+  assert.equal(await next, '2')
+})
+
+story('nothing is written with the release of a lock that is lost or released', async ({ clients: [ann, bob] }) => {
+  const write = [textsOf(ann).op.put('a', '1')]
+  const lost = await ann.lock('door')
+  await bob.revokeLease(lost.lease)
+  const bobs = await bob.lock('door')
+  await assert.rejects(lost.releaseWith(write), { code: 'lease-lost' })
+  assert.equal(await ann.tryLock('door'), undefined)
+  await bobs.release()
+  const released = await ann.lock('door')
+  await released.release()
+  // This one has the same lease, and so the same key.
+  const again = await ann.lock('door')
+  await assert.rejects(released.releaseWith(write), { code: 'lease-lost' })
+  assert.equal(await bob.tryLock('door'), undefined)
+  await again.release()
+  assert.deepEqual(await keysOf(ann), [])
+})
+
+story('a lock is released also if its last operations are refused', async ({ clients: [ann, bob] }) => {
+  const put = textsOf(ann).op.put('a', '1')
+  const lease = await ann.grantLease(600)
+  for (const options of [{}, { lease }])
+    for (const wrong of [[put, put], [put, 'text'], put, undefined]) {
+      const lock = await ann.lock('door', options)
+      await assert.rejects(lock.releaseWith(wrong as never), { code: 'invalid-request' })
+      const next = await bob.tryLock('door')
+      assert.ok(next)
+      await next.release()
+    }
+  assert.deepEqual(await keysOf(ann), [])
+})
+
+story('a release with operations ends the lease of the lock, and not one of the caller', async ({ clients: [ann] }) => {
+  const lease = await ann.grantLease(600)
+  for (const [key, options] of [
+    ['own', {}],
+    ['given', { lease }],
+  ] as const) {
+    const lock = await ann.lock('door', options)
+    await lock.releaseWith([textsOf(ann).op.put(key, '', { lease: lock.lease })])
+  }
+  assert.deepEqual(await keysOf(ann), ['given'])
+  assert.equal((await ann.range({ prefix: 'door', countOnly: true })).count, 0)
+})
+
+story('a limit and the operations of its call take one call, and a refusal does nothing', async (scene) => {
+  const [ann] = scene.clients
+  const [limit, mails] = [limitOf(ann, 3), ann.queue('mails', codecs.text)]
+  await limit.take('eve')
+  const calls = await scene.callsOf(async () => {
+    const taken = await limit.takeWith('eve', [mails.op.push('hello', { id: 'first' })], 2)
+    assert.deepEqual(taken, { allowed: true, remaining: 0, retryAfterMs: 0, results: ['first'] })
+  })
+  assert.deepEqual(calls, ['KV/Txn'])
+  const refused = await limit.takeWith('eve', [textsOf(ann).op.put('a', '')])
+  assert.deepEqual([refused.allowed, refused.results], [false, undefined])
+  assert.deepEqual([(await mails.tryTake())?.value, await keysOf(ann)], ['hello', []])
+  await assert.rejects(limit.takeWith('adam', 2 as never), { code: 'invalid-request' })
+})
+
+story(
+  'of many calls at once from two clients, exactly the allowed ones have their effect and results',
+  async (scene) => {
+    const ask = async (i: number) => {
+      const client = scene.clients[i % 2] as Client
+      const { op } = textsOf(client)
+      const key = String(i).padStart(4, '0')
+      if (i % 7 === 0) return (await limitOf(client, 700).take('eve')).allowed ? [''] : []
+      const taken = await limitOf(client, 700).takeWith('eve', [op.put(key, key), op.get(key)])
+      if (taken.allowed) assert.equal(taken.results[1]?.value, key)
+      return taken.allowed ? [key] : []
+    }
+    let allowed: string[] = []
+    const calls = await scene.callsOf(async () => {
+      allowed = (await Promise.all(Array.from({ length: 1_000 }, async (_, i) => ask(i)))).flat()
+    })
+    assert.equal(allowed.length, 700)
+    assert.deepEqual(await keysOf(scene.clients[0]), allowed.filter(Boolean))
+    assert.ok(calls.length < 100, `it took ${calls.length} calls`)
+  },
+)
+
+story('operations that the servers refuse are not counted, and fail no other call', async ({ clients: [ann] }) => {
+  const { op } = textsOf(ann)
+  const limit = limitOf(ann, 100)
+  const ends = await Promise.allSettled([
+    limit.takeWith('eve', [op.put('same', 'first')]),
+    limit.takeWith('eve', [op.put('twice', ''), op.put('twice', '')]),
+    limit.take('eve'),
+    limit.takeWith('eve', [op.put('leased', '', { lease: 77n })]),
+    limit.takeWith('eve', [op.put('same', 'last')]),
+  ])
+  assert.deepEqual(
+    ends.map((end) => (end.status === 'fulfilled' ? end.value.remaining : end.reason.code)),
+    [99, 'invalid-request', 98, 'lease-not-found', 97],
+  )
+  assert.deepEqual([await keysOf(ann), (await textsOf(ann).get('same'))?.value], [['same'], 'last'])
+})
+
+/** What `express-session` does with a store. */
+function sessionsOf(client: Client) {
+  class Base {
+    createSession(_: unknown, data: object) {
+      return { ...data, touch() {} }
+    }
+  }
+  const store = sessionStore(Base, client)
+  return {
+    set: promisify(store.set),
+    destroy: promisify(store.destroy),
+    async use(id: string, between?: () => Promise<unknown>): Promise<boolean> {
+      const data = await promisify(store.get)(id)
+      if (data === null || data === undefined) return false
+      const session = store.createSession({}, data)
+      await between?.()
+      await promisify(store.touch)(id, session as never)
+      return true
+    },
+  }
+}
+
+story('a request that only reads its session takes one call, and keeps the session alive', async (scene) => {
+  const [ann, bob] = [sessionsOf(scene.clients[0]), sessionsOf(scene.clients[1])]
+  await ann.set('eve', { cookie: { originalMaxAge: 100_000 } })
+  for (const instance of [ann, bob]) {
+    await instance.use('eve')
+    assert.deepEqual(await scene.callsOf(async () => instance.use('eve')), ['KV/Txn'])
+  }
+  for (let i = 0; i < 4; i++) {
+    await scene.simulation.sleep(95_000)
+    assert.equal(await (i % 2 === 0 ? ann : bob).use('eve'), true)
+  }
+  await scene.simulation.sleep(20_000)
+  await ann.use('eve', async () => bob.destroy('eve'))
+  assert.equal(await ann.use('eve'), false)
+  assert.deepEqual(scene.warnings, [])
+})
+
+story('the entry of another key is not taken for the one that is touched', async ({ clients: [ann] }) => {
+  await textsOf(ann).put('a', '', { ttlSeconds: 60 })
+  const known = await textsOf(ann).get('a')
+  assert.equal(await textsOf(ann).touch('b', 60, { known }), false)
+  assert.equal(await textsOf(ann).touch('a', 60, { known }), true)
+})
