@@ -20,6 +20,7 @@ const START: OptionNames<StartOptions> = {
   engine: true,
   electionTimeoutMs: true,
   heartbeatIntervalMs: true,
+  spareCopyDelayMs: true,
   tls: true,
   peerTls: true,
   insecure: true,

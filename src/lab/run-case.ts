@@ -19,6 +19,7 @@ import { toldByServers } from './remembered.ts'
 import { createReporter } from './reports.ts'
 import type { Case, ScenarioRun, Workload } from './scenario.ts'
 import { createSimCluster, movedAddresses, type SimCluster, type SimServer } from './cluster.ts'
+import { drawsOf } from './sim/draws.ts'
 import { type ScenarioDoors, type Simulation, simulationOf } from './sim/simulation.ts'
 
 /** The simulated world of a scenario, as its clients use it. */
@@ -77,6 +78,8 @@ export type Play = {
  */
 const LONGEST_END_MS = 300_000
 const MOST_EVENTS = 20_000_000
+/** Each seed draws one of these. The longest one makes it likely that a fault finds entries that are held back. */
+const SPARE_COPY_DELAYS_MS = [0, 5, 0, 40] as const
 
 export async function runCase(
   { seed, plan, workload }: Case,
@@ -86,7 +89,10 @@ export async function runCase(
 ): Promise<ScenarioRun> {
   const simulation = simulationOf({ seed, ...doors })
   const mayJoin = workload.mayJoin === true || changesMembers(plan)
-  const cluster = createSimCluster(simulation, workload.servers, server, laterAddresses(plan, workload, mayJoin))
+  const spareCopyDelayMs =
+    SPARE_COPY_DELAYS_MS[drawsOf(seed, 'spares', 'cluster').integer(0, SPARE_COPY_DELAYS_MS.length)] ?? 0
+  const options = { spareCopyDelayMs, ...server }
+  const cluster = createSimCluster(simulation, workload.servers, options, laterAddresses(plan, workload, mayJoin))
   const only = workload.only && new Set(workload.only)
   const active = workload.only && new Set(workload.only.map((name) => name.slice(0, name.lastIndexOf(':'))))
   const operations: string[] = []

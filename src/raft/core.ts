@@ -81,6 +81,10 @@ export type Core = {
   /** The last index and the size of each batch of proposals that is not committed yet, or not durable here. */
   uncommitted: { readonly last: LogIndex; readonly sizeBytes: number }[]
   uncommittedBytes: number
+  /** The size of all proposals so far. Differences of it tell how much a follower has not been sent. */
+  proposedBytes: number
+  /** When entries that are held back from some follower must be sent (`spares.ts`), or Infinity. */
+  heldUntilMs: number
 
   // Reads that a follower has forwarded to the leader, by the number that the message has.
   readonly forwarded: Map<number, number>
@@ -140,6 +144,8 @@ export function createCore(options: RaftOptions, start: RaftStart, now: number):
     isLeaseVoid: false,
     uncommitted: [],
     uncommittedBytes: 0,
+    proposedBytes: 0,
+    heldUntilMs: Number.POSITIVE_INFINITY,
     forwarded: new Map(),
     // The number starts at random, so that an answer to a request of an earlier run matches none of this run.
     nextForward: Math.floor(options.random() * 2 ** 52),

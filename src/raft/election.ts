@@ -2,6 +2,7 @@
  * Elections: pre-votes (dissertation 9.6), votes, the start of a leadership, and the leader's check that a quorum still
  * answers (CheckQuorum, 6.2).
  */
+import type { MemberId } from '../base/index.ts'
 import { invariant, term as makeTerm } from '../base/index.ts'
 import { appendData } from './commit.ts'
 import { isVoter, membersOf } from './config.ts'
@@ -117,6 +118,7 @@ export function onVote(core: Core, received: MessageOf<'vote'>): void {
     )
     const out = granted || core.durableTerm >= core.term ? core.messages : core.messagesAfterPersist
     out.push(reply)
+    if (free && !upToDate) standInstead(core, received.from)
     return
   }
   if (granted) {
@@ -124,6 +126,20 @@ export function onVote(core: Core, received: MessageOf<'vote'>): void {
     drawElectionDeadline(core)
   }
   sendOnceDurable(core, received.from, { type: 'voteReply', preVote: false, granted })
+}
+
+/**
+ * Starts an election because a candidate with a shorter log has asked, and this server misses the leader too. A leader
+ * that holds entries back leaves such candidates behind, and without this the group would wait for a second timeout. If
+ * several servers are ahead of the candidate, they begin one after the other, so that they do not split the votes.
+ */
+function standInstead(core: Core, candidate: MemberId): void {
+  const { role, leader, log, options } = core
+  if (options.spares === undefined || role !== 'follower' || leader === undefined || !options.checkQuorum) return
+  const place = log.config.voters.filter((voter) => voter !== leader && voter !== candidate).indexOf(core.id)
+  if (place === 0) campaign(core, 'preVote')
+  else if (place > 0)
+    core.electionDeadline = Math.min(core.electionDeadline, core.now + place * options.heartbeatIntervalMs)
 }
 
 export function onVoteReply(core: Core, received: MessageOf<'voteReply'>): void {

@@ -4,7 +4,7 @@ import { invariant, logIndex } from '../base/index.ts'
 import { maybeCommit } from './commit.ts'
 import type { Core, MessageOf } from './core.ts'
 import type { Progress } from './progress.ts'
-import { advance, becomeProbe, becomeReplicate } from './progress.ts'
+import { advance, becomeProbe, becomeReplicate, timeAnswer } from './progress.ts'
 import { confirmReads } from './reads.ts'
 import { sendCheck } from './replication.ts'
 import { continueTransfer } from './transfer.ts'
@@ -36,6 +36,7 @@ function onRejection(core: Core, peer: Progress, received: MessageOf<'appendRepl
 function onAcceptance(core: Core, peer: Progress, index: LogIndex): void {
   const { log } = core
   invariant(index <= log.lastIndex, 'match-within-log', () => `member ${peer.id} says ${index}, last ${log.lastIndex}`)
+  timeAnswer(peer, index, core.now)
   const advanced = advance(peer, index)
   peer.movedAt = core.now
   if (peer.state === 'probe') {

@@ -20,8 +20,8 @@ export interface Progress {
   probeSent: boolean
   /** When the probe was sent. In state `replicate`, when an append was last answered or checked. */
   movedAt: number
-  /** The last index and the size of each append that is not answered yet, oldest first. */
-  inflight: { readonly last: LogIndex; readonly sizeBytes: number }[]
+  /** The last index, the size and the time of each append that is not answered yet, oldest first. */
+  inflight: { readonly last: LogIndex; readonly sizeBytes: number; readonly sentMs: number }[]
   inflightBytes: number
   /** Used in state `snapshot`: the index of the snapshot that was streamed. */
   pendingSnapshot: LogIndex
@@ -33,7 +33,17 @@ export interface Progress {
   heardMs: number
   /** The commit index that was last sent to the follower. */
   toldCommit: LogIndex
+  /** How long the follower has lately taken to answer an append. It is Infinity until it has answered one. */
+  usualMs: number
+  /** When the follower was last sent the end of the log, and the leader's `proposedBytes` at that time. */
+  sentMs: number
+  sentBytes: number
+  /** Until then clients of the follower's server are assumed to wait for what it applies. */
+  awaitedUntilMs: number
 }
+
+/** The share of one answer in `usualMs`. With a larger one, each pause for garbage would change who is quickest. */
+const NEWEST_SHARE = 1 / 8
 
 export function createProgress(id: MemberId, next: LogIndex, recentActive: boolean): Progress {
   return {
@@ -50,6 +60,10 @@ export function createProgress(id: MemberId, next: LogIndex, recentActive: boole
     recentActive,
     heardMs: Number.NEGATIVE_INFINITY,
     toldCommit: logIndex(0),
+    usualMs: Number.POSITIVE_INFINITY,
+    sentMs: Number.NEGATIVE_INFINITY,
+    sentBytes: 0,
+    awaitedUntilMs: Number.NEGATIVE_INFINITY,
   }
 }
 
@@ -79,6 +93,15 @@ function clear(progress: Progress): void {
   progress.inflightBytes = 0
   progress.pendingSnapshot = logIndex(0)
   progress.reading = undefined
+}
+
+/** Learns from an answer that names `index` how long the follower takes. Call it before `advance`. */
+export function timeAnswer(progress: Progress, index: LogIndex, nowMs: number): void {
+  const oldest = progress.inflight[0]
+  if (oldest === undefined || oldest.last > index) return
+  const tookMs = nowMs - oldest.sentMs
+  const { usualMs } = progress
+  progress.usualMs = usualMs === Number.POSITIVE_INFINITY ? tookMs : usualMs + (tookMs - usualMs) * NEWEST_SHARE
 }
 
 /** Records that the follower has everything up to `index`. Returns false if that was known before. */

@@ -41,6 +41,7 @@ export function propose(core: Core, data: readonly Uint8Array[]): Result<Propose
   const firstIndex = appendData(core, data)
   core.uncommitted.push({ last: core.log.lastIndex, sizeBytes })
   core.uncommittedBytes += sizeBytes
+  core.proposedBytes += sizeBytes
   return ok({ firstIndex, term })
 }
 

@@ -11,6 +11,7 @@ import { sizeOf } from './log-tail.ts'
 import type { Progress } from './progress.ts'
 import { becomeProbe, becomeSnapshot, createProgress, isPaused } from './progress.ts'
 import { promiseWanted } from './promises.ts'
+import { heldUntil } from './spares.ts'
 import type { Entry, RaftInput } from './types.ts'
 
 const NONE: readonly Entry[] = []
@@ -32,7 +33,12 @@ export function updatePeers(core: Core, recentActive: boolean): void {
 }
 
 export function replicate(core: Core): void {
-  for (const peer of core.progress.values()) sendAppends(core, peer)
+  core.heldUntilMs = Number.POSITIVE_INFINITY
+  for (const peer of core.progress.values()) {
+    const untilMs = heldUntil(core, peer)
+    if (untilMs === undefined) sendAppends(core, peer)
+    else if (untilMs < core.heldUntilMs) core.heldUntilMs = untilMs
+  }
 }
 
 /**
@@ -103,9 +109,12 @@ function sendAppend(core: Core, peer: Progress, prevIndex: LogIndex, prevTerm: T
   let sizeBytes = 0
   for (const entry of entries) sizeBytes += sizeOf(entry)
   if (peer.inflight.length === 0) peer.movedAt = core.now
-  peer.inflight.push({ last: last.index, sizeBytes })
+  peer.inflight.push({ last: last.index, sizeBytes, sentMs: core.now })
   peer.inflightBytes += sizeBytes
   peer.next = logIndex(last.index + 1)
+  if (last.index < core.log.lastIndex) return
+  peer.sentMs = core.now
+  peer.sentBytes = core.proposedBytes
 }
 
 /**

@@ -37,6 +37,7 @@ function leaveLeadership(core: Core): void {
   core.ledUntilMs = Math.min(core.now, reachedByQuorum(core.log.config, heardMs))
   core.reads = undefined
   core.readsDeadline = Number.POSITIVE_INFINITY
+  core.heldUntilMs = Number.POSITIVE_INFINITY
   core.progress.clear()
   core.transfer = undefined
   core.uncommitted = []

@@ -110,6 +110,7 @@ export function runSchedule(seed: number, steps: number): Outcome {
     maxInflightBytes: [50, 10_000][below(2)] as number,
     maxTailBytes: [0, 100, 100_000][below(3)] as number,
     maxUncommittedBytes: [100, 10_000][below(2)] as number,
+    spares: seed % 2 === 0 ? undefined : { delayMs: electionTimeoutMs / 4, distanceTo: () => 1 },
   }
   /** Some of the readers trust the clocks. */
   const byClock = chance(0.4) ? 0.5 : 0

@@ -185,6 +185,8 @@ export type RaftInput =
    * they have promised the leader to help no election, they begin after that.
    */
   | { readonly type: 'leaderLost'; readonly stepMs: number }
+  /** Clients of this follower's server wait for what it applies, so until then no entry is held back from it. */
+  | { readonly type: 'clientsWait'; readonly at: MemberId; readonly untilMs: number }
   /** The transport has lost messages to this peer. The core probes it instead of pipelining appends. */
   | { readonly type: 'unreachable'; readonly to: MemberId }
 
@@ -231,6 +233,16 @@ export type Ready = {
   readonly change: LeadershipChange | undefined
 }
 
+export type Spares = {
+  /** The longest time for which an entry is held back. */
+  readonly delayMs: number
+  /**
+   * Returns how far a member is from this one: the higher the number, the fewer accidents strike both. Nothing is held
+   * back from a member whose distance is not known.
+   */
+  readonly distanceTo: (member: MemberId) => number | undefined
+}
+
 export type RaftOptions = {
   readonly id: MemberId
   /**
@@ -267,6 +279,8 @@ export type RaftOptions = {
    * yet always stay in memory.
    */
   readonly maxTailBytes: number
+  /** With this, followers that a majority does not need get small appends later and together (`spares.ts`). */
+  readonly spares?: Spares | undefined
   /** Returns a number in [0, 1). It is used for election timeouts and for the first number of forwarded reads. */
   readonly random: () => number
 }

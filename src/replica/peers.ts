@@ -13,10 +13,12 @@ const CLIENTS_WAIT_MS = 1_000
 
 /**
  * A member has passed on a request of its clients, and they wait until that member learns what is committed. So for a
- * while commit notices to it are sent at once, and do not wait for the next append.
+ * while entries and commit notices are sent to it at once, and do not wait for later ones.
  */
 export function onClientsWait(replica: ReplicaState, from: MemberId): void {
-  replica.commitNotices.hurry(from, replica.world.clock.monotonicMs() + CLIENTS_WAIT_MS)
+  const untilMs = replica.world.clock.monotonicMs() + CLIENTS_WAIT_MS
+  replica.commitNotices.hurry(from, untilMs)
+  step(replica, { type: 'clientsWait', at: from, untilMs })
 }
 
 export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame): void {

@@ -131,7 +131,8 @@ function startTimer(replica: ReplicaState): void {
   }
   const dueMs = Math.min(replica.raft.nextDeadline(), nextCheck(replica))
   const { timerGridMs } = replica.options
-  const atMs = timerGridMs === undefined ? dueMs : Math.ceil(dueMs / timerGridMs) * timerGridMs
+  const onGridMs = timerGridMs === undefined ? dueMs : Math.ceil(dueMs / timerGridMs) * timerGridMs
+  const atMs = Math.min(onGridMs, replica.raft.heldUntilMs())
   // A timer that fires too early costs less than replacing it in every turn.
   if (replica.timer !== undefined && replica.timer.atMs <= atMs) return
   replica.timer?.handle.cancel()

@@ -43,7 +43,9 @@ export type ReplicaOptions = {
   readonly self: MemberId
   /** The number of this run of the server. It grows with every start and is on disk before it is used. */
   readonly incarnation: bigint
-  readonly raft: Omit<RaftOptions, 'id' | 'random'>
+  readonly raft: Omit<RaftOptions, 'id' | 'random' | 'spares'>
+  /** For how long a leader may hold entries back from copies that a majority does not need. Left out or 0, it never does. */
+  readonly spareCopyDelayMs?: number
   /** The members that begin a new group, equal on all of them; undefined if this server joins a group that exists. */
   readonly bootstrap: readonly { readonly id: MemberId; readonly name: string }[] | undefined
   /**
@@ -114,6 +116,11 @@ export type ReplicaEnvironment = {
   readonly mayNoteTime?: () => boolean
   /** Whether every member knows heartbeats that ask for a promise. Left out, all reads are ordinary ones. */
   readonly mayAskPromises?: () => boolean
+  /**
+   * Returns how far another copy is from this one: 0 on the same machine, 1 in the same zone, else 2. Nothing is held back
+   * from a copy whose place is not known.
+   */
+  readonly distanceTo?: (copy: MemberId) => number | undefined
   /** Called once the log has the group. The replica promises nothing to anybody until `start` is called. */
   readonly beforeStart?: (start: () => void) => void
 }

@@ -23,6 +23,7 @@ import type { Card } from './members/publisher.ts'
 import { publishCard } from './members/publisher.ts'
 import { createStopper } from './groups/stopper.ts'
 import { createTransport } from './groups/transport.ts'
+import type { ServerSite } from '../wire/index.ts'
 import type { ServerOptions } from './types.ts'
 
 /**
@@ -64,6 +65,7 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
   const groups = createGroups(world, storage, transport, levels.ofGroup, {
     tasks,
     clocks: () => clocks.look(),
+    distanceTo: (server) => distanceBetween(settings.site, context.listener().siteOf(server)),
     ...allowedBy(levels),
     ...toldTo(remembered),
   })
@@ -97,6 +99,13 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
     isClosed: false,
   }
   return member
+}
+
+function distanceBetween(here: ServerSite, there: ServerSite | undefined): number | undefined {
+  if (there === undefined) return undefined
+  if (there.zone !== here.zone) return 2
+  // Servers that name no machine have one each.
+  return there.machine !== '' && there.machine === here.machine ? 0 : 1
 }
 
 /** What a leader may do once every member knows it. */

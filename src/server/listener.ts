@@ -5,7 +5,7 @@
 import type { MemberId } from '../base/index.ts'
 import type { Lane } from '../links/index.ts'
 import type { ReplicaEnvironment } from '../replica/index.ts'
-import type { PeerFrame } from '../wire/index.ts'
+import type { PeerFrame, ServerSite } from '../wire/index.ts'
 
 /** None of these is called before `createMember` has returned. */
 export interface MemberListener {
@@ -16,6 +16,8 @@ export interface MemberListener {
   onDrain(peer: MemberId): void
   /** The home group has another leader, or has lost its leader. */
   onLeader(): void
+  /** The members have changed, or the level that all of them know. */
+  onMembers(): void
   /** The catalogue of spaces has changed. */
   onSpaces(): void
   /**
@@ -25,6 +27,8 @@ export interface MemberListener {
   hasFiles(server: MemberId): boolean
   /** Returns whether the server may have large files. The first answers are yes, until that was asked anew. */
   readonly mayHaveFiles: NonNullable<ReplicaEnvironment['mayHaveFiles']>
+  /** Returns the zone and the machine of a server, or undefined if it has not told them. */
+  siteOf(server: MemberId): ServerSite | undefined
   /** The member closes. Its groups are closed already, and its connections still exist. */
   close(): void
 }

@@ -266,6 +266,7 @@ function homeGroupEvents(member: MemberState): GroupEvents {
     mayHaveFiles: (server) => listener().mayHaveFiles(server),
     onMembers(membership) {
       directory.changed(membership)
+      listener().onMembers()
       if (membership.removed.has(self)) leave(member, 'removed')
       else if (isServing()) publishing.wake()
     },

@@ -17,3 +17,13 @@ test('a list of servers that cannot be a cluster is refused, with what is wrong 
   assert.match(why([one, { ...two, name: 'S1' }]), /names a server twice: S1, S1/)
   assert.match(why([one, { ...two, address: 'a:1' }]), /has an address twice: a:1, a:1/)
 })
+
+test('the delay of spare copies is a number from 0 to 100', () => {
+  const common = { name: 'S1', dataDirectory: 'd', listen: '127.0.0.1:1', join: ['127.0.0.1:2'] }
+  const delayOf = (spareCopyDelayMs: unknown): unknown => {
+    const settled = settle({ ...common, spareCopyDelayMs } as never)
+    return settled.ok ? settled.value.spareCopyDelayMs : settled.error.code
+  }
+  assert.deepEqual([undefined, 0, 100].map(delayOf), [5, 0, 100])
+  for (const wrong of [-1, 101, Number.NaN, '5']) assert.equal(delayOf(wrong), 'invalid-request')
+})

@@ -23,6 +23,7 @@ export type Settings = {
   readonly engine: 'lmdb' | 'memory'
   readonly electionTimeoutMs: number
   readonly heartbeatIntervalMs: number
+  readonly spareCopyDelayMs: number
   readonly requestTimeoutMs: number
   readonly replaceAfterMs: number
   readonly site: ServerSite
@@ -31,6 +32,7 @@ export type Settings = {
 const MIN_ELECTION_TIMEOUT_MS = 50
 /** This is long enough for an upgrade of the machine or a restart after a crash, which need no new copies elsewhere. */
 const REPLACE_AFTER_MS = 600_000
+const SPARE_COPY_DELAY_MS = { usual: 5, most: 100 } as const
 
 /**
  * Checks the options and adds the defaults. Failures: invalid-request, which names the option, and insecure-address.
@@ -48,6 +50,7 @@ export function settle(options: ServerOptions): Result<Settings> {
     engine: options.engine ?? 'lmdb',
     electionTimeoutMs,
     heartbeatIntervalMs: options.heartbeatIntervalMs ?? Math.min(100, electionTimeoutMs / 5),
+    spareCopyDelayMs: options.spareCopyDelayMs ?? SPARE_COPY_DELAY_MS.usual,
     requestTimeoutMs: options.requestTimeoutMs ?? 5000 + 2 * electionTimeoutMs,
     replaceAfterMs: options.replaceAfterMs ?? REPLACE_AFTER_MS,
     site: { zone: options.zone ?? '', machine: options.machine ?? '' },
@@ -90,8 +93,11 @@ function beginningOf({ cluster, clusterToken: token = '', name }: ServerOptions)
   return { cluster: id, member: memberIdOf(id, name), token, joined: false, members }
 }
 
-/** Says what is wrong with the options for the places of copies. */
-function copiesProblem({ replaceAfterMs, zone = '', machine = '' }: ServerOptions): string | undefined {
+/** Says what is wrong with the options for copies. */
+function copiesProblem(options: ServerOptions): string | undefined {
+  const { replaceAfterMs, spareCopyDelayMs: delayMs = 0, zone = '', machine = '' } = options
+  if (!(typeof delayMs === 'number' && delayMs >= 0 && delayMs <= SPARE_COPY_DELAY_MS.most))
+    return `spareCopyDelayMs is a number from 0 to ${SPARE_COPY_DELAY_MS.most}, not ${JSON.stringify(delayMs)}`
   if (replaceAfterMs !== undefined && !(replaceAfterMs >= 1))
     return `a server is replaced after at least 1 ms, not ${replaceAfterMs}`
   const wrong = [zone, machine].find((name) => !isPlaceName(name))

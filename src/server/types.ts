@@ -48,6 +48,11 @@ export type ServerOptions = {
   /** How often the leader shows that it lives. The default is 100, the maximum a fifth of the election timeout. */
   readonly heartbeatIntervalMs?: number
   /**
+   * While small writes follow each other closely, copies that a majority does not need get them up to so many
+   * milliseconds later, several together. The default is 5, the maximum 100. With 0 all copies get each write at once.
+   */
+  readonly spareCopyDelayMs?: number
+  /**
    * TLS on the port. With `requestClientCert`, clients need a certificate, and members need one besides the cluster
    * key. Probes over plain HTTP (`/livez`, `/readyz`, `/health`, `/version`) need none.
    */

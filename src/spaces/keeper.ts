@@ -73,9 +73,12 @@ export function createSpaceKeeper(member: MemberState): SpaceKeeper {
     onDown: (peer, lane) => (lane === 'bulk' ? available : served).onDown(peer),
     onDrain: (peer) => available.onDrain(peer),
     onLeader: () => parts?.onLeader(),
+    // Nothing was told while some member might not have understood it.
+    onMembers: () => served.changed(),
     onSpaces: () => parts?.onSpaces(),
     hasFiles: (server) => files.hasFiles(server),
     mayHaveFiles: (server) => files.mayHaveFiles(server),
+    siteOf: (server) => (served.hasSite(server) ? served.siteOf(server) : undefined),
     close() {
       stopListening()
       served.close()

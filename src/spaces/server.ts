@@ -114,8 +114,6 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
     copies.look()
     mover.wake()
     availableMoves.wake()
-    // The first space raises the cluster to the level at which servers may tell each other their copies. Nothing was
-    // told before.
     served.changed()
   }
   keeper.begin({ served: copies.served, figures, onSpaces, onLeader: api.onLeader })

@@ -63,6 +63,10 @@ export const SERVER_OPTIONS: OptionSpecs = {
     'N',
     'time between heartbeats, at most a fifth of the election timeout (default 100)',
   ),
+  'spare-copy-delay-ms': option(
+    'N',
+    'copies that a majority does not need may get small writes so much later; 0 turns it off (default 5)',
+  ),
   'cluster-token': option('TEXT', 'any text that tells this cluster from others whose servers have the same names'),
   ...MAINTENANCE_OPTIONS,
   'log-level': option('LEVEL', `what is logged: ${LOG_LEVELS.join(', ')} (default info)`),
@@ -150,6 +154,7 @@ function serverOptions(parsed: Parsed, { isAlone = false }: Company): ServerOpti
   const advertise = parsed.text('advertise')
   const electionTimeoutMs = parsed.number('election-timeout-ms', 50, 60_000)
   const heartbeatIntervalMs = parsed.number('heartbeat-interval-ms', 5, 10_000)
+  const spareCopyDelayMs = parsed.number('spare-copy-delay-ms', 0, 100)
   const [zone, machine] = [parsed.text('zone'), parsed.text('machine')]
   const dial = parsed.text('dial')
   const listenSpace = parsed.text('listen-space')
@@ -178,6 +183,7 @@ function serverOptions(parsed: Parsed, { isAlone = false }: Company): ServerOpti
     ...(clusterToken !== undefined && { clusterToken }),
     ...(electionTimeoutMs !== undefined && { electionTimeoutMs }),
     ...(heartbeatIntervalMs !== undefined && { heartbeatIntervalMs }),
+    ...(spareCopyDelayMs !== undefined && { spareCopyDelayMs }),
     ...tlsOf(parsed, { hasOthers: cluster.length !== 1 }),
     ...maintenanceOf(parsed),
     ...(dial !== undefined && { dialOverrides: dialOverrides(dial, join === undefined ? cluster : undefined) }),

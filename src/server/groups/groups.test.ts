@@ -73,7 +73,7 @@ function startHosts(simulation: Simulation): ReadonlyMap<bigint, Host> {
         hasSaid: () => false,
         inForce() {},
       }),
-      { onWrites: () => undefined, onJobEnds: () => undefined },
+      { onWrites: () => undefined, onJobEnds: () => undefined, distanceTo: () => 1 },
     )
     hosts.set(self, { groups, storage })
     for (const group of [FIRST, SECOND]) {

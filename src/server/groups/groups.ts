@@ -33,6 +33,7 @@ export type GroupEnvironment = Omit<
   | 'clocks'
   | 'mayNoteTime'
   | 'mayAskPromises'
+  | 'distanceTo'
   | 'tasks'
   | 'onWrites'
   | 'onJobEnds'
@@ -79,6 +80,8 @@ export interface Groups {
 
 /** What the copies of all groups have in common. */
 type OfAllGroups = Pick<ReplicaEnvironment, 'clocks' | 'mayNoteTime' | 'mayAskPromises' | 'tasks'> & {
+  /** Returns how far another server is from this one, as `ReplicaEnvironment` counts it for copies. */
+  readonly distanceTo: (server: MemberId) => number | undefined
   /** Hears since when and until when the writes of a group work that this server leads. */
   readonly onWrites: (group: GroupId, told: WritesTold) => void
   /** Hears which jobs of queues have ended in a group that this server leads. */
@@ -98,7 +101,7 @@ export function createGroups(
   storage: Storage,
   transport: Pick<ServerTransport, 'of'>,
   levelsOf: (group: GroupId) => GroupLevels,
-  { onWrites, onJobEnds, ...common }: OfAllGroups,
+  { onWrites, onJobEnds, distanceTo, ...common }: OfAllGroups,
 ): Groups {
   const { log, engine } = storage
   const serving = new Map<GroupId, Copy>()
@@ -141,6 +144,10 @@ export function createGroups(
         // Only the home group's configuration contains the cluster's level.
         levels: addresses === undefined ? levelsOf(group) : undefined,
         ...common,
+        distanceTo(copy: MemberId) {
+          const server = addresses === undefined ? copy : addresses.serverOf(copy)
+          return server === undefined ? undefined : distanceTo(server)
+        },
         onWrites: (told: WritesTold) => onWrites(group, told),
         onJobEnds: (ends: readonly JobEnds[]) => onJobEnds(group, ends),
         log,

@@ -10,10 +10,11 @@ export function replicaOptions(
   of: Group,
 ): ReplicaOptions {
   const { tuning, corruptCheckMs } = options
-  const { electionTimeoutMs, heartbeatIntervalMs } = settings
+  const { electionTimeoutMs, heartbeatIntervalMs, spareCopyDelayMs } = settings
   return {
     ...of,
     raft: { electionTimeoutMs, heartbeatIntervalMs, ...LIMITS.raft },
+    spareCopyDelayMs,
     ...LIMITS.replica,
     keepEntries: tuning?.keepEntries ?? LIMITS.replica.keepEntries,
     maxHeldLogBytes: tuning?.maxHeldLogBytes ?? LIMITS.replica.maxHeldLogBytes,

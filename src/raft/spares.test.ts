@@ -1,0 +1,164 @@
+/** Followers that a majority does not need get small appends later, and only while nothing speaks against it. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { memberId } from '../base/index.ts'
+import { createGroup, type Group, termsOf } from './group.testkit.ts'
+import type { Config } from './types.ts'
+import { configOf } from './server.testkit.ts'
+
+const DELAY_MS = 20
+const id = (name: number) => memberId(BigInt(name))
+
+/** Server 1 leads, and has just written an entry, which server N has answered after N milliseconds. */
+function busy(count: number, distances: Readonly<Record<number, number | undefined>> = {}, config?: Config): Group {
+  const distanceTo = (member: bigint) => (Number(member) in distances ? distances[Number(member)] : 1)
+  const group = createGroup(count, {
+    options: { spares: { delayMs: DELAY_MS, distanceTo } },
+    ...(config && { config }),
+  })
+  group.elect(1)
+  group.propose(1, 'first')
+  group.sync(1)
+  group.now++
+  for (let name = 2; name <= count; name++) {
+    group.now++
+    answer(group, name)
+  }
+  group.settle()
+  return group
+}
+
+function answer(group: Group, name: number): void {
+  group.deliver(1, name, 'append')
+  group.sync(name)
+  group.deliver(name, 1, 'appendReply')
+}
+
+const receivers = (group: Group): number[] =>
+  group.sent(1, 'append').flatMap((sent) => (sent.type === 'append' && sent.entries.length > 0 ? Number(sent.to) : []))
+
+function receiversOf(group: Group, data = 'next'): number[] {
+  group.propose(1, data)
+  return receivers(group)
+}
+
+test('only as many followers as a majority needs get an entry at once, and those are the quickest', () => {
+  assert.deepEqual(
+    [2, 3, 4, 5].map((count) => receiversOf(busy(count))),
+    [[2], [2], [2, 3], [2, 3]],
+  )
+})
+
+test('the others get all entries in one append, at the latest after the delay', () => {
+  const group = busy(3)
+  for (const data of ['a', 'b', 'c']) {
+    group.propose(1, data)
+    group.now += 2
+    group.settle()
+  }
+  const { commit, lastIndex } = group.at(1).raft.status()
+  assert.deepEqual([commit, termsOf(group.at(3)).length], [lastIndex, lastIndex - 3])
+  assert.deepEqual([group.at(1).raft.nextDeadline(), group.at(1).raft.heldUntilMs()], [DELAY_MS, DELAY_MS])
+  group.pass(DELAY_MS - group.now)
+  assert.deepEqual(receivers(group), [3])
+  group.settle()
+  assert.equal(group.at(3).raft.status().commit, lastIndex)
+  assert.equal(group.at(1).raft.heldUntilMs(), Number.POSITIVE_INFINITY)
+})
+
+test('an entry after a pause and a large one go to all at once, and so do many small ones', () => {
+  const rested = busy(3)
+  rested.now = DELAY_MS
+  assert.deepEqual(receiversOf(rested), [2, 3])
+  assert.deepEqual(receiversOf(busy(3), 'x'.repeat(20_000)), [2, 3])
+  const group = busy(3)
+  assert.deepEqual(receiversOf(group, 'x'.repeat(10_000)), [2])
+  assert.deepEqual(receiversOf(group, 'x'.repeat(10_000)), [2, 2, 3])
+})
+
+test('if the chosen follower takes three times as long as usual, or is lost, the other one is asked', () => {
+  const slow = busy(3)
+  slow.propose(1, 'next')
+  slow.pass(5.9)
+  assert.deepEqual(receivers(slow), [2])
+  slow.pass(0.2)
+  assert.deepEqual(receivers(slow), [2, 3])
+  const lost = busy(3)
+  lost.propose(1, 'next')
+  lost.lose(2)
+  lost.step(1, { type: 'unreachable', to: id(2) })
+  assert.ok(receivers(lost).includes(3))
+})
+
+test('a follower that has become the slower one is no longer chosen', () => {
+  const group = busy(3)
+  for (let i = 0; i < 3; i++) {
+    group.now += DELAY_MS
+    group.propose(1, 'more')
+    group.now += 1
+    answer(group, 3)
+    group.now += 5
+    group.settle()
+  }
+  assert.deepEqual(receiversOf(group), [3])
+})
+
+test('one of those that get an entry at once is as far away as any, and so is one whose place is unknown', () => {
+  assert.deepEqual(receiversOf(busy(3, { 3: 2 })), [2, 3])
+  assert.deepEqual(receiversOf(busy(3, { 2: 2 })), [2])
+  assert.deepEqual(receiversOf(busy(3, { 2: 0 })), [2, 3])
+  assert.deepEqual(receiversOf(busy(5, { 4: 2, 5: 2 })), [2, 3, 4])
+  assert.deepEqual(receiversOf(busy(3, { 3: undefined })), [2, 3])
+  assert.deepEqual(receiversOf(busy(3, { 2: undefined })), [2, 3])
+})
+
+test('a learner is not counted, and gets everything at once', () => {
+  assert.deepEqual(
+    receiversOf(busy(5, {}, configOf([1, 3, 4], [2, 5]))).toSorted((a, b) => a - b),
+    [2, 3, 5],
+  )
+})
+
+test('nothing is held back from a follower while its clients wait', () => {
+  const group = busy(3)
+  group.propose(1, 'held')
+  group.step(1, { type: 'clientsWait', at: id(3), untilMs: group.now + 2 })
+  assert.deepEqual(receivers(group), [2, 3])
+  group.now += 2
+  group.settle()
+  assert.deepEqual(receiversOf(group), [2])
+})
+
+test('nothing is held back while the leader or the members change', () => {
+  const handing = busy(3)
+  handing.propose(1, 'held')
+  handing.step(1, { type: 'transferLeadership', to: id(3) })
+  handing.settle()
+  assert.equal(handing.at(3).raft.status().role, 'leader')
+  const changing = busy(4, {}, configOf([1, 2, 3], [4]))
+  changing.step(1, { type: 'changeConfig', change: { voters: [1, 2, 3, 4].map(id), learners: [] } })
+  assert.deepEqual(receivers(changing), [2, 3, 4])
+})
+
+test('if the follower that lacks entries begins the election, the other one wins it without a further timeout', () => {
+  for (const count of [3, 5]) {
+    const group = busy(count)
+    group.propose(1, 'held')
+    group.settle()
+    group.crash(1)
+    group.now += 1_000
+    group.step(count, { type: 'campaign' })
+    group.settle()
+    assert.equal(group.at(2).raft.status().role, 'leader')
+    assert.deepEqual(termsOf(group.at(count)), termsOf(group.at(2)))
+  }
+})
+
+test('a follower that lacks entries and alone misses the leader makes nobody else stand for election', () => {
+  const group = busy(3)
+  group.propose(1, 'held')
+  group.settle()
+  group.step(3, { type: 'campaign' })
+  group.deliver(3, 2, 'vote')
+  assert.deepEqual([group.at(2).raft.status().role, group.sent(2, 'vote')], ['follower', []])
+})
