@@ -18,9 +18,15 @@ import type { Cluster } from './processes.ts'
 import { cpuMs, startEtcd, startSkein } from './processes.ts'
 import type { Measured } from './h2load.ts'
 import { h2load, run } from './h2load.ts'
+import { killProcess, startProcess } from './leftovers.ts'
 import { unary } from './unary.ts'
 
-type Shape = { readonly connections: number; readonly perConnection: number; readonly requests: number }
+type Shape = {
+  readonly connections: number
+  readonly perConnection: number
+  readonly requests: number
+  readonly rivals?: number
+}
 
 const SHAPES: readonly Shape[] = [
   { connections: 1, perConnection: 1, requests: 1_500 },
@@ -28,6 +34,8 @@ const SHAPES: readonly Shape[] = [
   { connections: 100, perConnection: 10, requests: 40_000 },
 ]
 const ROUNDS = 5
+/** As on most people's machines, other programs want the processors too. */
+const CROWDED: Shape = { connections: 100, perConnection: 1, requests: 10_000, rivals: 2 }
 /** Two versions differ by a few hundredths, which fewer rounds would not show. */
 const ROUNDS_BESIDE = 15
 const WARM_UP: Shape = { connections: 100, perConnection: 1, requests: 20_000 }
@@ -131,21 +139,25 @@ async function compare(
       ['puts', puts],
       ['gets', gets],
     ] as const) {
-      for (const shape of SHAPES) {
+      for (const shape of what === 'puts' ? [...SHAPES, CROWDED] : SHAPES) {
         const scaled = quick ? { ...shape, requests: Math.ceil(shape.requests / 20) } : shape
         const rounds: { skein: Costed[]; peer: Costed[] } = { skein: [], peer: [] }
         // The first round of a load is not counted, because the code is still being compiled for it.
         if (!quick) for (const name of ['peer', 'skein'] as const) await load(endpoints[name], scaled)
+        const rivals = Array.from({ length: shape.rivals ?? 0 }, () =>
+          startProcess(process.execPath, ['-e', 'for (;;);'], 'ignore'),
+        )
         for (let round = 0; round < (quick ? 1 : mostRounds); round++) {
           // The two take turns at being first, because the second one finds the machine busy with what the first one
           // has still to write.
           for (const name of round % 2 === 0 ? (['peer', 'skein'] as const) : (['skein', 'peer'] as const))
             rounds[name].push(await costed(clusters[name], scaled, () => load(endpoints[name], scaled)))
         }
+        await Promise.all(rivals.map(killProcess))
         const ours = median(rounds.skein)
         const theirs = median(rounds.peer)
         const ratio = ours.perSecond / theirs.perSecond
-        const name = `${what} ${shape.connections}x${shape.perConnection} in flight`
+        const name = `${what} ${shape.connections}x${shape.perConnection} in flight${rivals.length > 0 ? ` while ${rivals.length} other programs compute` : ''}`
         ratios.set(name, ratio)
         console.log(`${name}, ${scaled.requests} requests`)
         console.log(row(peerName, theirs, ''))

@@ -57,7 +57,7 @@ test('a row that is given up ends its servers, and can start none any more', nee
         return []
       },
     },
-    startSkein,
+    async (count) => startSkein(count),
     true,
   )
   assert.equal(told, 'not within 0.1 s')
@@ -103,7 +103,7 @@ test('a row that is given up ends its servers in this process too', async () => 
         return new Promise(() => undefined)
       },
     },
-    startSkein,
+    async (count) => startSkein(count),
     true,
   )
   assert.deepEqual([told, wasHealthy, await isHealthy()], ['Error: given up', true, false])

@@ -8,11 +8,12 @@
  */
 import { join } from 'node:path'
 import { othersShare } from '../machine.ts'
+import { medianOf } from '../operations/row.ts'
 import { startSkein } from '../processes.ts'
 import { startRedis } from '../redis.ts'
 import { redisSide } from './redis-side.ts'
 import type { Load, Sides } from './rows.ts'
-import { LOCK, medianOf, requestFlow, rowsOf } from './rows.ts'
+import { LOCK, requestFlow, rowsOf } from './rows.ts'
 import { skeinSide } from './skein-side.ts'
 
 const TURNS = 5

@@ -7,6 +7,7 @@ import { LIMIT, LOCK_SECONDS, SESSION_SECONDS } from './side.ts'
 
 /** Only the holder of a lock may release it. */
 const RELEASE = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0`
+const WRITE_AND_RELEASE = `if redis.call('get', KEYS[1]) == ARGV[1] then redis.call('set', KEYS[2], ARGV[2]) return redis.call('del', KEYS[1]) end return 0`
 
 export function redisSide(port: number): Side {
   const redis = new Redis(port, '127.0.0.1')
@@ -19,6 +20,11 @@ export function redisSide(port: number): Side {
     queues.set(name, queue)
     // Skein does not keep finished jobs either.
     return queue.add('job', value, { removeOnComplete: true })
+  }
+  const lock = async (): Promise<string> => {
+    const token = crypto.randomUUID()
+    await redis.set('lock', token, 'PX', LOCK_SECONDS * 1_000, 'NX')
+    return token
   }
   return {
     push,
@@ -36,12 +42,14 @@ export function redisSide(port: number): Side {
       await push(queue, value)
       await redis.set(`session/${user}`, data, 'EX', SESSION_SECONDS)
     },
-    put: async () => redis.set('put', 'value'),
-    async lockAndRelease() {
-      const token = crypto.randomUUID()
-      await redis.set('lock', token, 'PX', LOCK_SECONDS * 1_000, 'NX')
-      await redis.eval(RELEASE, 1, 'lock', token)
+    async shortRequest(queue, user, value) {
+      await redis.getex(`session/${user}`, 'EX', SESSION_SECONDS)
+      await limiter.consume(user)
+      await push(queue, value)
     },
+    put: async () => redis.set('put', 'value'),
+    lockAndRelease: async () => redis.eval(RELEASE, 1, 'lock', await lock()),
+    lockAndWrite: async () => redis.eval(WRITE_AND_RELEASE, 2, 'lock', 'put', await lock(), 'value'),
     addToCounter: async () => redis.incr('counter'),
     close() {
       redis.disconnect()

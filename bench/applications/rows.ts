@@ -1,7 +1,7 @@
 /**
  * The measurements of this benchmark: how many jobs and requests are done in a second, and how long single calls take.
  */
-import { inParallel, pause, quantile } from '../operations/row.ts'
+import { inParallel, medianOf, pause } from '../operations/row.ts'
 import type { Side } from './side.ts'
 
 export type Sides = { readonly skein: Side; readonly redis: Side }
@@ -100,11 +100,6 @@ async function callMs(calls: number, call: () => Promise<unknown>): Promise<numb
   return medianOf(tookMs)
 }
 
-export function medianOf(figures: readonly number[]): number {
-  const sorted = figures.toSorted((a, b) => a - b)
-  return quantile(sorted, 0.5)
-}
-
 /** The time of the lock is also shown as a number of puts, so the row with the put comes first. */
 export function rowsOf({ jobs, calls, backlog }: Load): readonly Row[] {
   const ms = (what: string, measure: Row['measure']): Row => ({ what, unit: 'ms', measure })
@@ -113,6 +108,7 @@ export function rowsOf({ jobs, calls, backlog }: Load): readonly Row[] {
   return [
     ms('put', async (side) => callMs(calls, side.put)),
     ms(LOCK, async (side) => callMs(calls, side.lockAndRelease)),
+    ms('lock, write and release', async (side) => callMs(calls, side.lockAndWrite)),
     ms('100 additions to a counter at once', async (side) =>
       callMs(calls / 10, async () => hundred(side.addToCounter)),
     ),
@@ -125,13 +121,25 @@ export function rowsOf({ jobs, calls, backlog }: Load): readonly Row[] {
       unit: 'a second',
       measure: async (side) => (await requestFlow(side, jobs)).perSecond,
     },
+    {
+      what: 'the same, session unchanged, in fewest calls',
+      unit: 'a second',
+      measure: async (side) => (await requestFlow(side, jobs, side.shortRequest)).perSecond,
+    },
+    ms('one such request at a time', async (side) =>
+      callMs(calls, async () => side.shortRequest('unworked', 'user-0', 0)),
+    ),
   ]
 }
 
 export const LOCK = 'lock and release'
 
 /** Measures requests of a hundred users. Ten workers do the jobs that these push. */
-export async function requestFlow(side: Side, jobs: number): ReturnType<typeof flow> {
+export async function requestFlow(
+  side: Side,
+  jobs: number,
+  request: Side['request'] = side.request,
+): ReturnType<typeof flow> {
   const queue = 'requests'
-  return flow(side, { queue, workers: 10, jobs, call: async (i) => side.request(queue, `user-${i % 100}`, i) })
+  return flow(side, { queue, workers: 10, jobs, call: async (i) => request(queue, `user-${i % 100}`, i) })
 }

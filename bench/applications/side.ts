@@ -11,9 +11,16 @@ export type Side = {
    * limit, pushes a job, and writes the session.
    */
   readonly request: (queue: string, user: string, value: number) => Promise<unknown>
+  /**
+   * Does the same for a request that changes nothing in its session, and only lets it last longer. Each side does that
+   * in as few calls as its libraries allow.
+   */
+  readonly shortRequest: Side['request']
   /** Writes one key. */
   readonly put: () => Promise<unknown>
   readonly lockAndRelease: () => Promise<unknown>
+  /** Takes a lock, writes a key if the lock is still held, and releases it. */
+  readonly lockAndWrite: () => Promise<unknown>
   readonly addToCounter: () => Promise<unknown>
   readonly close: () => void
 }

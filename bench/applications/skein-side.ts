@@ -1,4 +1,5 @@
 /** What applications do, with Skein's own functions. */
+import { promisify } from 'node:util'
 import session from 'express-session'
 import type { Client } from '../../src/index.ts'
 import { codecs, sessionStore, Skein } from '../../src/index.ts'
@@ -17,6 +18,11 @@ export function skeinSide({ endpoints }: Cluster): Side {
     kind: 'fixed',
   })
   const data = { cookie: { originalMaxAge: SESSION_SECONDS * 1_000 } }
+  const readSession = promisify(store.get.bind(store))
+  const writeSession = promisify(store.set.bind(store))
+  const touchSession = promisify(store.touch.bind(store))
+  const texts = client.with({ codec: codecs.text })
+  const lock = async () => client.lock('lock', { ttlSeconds: LOCK_SECONDS })
   const push = async (queue: string, value: number) => queueOf(client, queue).push(value)
   return {
     push,
@@ -30,17 +36,19 @@ export function skeinSide({ endpoints }: Cluster): Side {
       }
     },
     async request(queue, user, value) {
-      await new Promise((resolve, reject) => {
-        store.get(user, (error, found) => (error === undefined ? resolve(found) : reject(error)))
-      })
+      await readSession(user)
       await limiter.take(user)
       await push(queue, value)
-      await new Promise<void>((resolve, reject) => {
-        store.set(user, data, (error) => (error === undefined ? resolve() : reject(error)))
-      })
+      await writeSession(user, data)
+    },
+    async shortRequest(queue, user, value) {
+      const found = await readSession(user)
+      await limiter.takeWith(user, [queueOf(client, queue).op.push(value)])
+      await touchSession(user, found ?? data)
     },
     put: async () => client.put('put', 'value'),
-    lockAndRelease: async () => (await client.lock('lock', { ttlSeconds: LOCK_SECONDS })).release(),
+    lockAndRelease: async () => (await lock()).release(),
+    lockAndWrite: async () => (await lock()).releaseWith([texts.op.put('put', 'value')]),
     addToCounter: async () => client.counter('counter').add(),
     close: () => client.close(),
   }

@@ -7,7 +7,7 @@ import type { Cluster } from '../processes.ts'
 import { cpuMs } from '../processes.ts'
 import { loseLeader } from './failover.ts'
 import type { Bench, Figure, Row } from './row.ts'
-import { inParallel, pause, quantile } from './row.ts'
+import { inParallel, medianOf, pause } from './row.ts'
 
 const ROUNDS = 10
 const FAILOVERS = 12
@@ -22,12 +22,6 @@ const PROMISED_MS = 300
 
 type Load = { readonly inFlight: number; readonly count: number }
 type Turn = { readonly tookMs: number; readonly cpuUs: number }
-
-const median = (values: readonly number[]): number =>
-  quantile(
-    values.toSorted((a, b) => a - b),
-    0.5,
-  )
 
 async function readMany(
   cluster: Cluster,
@@ -46,7 +40,7 @@ async function readMany(
   tookMs.length = 0
   const before = cpuMs(cluster)
   await inParallel(count, inFlight, read)
-  return { tookMs: median(tookMs), cpuUs: ((cpuMs(cluster) - before) * 1_000) / count }
+  return { tookMs: medianOf(tookMs), cpuUs: ((cpuMs(cluster) - before) * 1_000) / count }
 }
 
 const WAYS = [
@@ -74,12 +68,12 @@ export const clocks: Row = {
         figures.push(
           {
             what: `${way}, ${inFlight} in flight: median, ms`,
-            value: median(told.map((one) => one.tookMs)),
+            value: medianOf(told.map((one) => one.tookMs)),
             digits: 2,
           },
           {
             what: `${way}, ${inFlight} in flight: servers’ processor time a read, µs`,
-            value: median(told.map((one) => one.cpuUs)),
+            value: medianOf(told.map((one) => one.cpuUs)),
           },
         )
     }
@@ -101,7 +95,7 @@ async function loseLeaders(
       tookMs.push(await loseLeader(cluster, connect, async (reader) => readTwice(reader, trustClocks), space))
   const where = space === undefined ? 'default' : 'a space'
   return outages.flatMap(({ way, tookMs }) => [
-    { what: `${way}, ${where}: no writes after the leader’s loss, median, ms`, value: median(tookMs) },
+    { what: `${way}, ${where}: no writes after the leader’s loss, median, ms`, value: medianOf(tookMs) },
     { what: `${way}, ${where}: the longest, ms`, value: Math.max(...tookMs) },
   ])
 }

@@ -1,5 +1,6 @@
 /** Measures what servers take that nobody asks anything. */
 import type { Client } from '../../src/client/index.ts'
+import type { Cluster } from '../processes.ts'
 import { cpuMs } from '../processes.ts'
 import { busySeconds } from './history-share.ts'
 import type { Row } from './row.ts'
@@ -18,16 +19,27 @@ const MEASURED_MS = 30_000
 
 export const idle: Row = {
   name: 'idle',
-  about: 'three servers with one key, 10 s after it was written',
-  limitSeconds: 90,
+  about: 'three servers with one key, 10 s after it was written; processor time from 40 s on',
+  limitSeconds: 150,
   hasPeer: true,
   async measure({ start, connect, isQuick }) {
     const cluster = await start(3)
     await connect(cluster).put('ready', 'yes')
     await pause(isQuick ? 500 : IDLE_MS)
     const most = Math.max(...cluster.pids.map((pid) => memoryMib(pid)))
-    return [{ what: 'memory of the largest, MiB', value: most, below: 120 }]
+    await pause(isQuick ? 0 : REST_MS - IDLE_MS)
+    return [
+      { what: 'memory of the largest, MiB', value: most, below: 120 },
+      { what: 'processor time of a server, % of a core', value: await processorShare(cluster, isQuick), digits: 2 },
+    ]
   },
+}
+
+/** Returns what one server takes for a while, in percent of a core. */
+async function processorShare(cluster: Cluster, isQuick: boolean): Promise<number> {
+  const [beforeMs, beganMs] = [cpuMs(cluster), performance.now()]
+  await pause(isQuick ? 500 : MEASURED_MS)
+  return ((cpuMs(cluster) - beforeMs) / cluster.pids.length / (performance.now() - beganMs)) * 100
 }
 
 /** Fills a cluster with so many spaces that nobody uses. */
@@ -63,9 +75,7 @@ function idleWith(name: string, servers: number, spaces: number, fill: Fill, lim
       const share = async (): Promise<{ readonly all: number; readonly history: number }> => {
         await pause(isQuick ? 500 : REST_MS)
         const before = await busySeconds(cluster)
-        const [beforeMs, beganMs] = [cpuMs(cluster), performance.now()]
-        await pause(isQuick ? 500 : MEASURED_MS)
-        const all = ((cpuMs(cluster) - beforeMs) / cluster.pids.length / (performance.now() - beganMs)) * 100
+        const all = await processorShare(cluster, isQuick)
         const now = await busySeconds(cluster)
         return { all, history: (all * (now.history - before.history)) / (now.all - before.all) }
       }

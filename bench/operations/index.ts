@@ -16,12 +16,14 @@ import { restart } from './restart.ts'
 import type { Figure, Row } from './row.ts'
 import { runRow } from './run-row.ts'
 import { snapshots } from './snapshots.ts'
+import { spares } from './spares.ts'
 import { watchers } from './watchers.ts'
 
 const ROWS: readonly Row[] = [
   restart,
   failover,
   clocks,
+  spares,
   idle,
   idleSpaces,
   idleThousand,
@@ -49,7 +51,7 @@ export async function benchOperations(words: readonly string[], isQuick: boolean
   for (const row of ROWS) {
     if (words.length > 0 && !words.includes(row.name)) continue
     console.log(`\n${row.name}: ${row.about}`)
-    const ours = await runRow(row, startSkein, isQuick)
+    const ours = await runRow(row, async (count, more) => startSkein(count, undefined, more), isQuick)
     const theirs = row.hasPeer && etcd !== undefined ? await runRow(row, startEtcd, isQuick) : undefined
     if (typeof ours === 'string') console.log(`  Skein FAILED: ${ours}`)
     if (typeof theirs === 'string') console.log(`  etcd failed: ${theirs}`)

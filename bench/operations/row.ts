@@ -17,7 +17,8 @@ export type Figure = {
 
 /** What a row may use. Everything that it starts or opens is ended after it, even if it fails. */
 export type Bench = {
-  readonly start: (count: number) => Promise<Cluster>
+  /** `more` are further options of each server, for rows without a peer. */
+  readonly start: (count: number, more?: readonly string[]) => Promise<Cluster>
   /** Starts a server of Skein in this process. */
   readonly embed: (options: StartOptions) => Promise<EmbeddedServer>
   readonly connect: (cluster: Pick<Cluster, 'endpoints'>) => Client
@@ -111,6 +112,11 @@ export async function leaderOf(cluster: Cluster, client: Client, space?: string)
     await pause(100)
   }
   throw new Error(`${cluster.name} has no leader`)
+}
+
+export function medianOf(figures: readonly number[]): number {
+  const sorted = figures.toSorted((a, b) => a - b)
+  return quantile(sorted, 0.5)
 }
 
 export function quantile(sorted: readonly number[], part: number): number {

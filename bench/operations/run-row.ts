@@ -17,11 +17,7 @@ const LOOK_MS = 1_000
 const LEAST_SHARE = 0.05
 
 /** Returns the row's figures, or a text that says why there are none. */
-export async function runRow(
-  row: Row,
-  start: (count: number) => Promise<Cluster>,
-  isQuick: boolean,
-): Promise<readonly Figure[] | string> {
+export async function runRow(row: Row, start: Bench['start'], isQuick: boolean): Promise<readonly Figure[] | string> {
   const directory = makeDirectory('skein-bench-row-')
   const servers: Promise<Pick<Cluster, 'stop'>>[] = []
   const clients: Client[] = []
@@ -45,7 +41,7 @@ export async function runRow(
   const bench: Bench = {
     directory,
     isQuick,
-    start: (count) => own(() => start(count)),
+    start: (count, more) => own(() => start(count, more)),
     embed: (options) => own(() => Skein.start(options)),
     connect: ({ endpoints }) =>
       begin(() => {
