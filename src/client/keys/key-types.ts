@@ -22,8 +22,8 @@ import type { Operation, Transaction } from './transaction.ts'
 
 export type TouchOptions = CallOptions & {
   /**
-   * The key's entry, if it was read a moment ago. It saves the read, so that most calls ask no server. A deletion since
-   * then may go unnoticed, but the key is never brought back.
+   * The key's entry, if it was read a moment ago. It saves the read, so that most calls ask no server. What has happened
+   * to the key since then may go unnoticed, but a deleted key is never brought back.
    */
   readonly known?: Pick<Entry<unknown>, 'keyBytes' | 'lease'> | undefined
 }

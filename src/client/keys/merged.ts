@@ -160,6 +160,24 @@ function weigh(request: RequestOp, keys: string[]): number {
   }
 }
 
+/**
+ * Returns the keys that an application's operations write, or undefined if they must not share a transaction with those
+ * of other calls. Servers judge all conditions of a transaction before any of its operations, so a condition would not
+ * see the others' writes. And an answer with values may be too large to be repeated if it is lost.
+ */
+export function keysIfMergeable(requests: readonly RequestOp[]): readonly string[] | undefined {
+  if (!requests.every(onlyWrites)) return undefined
+  const keys: string[] = []
+  for (const request of requests) weigh(request, keys)
+  return keys
+}
+
+function onlyWrites(request: RequestOp): boolean {
+  if (request.type === 'put') return !request.put.prevKv
+  if (request.type === 'deleteRange') return !request.deleteRange.prevKv && request.deleteRange.rangeEnd.length === 0
+  return request.type === 'txn' && request.txn.compare.length === 0 && request.txn.success.every(onlyWrites)
+}
+
 /** Never rejects. */
 async function commit(txn: KeyCalls['txn'], parts: readonly MergedCall[]): Promise<void> {
   const [first] = parts

@@ -25,7 +25,7 @@ export async function touch(
   options?: TouchOptions,
 ): Promise<boolean> {
   const known = options?.known
-  const isKnown = known?.keyBytes !== undefined && equalBytes(known.keyBytes, key)
+  const isKnown = ArrayBuffer.isView(known?.keyBytes) && equalBytes(known.keyBytes, key)
   const found = isKnown ? known : await find(client, key, options)
   if (found === undefined) return false
   return ttlLeases.withLease(ttlSeconds, async (lease) => {

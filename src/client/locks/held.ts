@@ -5,6 +5,7 @@ import { checkOperations } from '../keys/transaction.ts'
 import type { CoordinationHost, Place } from './line.ts'
 import type { Ground } from '../scope.ts'
 import { willPass } from '../scope.ts'
+import type { CallOptions } from '../types.ts'
 import { deletionOf, leave, stillThere } from './line.ts'
 
 /** Something that a client holds until it releases it or loses its lease. */
@@ -29,8 +30,8 @@ export interface Held {
   release(): Promise<void>
   /**
    * Runs the operations and releases in one transaction, which saves a write. They run only if this is still held, and
-   * otherwise it rejects with `lease-lost`. It also rejects as `Transaction.commit` does. In every case it has released
-   * when it ends.
+   * otherwise it rejects with `lease-lost`. It also rejects as `Transaction.commit` does, and then releases as `release`
+   * does. The release counts as one more operation, so there is room for 127.
    *
    * ```ts
    * const lock = await client.lock('ada')
@@ -40,6 +41,7 @@ export interface Held {
    */
   releaseWith<const Operations extends readonly Operation<unknown>[]>(
     operations: Operations,
+    options?: CallOptions,
   ): Promise<{ readonly revision: number; readonly results: ResultsOf<Operations> }>
   /** The same as `release`. */
   [Symbol.asyncDispose](): Promise<void>
@@ -76,33 +78,33 @@ export function heldOf(
     }
     spares.keep(ttlSeconds, lease)
   }
-  const endWork = (): void => {
+  /** `deleting` resolves with whether a transaction that is under way has deleted the key. */
+  const leaveAll = async (deleting?: Promise<boolean>): Promise<void> => {
     off()
-    if (!controller.signal.aborted) controller.abort(new SkeinError(failure('cancelled', 'it was released')))
-  }
-  const leaveAll = async (isDeleted: boolean): Promise<void> => {
     const isSpare = isOwn && !isShown && place.isDoubtful !== true && !lease.signal.aborted && spares.wants(ttlSeconds)
-    endWork()
-    if (isDeleted && !isOwn) return
-    if (isDeleted && isSpare) return spares.keep(ttlSeconds, lease)
+    if (!controller.signal.aborted) controller.abort(new SkeinError(failure('cancelled', 'it was released')))
     let attempts = 0
+    // That transaction is awaited in here, so that the next lock with the same key waits for it.
     await leaving.leave(place.key, lease, async () => {
-      if (!isOwn) return leave(client, place)
+      const isDeleted = deleting !== undefined && (await deleting)
+      if (!isOwn) return isDeleted ? undefined : leave(client, place)
+      if (isDeleted && isSpare) return spares.keep(ttlSeconds, lease)
       // If there was no answer to the deletion, ending the lease makes sure that the key is deleted.
       return isSpare && attempts++ === 0 ? leaveLease() : lease.revoke()
     })
   }
   /** After the first release the lease may belong to another lock, so a second release must do nothing. */
   let released: Promise<void> | undefined
-  const release = (): Promise<void> => (released ??= leaveAll(false))
-  const releaseWith = async (operations: readonly Operation<unknown>[]): Promise<Committed> => {
+  const release = (): Promise<void> => (released ??= leaveAll())
+  const releaseWith = async (operations: readonly Operation<unknown>[], options?: CallOptions): Promise<Committed> => {
     if (released !== undefined) throw notHeld(place)
-    const committed = commitAndDelete(client, place, operations)
-    released = committed.then(
-      async () => leaveAll(true),
-      async () => leaveAll(false),
+    const committed = commitAndDelete(client, place, operations, options)
+    released = leaveAll(
+      committed.then(
+        () => true,
+        () => false,
+      ),
     )
-    endWork()
     await released
     return committed
   }
@@ -127,6 +129,7 @@ async function commitAndDelete(
   client: CoordinationHost['client'],
   place: Place,
   operations: readonly Operation<unknown>[],
+  options: CallOptions | undefined,
 ): Promise<Committed> {
   checkOperations(operations)
   const deletion = { request: deletionOf(place.key), read: () => undefined }
@@ -134,7 +137,7 @@ async function commitAndDelete(
     .txn()
     .if(stillThere(place))
     .do(...operations, deletion)
-    .commit()
+    .commit(options)
   if (!succeeded) throw notHeld(place)
   return { revision, results: results.slice(0, -1) }
 }

@@ -7,7 +7,7 @@
 import { failure, latin1, SkeinError, text } from '../../base/index.ts'
 import type { Codec } from '../codec.ts'
 import { createGatherer } from '../keys/gather.ts'
-import { isRefusal, merged } from '../keys/merged.ts'
+import { isRefusal, keysIfMergeable, merged } from '../keys/merged.ts'
 import type { Lease } from '../lease.ts'
 import type { Comparison, Operation } from '../keys/transaction.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
@@ -64,8 +64,8 @@ type ChangeOutcome = Changed<unknown> | { readonly error: unknown }
 
 const ATTEMPTS = 64
 const MOST_CHANGES = 10_000
-/** Changes share a write while they have at most so many operations together. Servers take 128 unless told otherwise. */
-const MOST_OPERATIONS = 64
+/** Changes share a write while their operations write at most so many keys. Servers take 128 unless told otherwise. */
+const MOST_KEYS = 64
 /** The number of recently changed values that a client remembers, so that it need not read them first. */
 const MOST_CELLS = 10_000
 /** If a change does not alter a value, the known value is used without reading it again, for at most this long. */
@@ -116,7 +116,7 @@ function createCell(parts: CellParts, view: View<unknown>): Cell<unknown> {
       // The value may be one that cannot be decoded, and somebody may correct it. So it is forgotten here, and the
       // next change reads it again.
       cell.known = undefined
-      // No change is refused because of the operations of another one, or because two of them write the same key.
+      // No change is refused because of the operations of another one.
       const isShared = changes.length > 1 && changes.some(({ operations = [] }) => operations.length > 0)
       if (!isShared || !isRefusal(error)) return changes.map(() => ({ error }))
       const half = changes.length >> 1
@@ -128,19 +128,26 @@ function createCell(parts: CellParts, view: View<unknown>): Cell<unknown> {
 
 type Changes = readonly Change<unknown, unknown>[]
 
-/** Divides changes, in their order, into lists of which each fits into one transaction. */
+/** Divides changes, in their order, into lists of which each can be one transaction. */
 function sharingWrites(changes: Changes): readonly Changes[] {
   const lists: Change<unknown, unknown>[][] = []
-  let count = 0
+  /** The keys that the operations of the last list write. It is undefined if that list takes no further change. */
+  let written: Set<string> | undefined
   for (const change of changes) {
-    const more = change.operations?.length ?? 0
-    const last = lists.at(-1)
-    const fits = last !== undefined && (more === 0 || count + more <= MOST_OPERATIONS)
-    if (fits) last.push(change)
-    else lists.push([change])
-    count = fits ? count + more : more
+    const keys = keysOf(change.operations ?? [])
+    const fits = keys?.every((key) => written?.has(key) === false && written.size + keys.length <= MOST_KEYS) === true
+    if (written !== undefined && fits) lists.at(-1)?.push(change)
+    else {
+      lists.push([change])
+      written = keys && new Set()
+    }
+    for (const key of keys ?? []) written?.add(key)
   }
   return lists
+}
+
+function keysOf(operations: readonly Operation<unknown>[]): readonly string[] | undefined {
+  return keysIfMergeable(operations.map(({ request }) => request))
 }
 
 async function changeAll(
@@ -230,7 +237,9 @@ async function write(
       .if(isSame, ...(known === undefined ? onlyIf : []))
       .do(view.op.put('', value, options), ...operations)
       .else(view.op.get(''))
-    return merged(client).write(change.nested())
+    if (keysOf(operations) !== undefined) return merged(client).write(change.nested())
+    const result = await change.commit()
+    return { result, revision: result.revision }
   }
   // If the outcome is unknown, the stored value is unknown as well.
   cell.known = undefined

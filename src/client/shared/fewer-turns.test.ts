@@ -95,16 +95,22 @@ story(
       const { op } = textsOf(client)
       const key = String(i).padStart(4, '0')
       if (i % 7 === 0) return (await limitOf(client, 700).take('eve')).allowed ? [''] : []
-      const taken = await limitOf(client, 700).takeWith('eve', [op.put(key, key), op.get(key)])
-      if (taken.allowed) assert.equal(taken.results[1]?.value, key)
+      const taken = await limitOf(client, 700).takeWith('eve', [
+        op.put(key, key),
+        op.delete(i % 3 === 0 ? `old-${key}` : `none-${key}`),
+      ])
+      if (taken.allowed) assert.equal(taken.results[1].deleted, i % 3 === 0 ? 1 : 0)
       return taken.allowed ? [key] : []
     }
     let allowed: string[] = []
+    const old = Array.from({ length: 334 }, (_, i) => `old-${String(i * 3).padStart(4, '0')}`)
+    await scene.clients[0].writeMany(old.map((key) => textsOf(scene.clients[0]).op.put(key, '')))
     const calls = await scene.callsOf(async () => {
       allowed = (await Promise.all(Array.from({ length: 1_000 }, async (_, i) => ask(i)))).flat()
     })
     assert.equal(allowed.length, 700)
-    assert.deepEqual(await keysOf(scene.clients[0]), allowed.filter(Boolean))
+    const made = (await keysOf(scene.clients[0])).filter((key) => !key.startsWith('old-'))
+    assert.deepEqual(made, allowed.filter(Boolean))
     assert.ok(calls.length < 100, `it took ${calls.length} calls`)
   },
 )
@@ -124,6 +130,57 @@ story('operations that the servers refuse are not counted, and fail no other cal
     [99, 'invalid-request', 98, 'lease-not-found', 97],
   )
   assert.deepEqual([await keysOf(ann), (await textsOf(ann).get('same'))?.value], [['same'], 'last'])
+})
+
+story('a condition among the operations of a limit sees what calls of the same moment have done', async (scene) => {
+  const [ann] = scene.clients
+  const texts = textsOf(ann)
+  const redeem = texts.txn().if(texts.when('code').exists()).do(texts.op.delete('code')).nested()
+  for (const subjects of [
+    ['eve', 'eve', 'eve'],
+    ['eve', 'adam', 'abel'],
+  ]) {
+    await texts.put('code', '')
+    const taken = await Promise.all(subjects.map(async (subject) => limitOf(ann, 100).takeWith(subject, [redeem])))
+    assert.equal(taken.filter(({ results }) => results?.[0].succeeded).length, 1)
+  }
+  const putUnless = (key: string, other: string) =>
+    texts.txn().if(texts.when(other).missing()).do(texts.op.put(key, '')).nested()
+  await Promise.all([
+    limitOf(ann, 100).takeWith('eve', [putUnless('a', 'b')]),
+    limitOf(ann, 100).takeWith('adam', [putUnless('b', 'a')]),
+  ])
+  assert.equal((await keysOf(ann)).length, 1)
+})
+
+story('calls of a limit that read, or write the same key, take one transaction each and no more', async (scene) => {
+  const [ann] = scene.clients
+  const { op } = textsOf(ann)
+  const limit = limitOf(ann, 1_000)
+  await Promise.all(['eve', 'adam'].map(async (subject) => limit.take(subject)))
+  for (const operation of [
+    op.put('same', ''),
+    op.get('same'),
+    op.put('same', '', { previous: true }),
+    op.deleteRange({}),
+  ]) {
+    const ask = async (i: number) => limit.takeWith(i % 2 === 0 ? 'eve' : 'adam', [operation])
+    const calls = await scene.callsOf(async () => Promise.all(Array.from({ length: 20 }, async (_, i) => ask(i))))
+    assert.equal(calls.length, 20)
+  }
+})
+
+story('the next lock on the same lease waits for a release whose operations are under way', async (scene) => {
+  const [ann, bob] = scene.clients
+  const lease = await ann.grantLease(600)
+  const first = await ann.lock('door', { lease })
+  // A read is answered sooner than this write, so the next lock would find the old key and take it for its own.
+  const write = textsOf(ann).op.put('a', '')
+  const releasing = first.releaseWith([write])
+  const calls = await scene.callsOf(async () => ann.lock('door', { lease }))
+  assert.deepEqual(calls.slice(0, 2), ['KV/Txn', 'KV/Range'])
+  await releasing
+  assert.equal(await bob.tryLock('door'), undefined)
 })
 
 /** What `express-session` does with a store. */

@@ -37,7 +37,7 @@ export interface RateLimiter {
   /**
    * Does the same as `take`, and if the call is allowed, runs the operations in the transaction that counts it. This
    * saves a write, and no call is counted without its effect or has one without being counted. It also rejects as
-   * `Transaction.commit` does.
+   * `Transaction.commit` does. The count is one more operation, so there is room for 127.
    *
    * ```ts
    * const { allowed } = await limiter.takeWith(user, [mails.op.push({ to: user })])
@@ -101,7 +101,12 @@ export function createRateLimiter(
     operations: readonly Operation<unknown>[],
   ): Promise<Changed<Allowance>> => {
     if (!(Number.isSafeInteger(cost) && cost > 0 && cost <= limit))
-      throw new SkeinError(failure('invalid-request', `cost is from 1 to the limit of ${limit}, not ${String(cost)}`))
+      throw new SkeinError(
+        failure(
+          'invalid-request',
+          `cost is from 1 to the limit of ${limit}, not ${typeof cost === 'object' ? JSON.stringify(cost) : String(cost)}`,
+        ),
+      )
     newName('the subject', subject)
     names.useKey(`the rate limit ${label} for ${callerOf(subject)}`, `${label}/${callerOf(subject)}`)
     await time.heard()
