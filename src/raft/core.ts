@@ -51,6 +51,8 @@ export type Core = {
   lastLeaderWord: number
   electionDeadline: number
   readonly votes: Map<MemberId, boolean>
+  /** This server has begun its election because a candidate with a shorter log had asked. */
+  standsInstead: boolean
   /** Until then this server helps no election, because it has promised that to a leader (`promises.ts`). */
   promisedUntil: number
   /** For how long that was promised. */
@@ -129,6 +131,7 @@ export function createCore(options: RaftOptions, start: RaftStart, now: number):
     lastLeaderWord: Number.NEGATIVE_INFINITY,
     electionDeadline: 0,
     votes: new Map(),
+    standsInstead: false,
     // The promise may have been made just before the restart.
     promisedUntil: promiseMs > 0 ? now + promiseMs : Number.NEGATIVE_INFINITY,
     promiseMs,

@@ -349,8 +349,10 @@ test("9.6: a pre-vote changes nobody's term or vote, and whoever cannot win does
   group.now += 2000
   for (const name of [1, 2]) group.deliver(3, name, 'vote')
   assert.deepEqual([statusOf(group, 1).term, statusOf(group, 2).term], [1, 1])
-  group.settle()
+  group.deliver(2, 3, 'voteReply')
   assert.equal(statusOf(group, 3).term, 1, 'its log is short: refused')
+  group.settle()
+  assert.ok(group.readies.every(({ name, ready }) => name !== 3 || ready.change?.role !== 'candidate'))
   const fresh = createGroup(3)
   fresh.step(1, { type: 'campaign' })
   fresh.deliver(1, 2, 'vote')

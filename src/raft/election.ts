@@ -2,7 +2,6 @@
  * Elections: pre-votes (dissertation 9.6), votes, the start of a leadership, and the leader's check that a quorum still
  * answers (CheckQuorum, 6.2).
  */
-import type { MemberId } from '../base/index.ts'
 import { invariant, term as makeTerm } from '../base/index.ts'
 import { appendData } from './commit.ts'
 import { isVoter, membersOf } from './config.ts'
@@ -33,6 +32,7 @@ export function campaign(core: Core, kind: 'preVote' | 'vote' | 'transfer'): voi
   // A server whose snapshot is not durable yet must not start an election on its contents.
   if (!mayCampaign(core) || snapshotPending(core)) return
   core.votes.clear()
+  core.standsInstead = false
   if (core.leader !== undefined) refuseForwarded(core)
   core.leader = undefined
   core.changed = true
@@ -118,7 +118,8 @@ export function onVote(core: Core, received: MessageOf<'vote'>): void {
     )
     const out = granted || core.durableTerm >= core.term ? core.messages : core.messagesAfterPersist
     out.push(reply)
-    if (free && !upToDate) standInstead(core, received.from)
+    if (granted) giveWay(core, received)
+    else if (free) standInstead(core)
     return
   }
   if (granted) {
@@ -130,16 +131,22 @@ export function onVote(core: Core, received: MessageOf<'vote'>): void {
 
 /**
  * Starts an election because a candidate with a shorter log has asked, and this server misses the leader too. A leader
- * that holds entries back leaves such candidates behind, and without this the group would wait for a second timeout. If
- * several servers are ahead of the candidate, they begin one after the other, so that they do not split the votes.
+ * that holds entries back leaves such candidates behind, and without this the group would wait for a second timeout.
  */
-function standInstead(core: Core, candidate: MemberId): void {
-  const { role, leader, log, options } = core
-  if (options.spares === undefined || role !== 'follower' || leader === undefined || !options.checkQuorum) return
-  const place = log.config.voters.filter((voter) => voter !== leader && voter !== candidate).indexOf(core.id)
-  if (place === 0) campaign(core, 'preVote')
-  else if (place > 0)
-    core.electionDeadline = Math.min(core.electionDeadline, core.now + place * options.heartbeatIntervalMs)
+function standInstead(core: Core): void {
+  if (core.role !== 'follower' || core.leader === undefined || !core.options.checkQuorum) return
+  campaign(core, 'preVote')
+  core.standsInstead = true
+}
+
+/**
+ * All servers that are ahead of a candidate stand in its place at the same moment. Only the one with the longest log, and
+ * among those the one with the lowest id, goes on, because they would otherwise split the votes.
+ */
+function giveWay(core: Core, { from, lastIndex, lastTerm }: MessageOf<'vote'>): void {
+  if (core.role !== 'preCandidate' || !core.standsInstead) return
+  const isEqual = lastIndex === core.log.lastIndex && lastTerm === core.log.lastTerm
+  if (!isEqual || from < core.id) becomeFollower(core, core.term, undefined)
 }
 
 export function onVoteReply(core: Core, received: MessageOf<'voteReply'>): void {

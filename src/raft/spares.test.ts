@@ -140,17 +140,28 @@ test('nothing is held back while the leader or the members change', () => {
   assert.deepEqual(receivers(changing), [2, 3, 4])
 })
 
-test('if the follower that lacks entries begins the election, the other one wins it without a further timeout', () => {
-  for (const count of [3, 5]) {
+test('if a follower that lacks entries begins the election, one that has them wins it in the next term, at once', () => {
+  for (const [count, first, winner] of [
+    [3, 3, 2],
+    [5, 4, 2],
+    [5, 5, 2],
+    [7, 6, 2],
+  ] as const) {
     const group = busy(count)
     group.propose(1, 'held')
     group.settle()
+    const { term } = group.at(1).raft.status()
     group.crash(1)
     group.now += 1_000
-    group.step(count, { type: 'campaign' })
+    group.step(first, { type: 'campaign' })
     group.settle()
-    assert.equal(group.at(2).raft.status().role, 'leader')
-    assert.deepEqual(termsOf(group.at(count)), termsOf(group.at(2)))
+    const candidates = group.readies.filter(({ name, ready }) => name !== 1 && ready.change?.role === 'candidate')
+    assert.deepEqual(
+      candidates.map(({ name }) => name),
+      [winner],
+    )
+    assert.deepEqual([group.at(winner).raft.status().role, group.at(winner).raft.status().term], ['leader', term + 1])
+    assert.deepEqual(termsOf(group.at(first)), termsOf(group.at(winner)))
   }
 })
 

@@ -11,6 +11,7 @@
 import type { MemberId } from '../base/index.ts'
 import type { Core } from './core.ts'
 import type { Progress } from './progress.ts'
+import { isPaused } from './progress.ts'
 
 /** A follower counts as late if it has not answered an append within so many of its usual times. */
 const LATE_AFTER = 3
@@ -37,7 +38,8 @@ function coveredUntil(core: Core, peer: Progress, distanceTo: (id: MemberId) => 
   let farthest = -1
   let untilMs = Number.POSITIVE_INFINITY
   for (const other of core.progress.values()) {
-    if (other.state !== 'replicate' || !isQuicker(other, peer) || !voters.includes(other.id)) continue
+    if (!isQuicker(other, peer) || !voters.includes(other.id)) continue
+    if (other.state !== 'replicate' || isPaused(other, core.options)) continue
     const lateMs = (other.inflight[0]?.sentMs ?? Number.POSITIVE_INFINITY) + LATE_AFTER * other.usualMs
     if (lateMs <= core.now) continue
     quicker++

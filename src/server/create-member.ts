@@ -65,7 +65,11 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
   const groups = createGroups(world, storage, transport, levels.ofGroup, {
     tasks,
     clocks: () => clocks.look(),
-    distanceTo: (server) => distanceBetween(settings.site, context.listener().siteOf(server)),
+    // Without distances nothing is held back. Servers of a lower level would need longer to replace a leader that does it.
+    distanceTo: (server) =>
+      identity.current.level < LEVELS.promises
+        ? undefined
+        : distanceBetween(settings.site, context.listener().siteOf(server)),
     ...allowedBy(levels),
     ...toldTo(remembered),
   })
