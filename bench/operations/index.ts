@@ -16,7 +16,7 @@ import { restart } from './restart.ts'
 import type { Figure, Row } from './row.ts'
 import { runRow } from './run-row.ts'
 import { snapshots } from './snapshots.ts'
-import { spares } from './spares.ts'
+import { spares, sparesOfFive } from './spares.ts'
 import { watchers } from './watchers.ts'
 
 const ROWS: readonly Row[] = [
@@ -24,6 +24,7 @@ const ROWS: readonly Row[] = [
   failover,
   clocks,
   spares,
+  sparesOfFive,
   idle,
   idleSpaces,
   idleThousand,

@@ -11,7 +11,7 @@ import type { Bench, Figure, Row } from './row.ts'
 import { inParallel, medianOf, pause, quantile, VALUE } from './row.ts'
 
 const ROUNDS = 10
-const FAILOVERS = 12
+const FAILOVERS = 10
 const SPACE = 'spares'
 const WARMING_WRITES = 20_000
 /** How many writes are in flight, and how many there are in a turn. */
@@ -29,42 +29,47 @@ const WAYS = [
 type Side = { readonly way: string; readonly cluster: Cluster; readonly client: Client }
 type Turn = { readonly medianMs: number; readonly slowMs: number; readonly cpuUs: number }
 
-export const spares: Row = {
-  name: 'spares',
-  about: 'the third copy at once and 5 ms later, in turns; and 12 times SIGKILL of a leader in the middle of writes',
-  limitSeconds: 900,
-  hasPeer: false,
-  async measure(bench) {
-    const { start, connect, isQuick } = bench
-    const sides: Side[] = []
-    for (const { way, delayMs } of WAYS) {
-      const cluster = await start(3, ['--spare-copy-delay-ms', String(delayMs)])
-      const client = connect(cluster)
-      await inParallel(isQuick ? 100 : WARMING_WRITES, 20, async () => client.put('key', VALUE))
-      sides.push({ way, cluster, client })
-    }
-    const figures: Figure[] = []
-    for (const { inFlight, count } of LOADS) {
-      const turns = await inTurns(sides, isQuick ? 1 : ROUNDS, async (side) =>
-        writeMany(side, inFlight, isQuick ? 50 : count),
-      )
-      for (const [way, told] of turns) {
-        const figure = (what: string, field: keyof Turn, digits: number): Figure => ({
-          what: `${way}, ${inFlight} in flight: ${what}`,
-          value: medianOf(told.map((one) => one[field])),
-          digits,
-        })
-        figures.push(
-          figure('median, ms', 'medianMs', 2),
-          figure('99 %, ms', 'slowMs', 2),
-          figure('servers’ processor time, µs', 'cpuUs', 0),
-        )
+export const spares: Row = sparesOf('spares', 3)
+export const sparesOfFive: Row = sparesOf('spares-of-five', 5)
+
+function sparesOf(name: string, servers: number): Row {
+  return {
+    name,
+    about: `${servers} servers, spare copies at once and 5 ms later, in turns; and 10 times SIGKILL of a leader in the middle of writes`,
+    limitSeconds: 900,
+    hasPeer: false,
+    async measure(bench) {
+      const { start, connect, isQuick } = bench
+      const sides: Side[] = []
+      for (const { way, delayMs } of WAYS) {
+        const cluster = await start(servers, ['--spare-copy-delay-ms', String(delayMs)])
+        const client = connect(cluster)
+        await inParallel(isQuick ? 100 : WARMING_WRITES, 20, async () => client.put('key', VALUE))
+        sides.push({ way, cluster, client })
       }
-    }
-    for (const { client } of sides) await client.spaces.create(SPACE)
-    for (const space of [undefined, SPACE]) figures.push(...(await loseLeaders(bench, sides, space)))
-    return figures
-  },
+      const figures: Figure[] = []
+      for (const { inFlight, count } of LOADS) {
+        const turns = await inTurns(sides, isQuick ? 1 : ROUNDS, async (side) =>
+          writeMany(side, inFlight, isQuick ? 50 : count),
+        )
+        for (const [way, told] of turns) {
+          const figure = (what: string, field: keyof Turn, digits: number): Figure => ({
+            what: `${way}, ${inFlight} in flight: ${what}`,
+            value: medianOf(told.map((one) => one[field])),
+            digits,
+          })
+          figures.push(
+            figure('median, ms', 'medianMs', 2),
+            figure('99 %, ms', 'slowMs', 2),
+            figure('servers’ processor time, µs', 'cpuUs', 0),
+          )
+        }
+      }
+      for (const { client } of sides) await client.spaces.create(SPACE, { copies: servers })
+      for (const space of [undefined, SPACE]) figures.push(...(await loseLeaders(bench, sides, space)))
+      return figures
+    },
+  }
 }
 
 async function inTurns<T>(
