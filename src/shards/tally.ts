@@ -59,7 +59,8 @@ export function createTallies(): Tallies {
     set(shard, compared) {
       const differences = meanwhile.get(shard) ?? []
       meanwhile.delete(shard)
-      if (compared === undefined) return void shards.delete(shard)
+      shards.delete(shard)
+      if (compared === undefined) return
       const { blobs, bytes, late, lost, pages } = compared
       shards.set(shard, { tally: { blobs, bytes, late, lost }, pages })
       for (const difference of differences) add(shard, difference)

@@ -88,7 +88,7 @@ export function createEnded(time: RightTime): EndedFiles {
         await sleep(PAUSE_MS)
       }
       await prepare(ask)
-      if (!hasRule) return void problems.push('rule: the rule is refused although all clocks are right')
+      if (!hasRule) problems.push('rule: the rule is refused although all clocks are right')
       if (time.isRight()) {
         time.stop()
         await pass(STEADY_MS)
