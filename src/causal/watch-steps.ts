@@ -89,10 +89,8 @@ export function createWatchSteps({ state, isReplacing, now }: StepsContext): Wat
     // The watcher goes to the end of the line.
     ready.delete(watcher)
     if (isWaiting || isReading || isBlocked || isClosed) return
-    if (owes === 'reset') {
-      watcher.owes = 'vector'
-      send(watcher, [], true)
-    } else if (dirty.size > 0) tell(watcher, takeDirty(dirty))
+    if (owes === 'reset') send(watcher, [], true)
+    else if (dirty.size > 0) tell(watcher, takeDirty(dirty))
     else if (scan !== undefined) scanSome(watcher, scan)
     else if (gap !== undefined) readSome(watcher, gap)
     else if (owes === 'vector') tell(watcher, [])
