@@ -6,7 +6,7 @@ import { MAX_CELL_BYTES } from './cells.ts'
 import { assertAtRest, OPTIONS } from './machine.testkit.ts'
 import type { CellsMessage } from './merge.ts'
 import type { Solo } from './scene.testkit.ts'
-import { cellWith, changeOf, has, names, put, putOf, register, solo, upTo, writesOf } from './scene.testkit.ts'
+import { cellWith, changeOf, has, heldAt, names, put, putOf, register, solo, upTo, writesOf } from './scene.testkit.ts'
 
 function cells(sequence: number, some: readonly string[], isLast: boolean, stream = 1): CellsMessage {
   return { type: 'cells', stream, sequence, vector: upTo(9), cells: some.map((name) => cellWith(name)), isLast }
@@ -238,4 +238,30 @@ test('what a comparison has brought is passed on as cells and after a long pause
     })
     assert.deepEqual([listed, machine.strain.open.size], [2, 0])
   }
+})
+
+test('every cell that only one of the two copies has is kept, however their keys lie among each other', () => {
+  const all = ['a', 'b', 'c', 'x']
+  const subsets = Array.from({ length: 16 }, (_, bits) => all.filter((_name, i) => (bits >> i) % 2 === 1))
+  for (const own of subsets)
+    for (const theirs of subsets) {
+      const scene = solo(1, 0)
+      scene.write(...own.map((name) => putOf(name)))
+      scene.say(1, cells(0, theirs.slice(0, 2), false))
+      scene.say(1, cells(1, theirs.slice(2), true))
+      scene.run(10)
+      assert.deepEqual(
+        all.map((name) => heldAt(scene.machine, register(name)).length),
+        all.map((name) => Number(own.includes(name)) + Number(theirs.includes(name))),
+      )
+    }
+})
+
+test('a read that waits for a new state is refused if the copy closes, because neither state is whole', () => {
+  const { say, copy } = solo(1, 0)
+  const codes: unknown[] = []
+  say(1, cells(0, ['a'], true))
+  copy.read(register('a'), (held) => codes.push(held.ok || held.error.code))
+  copy.close()
+  assert.deepEqual(codes, ['stopping'])
 })

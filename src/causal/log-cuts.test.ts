@@ -78,3 +78,14 @@ test('a copy whose log does not follow its state says so, and goes on from the s
   machine.copy?.onMessage(idOf(1), { type: 'ask', vector: new Map() })
   assert.deepEqual([has(machine, 'a'), machine.complaints, got(1, 'cells').length], [true, ['copy-behind'], 1])
 })
+
+test('a copy that restarts often while a peer is away keeps twice as many entries at most', () => {
+  const { run, machine, machines } = solo(1, 10)
+  for (let start = 0; start < 30; start++) {
+    machine.copy?.write([putOf('a')], () => undefined)
+    run(100)
+    assert.ok(machine.disk.entries.length <= 20 && (start >= 20 || machine.disk.entries.length === start + 1))
+    machines.restart(0)
+    run(10)
+  }
+})

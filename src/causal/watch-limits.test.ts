@@ -192,3 +192,16 @@ test('a copy takes ten thousand watchers, and tells only a thousand of them in o
   crowd[0]?.close()
   assert.equal(open(), true)
 })
+
+test('a watcher is told that it has everything only after the last of several steps', () => {
+  const scene = solo(0, 1_000)
+  const one = watch(scene, ['n'])
+  one.hasRoom = false
+  scene.run(1)
+  one.told()
+  scene.write(...names(9).map((name) => putOf(name, 100_000)))
+  one.hasRoom = true
+  one.resume()
+  scene.run(10)
+  assert.deepEqual([one.news.length, one.told()], [3, [...names(9), 'whole']])
+})

@@ -1,7 +1,7 @@
 /** What a copy does once with each write, whenever its server ends. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { utf8 } from '../base/index.ts'
+import { type Result, utf8 } from '../base/index.ts'
 import type { Dot, Held } from '../wire/index.ts'
 import { cellOf } from './cells.ts'
 import { createDraft, type Operation } from './draft.ts'
@@ -153,5 +153,25 @@ test('a write that is made in the answer to another one is written, whatever tha
     copy.write([first], () => copy.write([putOf('next')], () => undefined))
     run(5)
     assert.ok(has(machine, 'next'))
+  }
+})
+
+test('keys and the cost of each operation count towards what may wait, whoever sends them', () => {
+  for (const [count, keyBytes] of [
+    [17_300, 1_900],
+    [530_000, 1],
+  ] as const) {
+    const { copy, machine, run, say } = solo(1, 1_000)
+    const operation = { type: 'remove', cell: new Uint8Array(keyBytes) } as const
+    const many = <T>(one: T): T[] => Array<T>(count).fill(one)
+    const codes: unknown[] = []
+    const done = (result: Result<unknown>): unknown => codes.push(result.ok || result.error.code)
+    copy.write(many(operation), done)
+    const batch = { device: cell, person: 'ann', number: 1, digest: cell, attempt: 1, door: copy.devices.door }
+    copy.devices.push({ ...batch, operations: many({ operation, seen: [], own: [] }) }, 0, done)
+    say(1, { type: 'changes', changes: many({ ...changeOf(1, 'a'), cell: operation.cell }) })
+    assert.deepEqual(codes, ['too-many-requests', 'too-many-requests'])
+    run(10)
+    assert.deepEqual(machine.disk.entries, [])
   }
 })
