@@ -59,8 +59,17 @@ export function watched(store: Store, deviceOf: () => Device | undefined): Watch
       if (device === undefined || state === undefined || state.isClosed) return
       told ??= visibleOf(device)
       assert.equal(visibleOf(device), told, 'the program was not told of a change')
+      assertCountedOnce(state)
       if (commits === 0 && !state.hasFailed) assertStored(state, records)
     },
+  }
+}
+
+/** A write that is both in the mirror and laid over it would count twice on the screen. */
+function assertCountedOnce({ writes, kept, mirror }: DeviceState): void {
+  for (const { id, name, cell } of writes.values()) {
+    assert.ok(name === undefined || !mirror.includes(name), `write ${id} is shown twice`)
+    assert.ok(!kept.has(id) && Array.from(mirror.laid(cell)).some((one) => one.id === id), `write ${id} is not shown`)
   }
 }
 

@@ -63,18 +63,20 @@ test('on another network a device asks and sends at once, however long it has wa
 
 test('a program that asks for a connection gets a new try, unless the present one has just begun', () => {
   const stage = play(createTestStore(), false)
-  for (let tries = 0; tries < 5; tries++) {
-    stage.run(500)
+  for (const pulls of [1, 2]) {
+    for (let tries = 0; tries < 5; tries++) {
+      stage.run(500)
+      stage.device.connect()
+    }
+    assert.equal(stage.counts.pulls, pulls)
+    stage.run(5_000)
     stage.device.connect()
+    assert.equal(stage.counts.pulls, pulls + 1)
   }
-  assert.equal(stage.counts.pulls, 1)
-  stage.run(5_000)
-  stage.device.connect()
-  assert.equal(stage.counts.pulls, 2)
   stage.hear({})
   stage.run(5_000)
   stage.device.connect()
-  assert.equal(stage.counts.pulls, 2)
+  assert.equal(stage.counts.pulls, 3)
 })
 
 /** Asserts that each pause is between half and all of its limit, which doubles from the first to the longest. */
@@ -236,4 +238,22 @@ test('a device that is closed at any moment holds nothing that would keep its pr
     assert.deepEqual([stage.streams.size, stage.timers()], [0, 0], `after ${steps} steps`)
     assert.deepEqual([stage.sent.length, stage.counts.pulls, stage.counts.changes, store.records], before)
   }
+})
+
+test('news that came before a request say nothing about the link, and a stream that has ended is not ended again', () => {
+  const stage = play()
+  stage.run(20_000)
+  stage.hear({})
+  stage.run(1)
+  put(stage, 'b25l')
+  stage.run(9_990)
+  stage.cut()
+  stage.run(20)
+  assert.equal(stage.device.trouble, 'cut off')
+  untilPull(stage)
+  stage.hear({})
+  stage.run(19_000)
+  stage.hear({})
+  stage.run(2_000)
+  assert.deepEqual([stage.counts.ended, stage.device.state.isOnline], [2, true])
 })

@@ -63,6 +63,11 @@ export function play(store: Store = createTestStore(), isOnline = true, keep: re
     },
     push(request, answered) {
       assert.ok(!isSending, 'a device has two requests')
+      const counted = [request.number, request.attempt, ...request.writes.flatMap(({ own }) => own)]
+      assert.ok(
+        counted.every((one) => Number.isSafeInteger(one) && one >= 0),
+        `a request has ${counted.join()}`,
+      )
       isSending = true
       sent.push(request)
       done = (answer) => {

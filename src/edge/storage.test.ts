@@ -164,6 +164,7 @@ test('the batch in a store that has failed is repeated if the servers have taken
     next.answer({ type: 'behind', known: 1, isWhole: true, lacking: [] })
     const question = next.sent[1]
     assert.deepEqual([question?.device, question?.attempt, question?.writes], [batch?.device, batch?.attempt, []])
+    assert.ok((question?.number ?? 0) > 2 ** 32, 'no device has come so far, so the servers say how far it is')
     next.answer({ type: 'behind', known, isWhole: true, lacking: [] })
     next.hear({})
     assert.deepEqual([next.sent[2]?.device === batch?.device, next.sent[2]?.writes], [known === 1, batch?.writes])
@@ -185,4 +186,69 @@ test('a device goes on sending if its space is made anew while a batch is on its
     stage.sent.map(({ life, writes }) => [life, writes.length]),
     [['2', 1]],
   )
+})
+
+test('a write that fails in the store together with a batch or a question is sent at once without it', () => {
+  for (const isQuestion of [false, true]) {
+    const { store, face, slow } = slowLater(true)
+    const stage = play(face)
+    if (isQuestion) {
+      add(stage, 1n)
+      stage.answer({ type: 'taken', results: [{ name: '5/1' }] })
+    }
+    slow.isOn = true
+    if (isQuestion) stage.hear({ seen: [{ run: '4', number: 1 }] })
+    else add(stage, 1n)
+    add(stage, 2n)
+    if (isQuestion) stage.run(3_000)
+    store.next.push('well', 'full')
+    store.answerAll()
+    assert.deepEqual(
+      stage.sent.at(-1)?.writes.map(({ amount }) => amount),
+      ['2'],
+    )
+  }
+})
+
+test('what was taken under an earlier id is never sent again, whenever its news come while a device returns', () => {
+  for (let step = 0; step <= 3; step++) {
+    const { store, face, slow } = slowLater(true)
+    const stage = play(face)
+    add(stage, 1n)
+    stage.answer({ type: 'taken', results: [{ name: '5/1' }], isAlone: true })
+    store.health = 'full'
+    add(stage, 2n)
+    stage.answer({ type: 'taken', results: [{ name: '5/2' }], isAlone: true })
+    stage.cut()
+    stage.run(11_000)
+    store.health = 'well'
+    slow.isOn = true
+    stage.device.connect()
+    stage.hear({})
+    for (let i = 0; i < step; i++) store.answer()
+    const values = [{ name: '5/1', value: '', timeMs: 1, sum: 3n }]
+    stage.hear({ cells: [{ cell: LIKES, values }], seen: [{ run: '5', number: 2 }] })
+    slow.isOn = false
+    store.answerAll()
+    add(stage, 4n)
+    stage.answer({ type: 'taken', results: [{ name: '5/3' }], isAlone: true })
+    stage.run(3_000)
+    stage.answer({ type: 'behind', known: 0, isWhole: true, lacking: [] })
+    assert.deepEqual(
+      [stage.device.state.hasFailed, stage.sent.at(-1)?.writes.map(({ amount }) => amount)],
+      [false, ['4']],
+    )
+  }
+})
+
+test('the next run believes a copy that knows of no earlier one, after it has asked five times for the others', () => {
+  const store = createTestStore()
+  put(play(store, false), 'b25l')
+  const next = play(store)
+  for (let asked = 1; asked <= 5; asked++) {
+    assert.deepEqual([next.sent.length, next.sent.at(-1)?.writes], [asked, []])
+    next.answer({ type: 'behind', known: 0, isWhole: false, lacking: [] })
+    next.run(4_000)
+  }
+  assert.deepEqual([next.sent[5]?.writes.length, next.counts.pulls], [1, 1])
 })

@@ -217,3 +217,44 @@ test('what a tab says that has led before the present one is ignored', () => {
   settle(browser)
   assert.deepEqual([leads(second), third.device.trouble, third.device.cellsOf('')], [true, undefined, []])
 })
+
+test('a tab that hears late that everything was deleted does not delete what a new page has written since', () => {
+  const [browser, first, second] = begin()
+  second.freeze()
+  first.device.close(() => first.kill(), true)
+  browser.run(100)
+  loseNetwork(browser)
+  const third = browser.open()
+  like(third)
+  browser.run(15_000)
+  const stored = new Map(browser.records)
+  second.thaw()
+  browser.run(100)
+  assert.deepEqual([stored.has('write 1'), browser.records, third.device.unsent], [true, stored, 1])
+})
+
+test('a visible tab without writes takes the lead from a silent one within twelve seconds, and not in the first seven', () => {
+  const [browser, first, second] = begin()
+  browser.run(100_000)
+  put(first, 'YQ==')
+  browser.run(100)
+  first.freeze()
+  browser.run(6_900)
+  assert.equal(leads(second), false)
+  browser.run(5_300)
+  assert.equal(leads(second), true)
+})
+
+test('a tab that does not lead shows only its last text, whatever the writes before it are called by then', () => {
+  for (let everyMs = 0.5; everyMs < 12; everyMs += 0.5) {
+    const [browser, , second] = begin()
+    const texts = (): readonly string[] => second.device.shown(TITLE).values.map(({ value }) => value)
+    for (const value of ['YQ==', 'Yg==', 'Yw==', 'ZA==']) {
+      put(second, value)
+      browser.machines.onTurn = () => assert.equal(texts()[0], value)
+      browser.run(everyMs)
+    }
+    settle(browser)
+    assert.deepEqual(texts(), ['ZA=='])
+  }
+})
