@@ -4,10 +4,12 @@ import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import * as lmdb from 'lmdb'
 import type { Done, Result } from '../base/index.ts'
 import { err, failure, text, utf8 } from '../base/index.ts'
 import type { DiskFile, World } from '../world/index.ts'
 import { openNodeWorld } from '../world/node/index.ts'
+import { openDatabases } from './lmdb-databases.ts'
 import { openLmdbStore } from './lmdb.ts'
 import { FIRST_DATA_SLOT, type Store } from './store.ts'
 
@@ -53,7 +55,7 @@ function bench(context: TestContext) {
     })
   const world: World = { ...real, disk: watched(real.disk) }
   const open = (done: Done<Store>): void => openLmdbStore(world, directory, done)
-  return { directory, disk, open, files: () => readdirSync(directory).toSorted() }
+  return { directory, disk, open, world, files: () => readdirSync(directory).toSorted() }
 }
 
 const put = (store: Store, value: Uint8Array): Promise<void> =>
@@ -136,5 +138,28 @@ test('the sizes that a store tells follow each commit, and what is in use is all
   await valueOf((done: Done<void>) => store.compact(done))
   const free = store.sizeBytes() - needed
   assert.ok(free >= 0 && free <= 6 * 4096, `${free} bytes more than were in use`)
+  await close(store)
+})
+
+/** The flags of lmdb with which a commit is answered before it is durable: `lmdb.ts` names them. */
+const UNSAFE = 0x1000 | 0x1_0000 | 0x4_0000 | 0x8_0000 | 0x10_0000
+type Native = { readonly nativeAddon: { getEnvFlags(address: number): number } }
+
+test('lmdb syncs every file that is in use, and a file goes as soon as its copy has replaced it', async (context) => {
+  const { directory, disk, open, files, world } = bench(context)
+  const store = await valueOf(open)
+  const unsafeFlagsOf = async (name: string): Promise<number> => {
+    // A file that is open already keeps the flags that it has.
+    const { root } = openDatabases(world, directory, name)
+    const { address } = (root as unknown as { readonly env: { readonly address: number } }).env
+    const flags = (lmdb as unknown as Native).nativeAddon.getEnvFlags(address)
+    await root.close()
+    return flags & UNSAFE
+  }
+  assert.equal(await unsafeFlagsOf('data.mdb'), 0)
+  const isRemoved = new Promise((resolve) => void (disk.onRemoved = (name) => name === 'data.mdb-lock' && resolve(0)))
+  await valueOf((done: Done<void>) => store.compact(done))
+  await isRemoved
+  assert.deepEqual([files(), await unsafeFlagsOf('data-1.mdb')], [['current', 'data-1.mdb', 'data-1.mdb-lock'], 0])
   await close(store)
 })
