@@ -235,3 +235,53 @@ test('the removal of a counter names the additions of this device, and an additi
     ],
   )
 })
+
+test('a text that others had replaced when it came back removes nothing of theirs if it is sent again', () => {
+  const stage = play()
+  put(stage, 'b25l')
+  stage.answer(taken('5/1'))
+  stage.hear({ cells: [holding(TITLE, '6/1')], seen: [...upTo(1), ...upTo(1, '6')] })
+  assert.deepEqual(afterLoss(stage), ['remove'])
+})
+
+test('after a lost disk, writes are kept for the next loss, whatever was known to be safe before', () => {
+  for (const wasSafe of [false, true]) {
+    const stage = play()
+    const cells = ['a', 'b'].map((name) => keyOf('REGISTER', name))
+    for (const [i, cell] of cells.entries()) {
+      stage.device.write({ cell, kind: 'put', value: 'b25l' }, () => undefined)
+      stage.answer(taken(`5/${i + 1}`, !wasSafe))
+    }
+    assert.deepEqual(afterLoss(stage, 1), ['put'])
+    stage.answer(taken('6/1'))
+    const news = cells.map((cell, i) => holding(cell, `${5 + i}/1`))
+    stage.hear({ cells: news, seen: [...upTo(1), ...upTo(1, '6')] })
+    assert.deepEqual(afterLoss(stage), wasSafe ? ['put'] : ['put', 'put'])
+  }
+})
+
+test('a device with a new id neither keeps nor asks about what was taken under the old one, nor hands it back', () => {
+  for (const hasComeBack of [false, true]) {
+    const stage = play()
+    const news = { cells: [holding(LIKES, '5/1')], seen: upTo(1) }
+    add(stage, 1n)
+    stage.answer(taken('5/1'))
+    if (hasComeBack) stage.hear(news)
+    put(stage, 'b25l')
+    stage.answer({ type: 'copied' })
+    stage.answer({ type: 'taken', results: [{}], isAlone: true })
+    assert.deepEqual([stage.sent[2]?.number, afterLoss(stage)], [1, []])
+    stage.hear(news)
+    stage.run(20_000)
+    assert.deepEqual([stage.sent.length, refusals(stage), stage.device.shown(LIKES).sum], [3, [], 1n])
+  }
+})
+
+test('a write that has seen a lost value forgets only that one', () => {
+  const stage = play()
+  stage.hear({ cells: [holding(TITLE, '4/1', '4/2')] })
+  put(stage, 'b25l')
+  stage.answer({ type: 'behind', known: 0, isWhole: true, lacking: ['4/2'] })
+  stage.run(200)
+  assert.deepEqual([lastWrites(stage), stage.sent[1]?.device], [['put 4/1'], stage.sent[0]?.device])
+})

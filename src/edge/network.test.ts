@@ -234,8 +234,8 @@ test('a device that is closed at any moment holds nothing that would keep its pr
     const before = [stage.sent.length, stage.counts.pulls, stage.counts.changes, new Map(store.records)]
     stage.device.close(() => undefined)
     stage.answer({ type: 'copied' })
-    stage.device.connect(true)
     assert.deepEqual([stage.streams.size, stage.timers()], [0, 0], `after ${steps} steps`)
+    stage.device.connect(true)
     assert.deepEqual([stage.sent.length, stage.counts.pulls, stage.counts.changes, store.records], before)
   }
 })
@@ -256,4 +256,27 @@ test('news that came before a request say nothing about the link, and a stream t
   stage.hear({})
   stage.run(2_000)
   assert.deepEqual([stage.counts.ended, stage.device.state.isOnline], [2, true])
+})
+
+test('questions about a write that one copy has come after pauses that grow from three seconds to ten minutes', () => {
+  const stage = play()
+  put(stage, 'b25l')
+  stage.answer({ type: 'taken', results: [{ name: '5/1' }], isAlone: true })
+  const pause = (): number => {
+    const { length } = stage.sent
+    let seconds = 0
+    for (; stage.sent.length === length && seconds < 1_000; seconds++) {
+      stage.run(1_000)
+      if (seconds % 30 === 0) stage.hear({})
+    }
+    stage.hear({})
+    stage.answer(FAILED)
+    return seconds
+  }
+  const pauses = Array.from({ length: 11 }, pause)
+  const limits = pauses.map((_, i) => Math.min(600, 3 * 2 ** i))
+  assert.ok(
+    limits.every((limit, i) => (pauses[i] ?? 0) >= limit / 2 && (pauses[i] ?? 0) <= limit),
+    pauses.join(),
+  )
 })

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import type { TestStore } from './device.testkit.ts'
 import { createTestStore } from './device.testkit.ts'
 import { inOrder } from './in-order.ts'
+import { keyOf } from './keys.ts'
 import { add, LIKES, play, put, refusals, shown, TITLE } from './stage.testkit.ts'
 import type { Store } from './types.ts'
 
@@ -251,4 +252,37 @@ test('the next run believes a copy that knows of no earlier one, after it has as
     next.run(4_000)
   }
   assert.deepEqual([next.sent[5]?.writes.length, next.counts.pulls], [1, 1])
+})
+
+test('a waiting text counts as sent by an earlier run only if the servers have it with its own time', () => {
+  for (const [value, timeMs, isSame] of [
+    ['bmV3', 0, true],
+    ['bmV3', 1, false],
+    ['b2xk', 0, false],
+  ] as const) {
+    const store = createTestStore()
+    const first = play(store, false)
+    put(first, 'bmV3')
+    first.device.write({ cell: keyOf('SET', 'tags', 'a'), kind: 'remove' }, () => undefined)
+    const next = play(store, false)
+    put(next, 'bGFzdA==')
+    next.hear({})
+    next.answer({ type: 'behind', known: 1, isWhole: true, lacking: [] })
+    next.hear({ cells: [{ cell: TITLE, values: [{ name: '5/1', value, timeMs, sum: 0n }] }] })
+    const sent = next.sent[1]?.writes.map(({ kind, seen }) => `${kind} ${seen.length}`)
+    assert.deepEqual([refusals(next).length, sent], isSame ? [0, ['remove 0', 'put 1']] : [1, ['remove 0', 'put 0']])
+  }
+})
+
+test('a device asks nothing about what is in a store that has failed, because it cannot speak under its id', () => {
+  for (const hasComeBack of [false, true]) {
+    const store = createTestStore()
+    const stage = play(store)
+    put(stage, 'b25l')
+    stage.answer({ type: 'taken', results: [{ name: '5/1' }], isAlone: true })
+    store.health = 'broken'
+    stage.hear({ seen: [{ run: hasComeBack ? '5' : '4', number: 1 }] })
+    stage.run(30_000)
+    assert.deepEqual([stage.device.state.hasFailed, stage.sent.length], [true, 1])
+  }
 })

@@ -7,7 +7,9 @@ import type { Tab, TestBrowser } from './browser.testkit.ts'
 import { createBrowser } from './browser.testkit.ts'
 import { heldAt } from './device.testkit.ts'
 import { visibleOf } from './invariants.testkit.ts'
+import type { TabsOptions } from './sharing.ts'
 import { LIKES, TITLE } from './stage.testkit.ts'
+import { openTabs } from './tabs.ts'
 
 const likesAtServer = ({ machines }: TestBrowser): number => Number(sumOf(heldAt(machines, 0, LIKES)))
 const like = ({ device }: Tab, kept: (isStored: boolean) => void = () => undefined): number =>
@@ -245,16 +247,52 @@ test('a visible tab without writes takes the lead from a silent one within twelv
   assert.equal(leads(second), true)
 })
 
-test('a tab that does not lead shows only its last text, whatever the writes before it are called by then', () => {
+test('a tab that does not lead shows only its last text, whether the ones before it are stored by then or not', () => {
   for (let everyMs = 0.5; everyMs < 12; everyMs += 0.5) {
     const [browser, , second] = begin()
+    loseNetwork(browser)
     const texts = (): readonly string[] => second.device.shown(TITLE).values.map(({ value }) => value)
     for (const value of ['YQ==', 'Yg==', 'Yw==', 'ZA==']) {
       put(second, value)
-      browser.machines.onTurn = () => assert.equal(texts()[0], value)
+      browser.machines.onTurn = () => assert.deepEqual(texts(), [value])
       browser.run(everyMs)
     }
     settle(browser)
     assert.deepEqual(texts(), ['ZA=='])
   }
+})
+
+test('an addition that is only in memory counts once, at whatever moment its tab loses the lead', () => {
+  for (let ms = 0; ms < 16; ms++) {
+    const [browser, first] = begin()
+    browser.storage.isFull = true
+    like(first)
+    browser.run(ms)
+    first.freeze()
+    browser.run(100)
+    browser.storage.isFull = false
+    browser.run(15_000)
+    first.thaw()
+    settle(browser, 30_000)
+    assert.deepEqual([likesAtServer(browser), first.device.shown(LIKES).sum], [1, 1n], `after ${ms} ms`)
+  }
+})
+
+test('a page whose storage does not open at its start is told so, and asks for no lock', () => {
+  const { machines } = createBrowser(drawsOf(1))
+  const sharing = { channel: { listen() {} }, store: { load: (done: (records: undefined) => void) => done(undefined) } }
+  const context = { clock: machines.clock(() => true), random: machines.random, sharing } as unknown as TabsOptions
+  const told: unknown[] = []
+  openTabs(context, { person: 'ann', keep: [''], changed() {} }, (device) => told.push(device))
+  assert.deepEqual(told, ['unreadable'])
+})
+
+test('a tab that has slept shows what was stored meanwhile as soon as it wakes, also if it has heard nothing', () => {
+  const [browser, , second] = begin()
+  second.freeze(true)
+  const values = [{ name: '4/1', value: 'YQ==', timeMs: 1, sum: '0' }]
+  ;(browser.records as Map<string, string>).set(`cell ${TITLE}`, JSON.stringify(values))
+  second.thaw()
+  browser.run(20)
+  assert.deepEqual([second.device.shown(TITLE).values.length, second.told], [1, visibleOf(second.device)])
 })
