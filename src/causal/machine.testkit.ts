@@ -172,6 +172,7 @@ export function createMachines(
         })
       },
       read(_group, from, through, maxBytes, done) {
+        assert.ok(from <= through, 'the log is asked for no entry')
         world.clock.setTimer(random(), () => {
           const first = disk.base?.index ?? 0
           if (from <= first) return done(err(failure('compacted', `${from}`)))

@@ -1,8 +1,8 @@
 /** What exactly watchers are told, and that many watchers, slow ones and large spaces cost bounded time and memory. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { text } from '../base/index.ts'
-import { placeOfCell } from './cells.ts'
+import { EMPTY, text, utf8 } from '../base/index.ts'
+import { placeOfCell, prefixesOf } from './cells.ts'
 import type { Solo } from './scene.testkit.ts'
 import { cellWith, changeOf, names, putOf, register, solo, upTo } from './scene.testkit.ts'
 import type { Watching, WatchNews, WatchSpec } from './watch-types.ts'
@@ -55,6 +55,14 @@ test('each watcher is told its own cells and no others, until it closes', () => 
   scene.run(1)
   write()
   assert.deepEqual([again.told(), closed.told()], [['whole', 'a', 'ab', 'whole'], []])
+})
+
+test('a watcher of one name is told of that one, and not of longer or shorter ones', () => {
+  const scene = solo(0, 1_000)
+  const one = watch(scene, [], { prefixes: prefixesOf({ name: utf8('ab'), map: EMPTY, prefix: false }) })
+  scene.run(1)
+  scene.write(...['a', 'ab', 'abc'].map((name) => putOf(name)))
+  assert.deepEqual(one.told(), ['whole', 'ab', 'whole'])
 })
 
 test('a watch of what exists is told every cell once, in steps of a bounded size', () => {
@@ -123,6 +131,14 @@ test('a watcher that comes back is told only what it has missed, also of writes 
     ...names(20),
   ])
   assert.deepEqual([told.indexOf('whole'), closed.told()], [told.length - 1, []])
+})
+
+test('a watcher that comes back and has missed nothing is only told so', () => {
+  const scene = solo(0, 1_000)
+  scene.write(putOf('n'))
+  const one = watch(scene, ['n'], { after: scene.copy.vector })
+  scene.run(10)
+  assert.deepEqual(one.told(), ['whole'])
 })
 
 test('a watcher that has seen more elsewhere waits a second for that, and else begins anew', () => {
