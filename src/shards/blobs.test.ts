@@ -7,6 +7,7 @@ import { createSimulation } from '../lab/index.ts'
 import type { World } from '../world/index.ts'
 import type { BlobsContext } from './blobs.ts'
 import { createBlobs } from './blobs.ts'
+import { memoryFiles } from './fake-space.testkit.ts'
 import type { Shard } from './records.ts'
 
 /** The shards are on the servers 1, 2 and 3, or on 3, 4 and 5. */
@@ -23,7 +24,7 @@ const shardOf = (number: number): Shard => ({
 })
 
 /** Blobs of a server that has no files itself, and sends them to the others with `peers`. */
-function blobsWith(world: World, peers: object, open = (done: (own: undefined) => void) => done(undefined)): Blobs {
+function blobsWith(world: World, peers: object, more: object = {}): Blobs {
   const lease = { id: 1n, release() {}, share: () => lease, isFresh: () => true }
   return createBlobs({
     world,
@@ -36,7 +37,8 @@ function blobsWith(world: World, peers: object, open = (done: (own: undefined) =
     leases: { take: (_untilMs: number, done: (lease: unknown) => void) => done(lease) },
     peers,
     places: () => [1n, 2n, 3n, 4n, 5n].map((id) => ({ server: memberId(id), address: String(id), awayMs: 0 })),
-    open,
+    open: (done: (own: undefined) => void) => done(undefined),
+    ...more,
   } as unknown as BlobsContext)
 }
 
@@ -76,10 +78,42 @@ test('nothing is asked of other servers for a reader that has gone before the fi
   const waiting: (() => void)[] = []
   let asked = 0
   const peers = { read: () => ({ next: () => void asked++, close() {} }) }
-  const blobs = blobsWith(world, peers, (done) => void waiting.push(() => done(undefined)))
+  const blobs = blobsWith(world, peers, {
+    open: (done: (own: undefined) => void) => waiting.push(() => done(undefined)),
+  })
   const readings = [0, 1].map(() => blobs.read({ shard: 0, id: '0'.repeat(32) }, 0, 3))
   for (const reading of readings) reading.next(() => {})
   readings[0]?.close()
   for (const open of waiting) open()
   assert.equal(asked, 1)
+})
+
+test('an upload gives its lease back however it ends, and its record too unless it was finished', () => {
+  for (const end of ['dropped at once', 'dropped', 'refused', 'finished'] as const) {
+    const { around, files } = memoryFiles()
+    const held = new Set<object>()
+    const share = (): object => {
+      const lease = { id: 1n, share, isFresh: () => true, release: () => held.delete(lease) }
+      held.add(lease)
+      return lease
+    }
+    const write = (_address: string, _blob: BlobName, { onFailure }: BlobEvents): BlobWriter => {
+      if (end === 'refused') around.later(() => onFailure(failure('disk-full', 'there is no room')))
+      return { waitingBytes: 0, write: () => true, finish: around.later, drop() {} }
+    }
+    const leases = { take: (_untilMs: number, done: (lease: object) => void) => done(share()) }
+    const told: unknown[] = []
+    const blob = blobsWith(around.world, { write }, { files, leases }).begin({
+      onRoom() {},
+      onFailure: ({ code }) => told.push(code),
+    })
+    blob.write(Uint8Array.of(1, 2, 3))
+    if (end === 'finished') blob.finish(({ sizeBytes, shardRevision }) => told.push(sizeBytes, shardRevision))
+    if (end !== 'dropped at once') around.settle()
+    // Callers drop every upload at its end, also while a transaction that keeps it is on its way.
+    if (end !== 'refused') blob.drop()
+    around.settle()
+    const wanted = { finished: [3, 7], refused: ['disk-full'] }[end as string] ?? []
+    assert.deepEqual([told, held.size, around.space.under('c/').length], [wanted, 0, Number(end === 'finished')], end)
+  }
 })

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MemberId } from '../base/index.ts'
-import { memberId, ok } from '../base/index.ts'
+import { err, failure, memberId, ok } from '../base/index.ts'
 import type { ChunkStore } from '../chunks/index.ts'
 import { createChunkStore, SHARDS } from '../chunks/index.ts'
 import { createSimulation } from '../lab/index.ts'
@@ -15,6 +15,7 @@ import { createShards } from './shards.ts'
 import { encodeBlobRecord, blobKey, shardKey } from '../files/index.ts'
 
 const SELF: MemberId = memberId(1n)
+const NO_LEADER = err(failure('no-leader', 'nobody leads'))
 const BLOB = { shard: 5, id: 'b'.repeat(32) }
 
 test('a server removes no content of another life of the space for files', () => {
@@ -31,13 +32,15 @@ test('a server removes no content of another life of the space for files', () =>
     blobs: readonly KeyValue[],
   ): { readonly chunks: () => ChunkStore; readonly stop: () => void } => {
     let opened: ChunkStore | undefined
+    let asked = 0
     const header = { clusterId: 0n, memberId: 0n, revision: 7, raftTerm: 1 }
     const context = {
       world,
       tasks: createTasks(world),
       self: SELF,
       store: {
-        life: (_untilMs: number, done: (life: unknown) => void) => done(ok(life)),
+        // A server that starts often finds no leader at first, and has to ask again.
+        life: (_untilMs: number, done: (life: unknown) => void) => done(asked++ === 0 ? NO_LEADER : ok(life)),
         read: readingOf([...shards, ...blobs]),
       },
       calls: {

@@ -34,7 +34,9 @@ function begin() {
     self: server(1),
     places: () => [1, 2, 3].map((number) => ({ server: server(number), awayMs: 0, address: number })),
     ownTallies: () => tallies(1),
-    askTallies(address: number, _untilMs: number, done: (told: ShardTallies | undefined) => void) {
+    askTallies(address: number, untilMs: number, done: (told: ShardTallies | undefined) => void) {
+      // No copy moves while a silent server is waited for.
+      assert.ok(untilMs > state.nowMs && untilMs <= state.nowMs + 2_000)
       state.asked++
       done(tallies(address))
     },
