@@ -23,10 +23,11 @@ function failing(
 ): () => string | undefined {
   let count = 0
   let failed: string | undefined
-  disk.fault = (operation) => {
+  disk.fault = (operation, path) => {
     if (code === 'disk-full' && operation !== 'open' && operation !== 'write') return undefined
     if (++count !== which) return undefined
-    failed = operation
+    // No group needs the first segment, so the running log removes it.
+    failed = operation === 'remove' && path.endsWith('01.log') ? 'trim' : operation
     return code
   }
   return () => {
@@ -64,6 +65,8 @@ test('a log opens with everything or not at all, whichever operation of the disk
       if (failed === undefined) break
       seen.add(failed)
       const when = `seed ${seed}, ${failed}`
+      // What recovery reports must be durable, so only what tidies up may fail.
+      assert.ok(!opened.ok || failed === 'close' || failed === 'trim', when)
       if (opened.ok) assert.ok(recoveredOf(opened.value, G1).lastIndex >= LAST, when)
       else assert.equal(opened.error.code, 'disk-failed', when)
       rig.crash()
@@ -91,6 +94,7 @@ test('a read that the disk fails says so, and the next one finds the entries', (
       second.ok && second.value.map(({ index }) => Number(index)),
       Array.from({ length: LAST }, (_, i) => i + 1),
     )
+    rig.close()
   }
   assert.deepEqual([...seen].sort(), ['open', 'read'])
 })
@@ -112,8 +116,8 @@ test('what was acknowledged is there, whichever operation of the disk fails whil
       const failed = end()
       if (failed === undefined) break
       seen.add(`${failed} ${code}`)
-      // A full disk only makes the log wait.
-      if (code === 'disk-full') assert.equal(acknowledged, LAST, `${failed} ${which}`)
+      // A full disk only makes the log wait. After any other error the server ends or goes on, and never hangs.
+      if (code === 'disk-full' || rig.machine.running) assert.equal(acknowledged, LAST, `${failed} ${which}`)
       rig.crash()
       assert.ok(recoveredOf(rig.open(), G1).lastIndex >= acknowledged, `${failed} ${code} ${which}`)
     }

@@ -1,10 +1,10 @@
 /** What a log tells about itself, and how much it reads, writes and keeps for its work. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { logIndex, type Result } from '../base/index.ts'
-import type { World } from '../world/index.ts'
+import { err, failure, groupId, logIndex, ok, type Result } from '../base/index.ts'
+import type { DiskFile, World } from '../world/index.ts'
 import type { LogEntry } from './index.ts'
-import { base, counting, type Counts, entries, G1, G2, readAll, Rig } from './log.testkit.ts'
+import { base, counting, type Counts, entries, G1, G2, readAll, recoveredOf, Rig } from './log.testkit.ts'
 
 function begun(options: ConstructorParameters<typeof Rig>[1] = {}): { readonly rig: Rig; readonly counts: Counts } {
   const rig = new Rig('figures', options)
@@ -142,4 +142,58 @@ test('entries of an idle group that cannot be read are told once and keep their 
   }
   rig.machine.disk.fault = undefined
   assert.deepEqual([rig.logged, readAll(rig, G2, 1, 1)], [['log-not-cleaned'], entries(1, 1, 1)])
+})
+
+test('a compaction that replaces a waiting one leaves everything else that waits', () => {
+  const { rig } = begun()
+  const done: number[] = []
+  for (let index = 1; index <= 4; index++)
+    for (const group of [G1, G2]) {
+      rig.log.append([{ group, entries: entries(index, index, 1) }], () => done.push(index))
+      rig.log.compact(group, base(index - 1, 1))
+    }
+  rig.close()
+  const log = rig.open()
+  const ends = [G1, G2].flatMap((group) => [recoveredOf(log, group).base.index, recoveredOf(log, group).lastIndex])
+  assert.deepEqual([done.join(''), ends.join('')], ['11223344', '3434'])
+})
+
+test('a file grows by a megabyte at a time, so that no append waits for a whole segment of zeros', () => {
+  const { rig, counts } = begun({ segmentBytes: 8_388_608 })
+  for (let index = 1; index <= 10; index++) rig.append([{ group: G1, entries: entries(index, index, 1, 100_000) }])
+  assert.equal(Math.round(rig.log.stats().sizeBytes / 1_048_576), 2)
+  assert.ok((counts.mostBytes ?? 0) < 1_200_000, `${counts.mostBytes} bytes at once`)
+})
+
+test('an idle group is written forward in small portions, also after the disk has refused one', () => {
+  const G3 = groupId(3)
+  const rig = new Rig('forward', { segmentBytes: 1_048_576 })
+  const { world } = rig.machine
+  let isIdle = false
+  const batches: number[] = []
+  const refusing = (file: DiskFile): DiskFile => ({
+    ...file,
+    write(offset, parts, done) {
+      const sizeBytes = parts[0]?.length ?? 0
+      const isMoved = isIdle && sizeBytes > 270_000
+      if (!isMoved || batches.push(sizeBytes) !== 3) return file.write(offset, parts, done)
+      // The last portion of one group is refused, and the other group goes, which has all that was still to be read.
+      rig.log.removeGroup(G3, () => {})
+      return world.endOfTurn(() => done(err(failure('disk-full', 'the disk is full'))))
+    },
+  })
+  const open: World['disk']['open'] = (path, options, done) =>
+    world.disk.open(path, options, (opened) => done(opened.ok ? ok(refusing(opened.value)) : opened))
+  rig.open({ ...world, disk: { ...world.disk, open } })
+  rig.append([G1, G2, G3].map((group) => ({ group, base: base(0, 0) })))
+  for (let index = 1; index <= 3; index++) rig.append([{ group: G2, entries: entries(index, index, 1, 270_000) }])
+  rig.append([{ group: G3, entries: entries(1, 1, 1) }])
+  isIdle = true
+  for (let index = 1; rig.files()[0] === '0000000000000001.log'; index++) {
+    assert.ok(index < 200, 'the first segment stays')
+    rig.append([{ group: G1, entries: entries(index, index, 1, 100_000) }])
+    rig.log.compact(G1, base(index, 1))
+  }
+  assert.ok(batches.length === 4 && Math.max(...batches) < 400_000, batches.join())
+  assert.deepEqual(readAll(rig, G2, 1, 3), entries(1, 3, 1, 270_000))
 })

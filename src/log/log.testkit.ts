@@ -192,7 +192,7 @@ export function recoveredOf(log: WriteAheadLog, group: GroupId): RecoveredGroup 
   return found
 }
 
-export type Counts = { writes: number; datasyncs: number; bytes: number; readBytes?: number }
+export type Counts = { writes: number; datasyncs: number; bytes: number; readBytes?: number; mostBytes?: number }
 
 /** Returns a world that counts the operations on its disk's files. */
 export function counting(world: World, counts: Counts): World {
@@ -204,6 +204,8 @@ export function counting(world: World, counts: Counts): World {
       if (isDurable) counts.datasyncs++
       // The parts after the first one are zeros, which are written in advance.
       counts.bytes += parts[0]?.length ?? 0
+      const allBytes = parts.reduce((sum, part) => sum + part.length, 0)
+      counts.mostBytes = Math.max(counts.mostBytes ?? 0, allBytes)
       file.write(offset, parts, done)
     },
     read(offset, length, done) {
