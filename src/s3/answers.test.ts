@@ -82,8 +82,13 @@ test('an object comes back with the fields that were stored, unless the request 
   }
   const usual = {
     ...stored,
-    ...{ 'content-encoding': 'gzip', 'content-length': '10', 'accept-ranges': 'bytes', etag: TAG },
-    ...{ 'last-modified': dateOf(0), date: dateOf(0), 'access-control-allow-origin': '*' },
+    'content-encoding': 'gzip',
+    'content-length': '10',
+    'accept-ranges': 'bytes',
+    etag: TAG,
+    'last-modified': dateOf(0),
+    date: dateOf(0),
+    'access-control-allow-origin': '*',
   }
   for (const method of ['GET', 'HEAD']) assert.deepEqual(fieldsOf(`${method} /photos/cat`), usual)
   const mode = { 'x-amz-checksum-mode': 'enabled' }
@@ -91,7 +96,9 @@ test('an object comes back with the fields that were stored, unless the request 
   assert.ok(!('x-amz-checksum-sha256' in fieldsOf('GET /photos/cat', { ...mode, range: 'bytes=1-' })))
   assert.deepEqual(fieldsOf('GET /photos/cat?response-cache-control=a&response-expires=b+c&response-content-type=d'), {
     ...usual,
-    ...{ 'cache-control': 'a', expires: 'b c', 'content-type': 'd' },
+    'cache-control': 'a',
+    expires: 'b c',
+    'content-type': 'd',
     'content-security-policy': 'sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads',
   })
   service.must('PUT /photos/dog', { fields: { 'x-amz-copy-source': '/photos/cat', 'x-amz-meta-new': 'a' } })
@@ -362,7 +369,7 @@ test('answers name the versions that were written, copied and deleted', () => {
   }
   const versions = [marker, second].map((id) => `<Object><Key>cat</Key><VersionId>${id}</VersionId></Object>`)
   const many = service.must('POST /photos?delete', { body: `<Delete>${versions.join('')}</Delete>` })
-  assert.deepEqual(textsIn(many, 'Deleted/VersionId').toSorted(), [marker, second].toSorted())
+  assert.deepEqual(new Set(textsIn(many, 'Deleted/VersionId')), new Set([marker, second]))
   assert.deepEqual(
     [textsIn(many, 'Deleted/DeleteMarkerVersionId'), textsIn(many, 'Deleted/DeleteMarker')],
     [[marker], ['true']],

@@ -88,8 +88,15 @@ function begin(mode: (typeof MODES)[number]): { readonly start: Service; readonl
 const named = (name: string, user = '', right = 0): Uint8Array => wire.encodeFilesRequest({ name, user, right })
 const PLACE = { bucket: 'photos', prefix: EMPTY, after: EMPTY }
 const SAVED = {
-  ...{ hold: HOLD, file: HOLD, bucket: 'photos', key: utf8('cat'), content: utf8('saved'), blobs: EMPTY },
-  ...{ replaces: true, isOld: false, asks: false },
+  hold: HOLD,
+  file: HOLD,
+  bucket: 'photos',
+  key: utf8('cat'),
+  content: utf8('saved'),
+  blobs: EMPTY,
+  replaces: true,
+  isOld: false,
+  asks: false,
   head: encodeObjectHead({ sizeBytes: 5, etag: 'saved', modifiedMs: 1, fields: [], invocation: '' }),
 }
 const RECORD = encodeBucket({ createdMs: 1, versions: KEEPING.on })
@@ -188,8 +195,8 @@ for (const mode of MODES) {
     }
     for (const [one, [name, act]] of acts.entries()) {
       const { questions } = alone(new Service(start), act)
-      for (const [other, [otherName, otherAct]] of acts.entries())
-        for (let before = 1; before < questions && one !== other; before++) {
+      for (const [other, [otherName, otherAct]] of [...acts.entries()].filter(([at]) => at !== one))
+        for (let before = 1; before < questions; before++) {
           const service = new Service(start)
           const outcomes: string[] = []
           let at = 0

@@ -229,7 +229,7 @@ test('figures add up the shards of a server, and count blobs as thin whose other
   ]
   const map = { all: () => all.map((copies, number) => ({ copies, number, revision: 1 })) }
   const get = (shard: number) => (shard < 3 ? { blobs: 10 ** shard, bytes: 5, late: 2, lost: 1 } : undefined)
-  const places = () => placesOf(1, 2, 3).map((place, at) => ({ ...place, awayMs: at === 2 ? 1 : 0 }))
+  const places = () => Array.from(placesOf(1, 2, 3), (place, at) => ({ ...place, awayMs: at === 2 ? 1 : 0 }))
   const context = { self: SELF, places, expected: () => 2 }
   const damage = { found: 2, mended: 1 }
   assert.deepEqual(addUp(map, { tallies: { get }, damage }, context), {

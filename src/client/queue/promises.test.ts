@@ -57,7 +57,7 @@ story('a delay counts by the servers’ time, also as the first call of a client
   }
   const eve = connectClient({ ...world, clock }, { endpoints: scene.cluster.endpoints })
   await queueOf(eve).push('a', { delayMs: 60_000 })
-  const [{ atMs = 0 } = {}] = await queueOf(eve).delayed()
+  const atMs = (await queueOf(eve).delayed())[0]?.atMs ?? 0
   assert.ok(Math.abs(atMs - world.clock.wallMs() - 60_000) < 2_000, `${atMs - world.clock.wallMs()} ms`)
   eve.close()
 })
@@ -157,7 +157,7 @@ function reading({ simulation, clients: [client] }: Scene): () => Promise<readon
 story('a client that chooses reads behind the finished jobs, and the whole queue once a second', async (scene) => {
   const queue = queueOf(scene.clients[1])
   const read = reading(scene)
-  const [first = '', second] = [await queue.push('a'), await queue.push('b')]
+  const [first, second] = [await queue.push('a'), await queue.push('b')]
   assert.deepEqual([await read(), await read()], [[''], [first]])
   await queue.cancel(first)
   const urgent = await queue.push('urgent', { priority: 1 })

@@ -38,7 +38,11 @@ test('rules that could end something else than was meant are refused, and others
   const many = (count: number): Sent => rules(...Array.from({ length: count }, () => ''))
   const refused: Readonly<Record<string, readonly Sent[]>> = {
     '400 MalformedXML': [
-      ...[{ body: '<' }, { body: tag('Other', tag('Rule', OFF)) }, many(0), many(1001), rules(tag('Status', 'On'))],
+      { body: '<' },
+      { body: tag('Other', tag('Rule', OFF)) },
+      many(0),
+      many(1001),
+      rules(tag('Status', 'On')),
       ...[days('1.5'), days(-1), days(''), old(1, 'x'), tag('Filter', tag('ObjectSizeLessThan', '1 MB'))].map((one) =>
         rules(one),
       ),
@@ -47,7 +51,9 @@ test('rules that could end something else than was meant are refused, and others
     ],
     '400 InvalidArgument': [
       ...[days(0), old(0), uploads(0), old(1, '0'), old(1, '101'), id(256)].map((one) => rules(days(1), one)),
-      ...[rules(date('2030-01-01T01:00:00Z')), rules(date('2030-02-30')), rules(id(1), id(1))],
+      rules(date('2030-01-01T01:00:00Z')),
+      rules(date('2030-02-30')),
+      rules(id(1), id(1)),
     ],
     '501 NotImplemented': [rules(tag('Transition', '')), rules(tag('Filter', tag('And', tag('Tag', ''))))],
   }
@@ -223,8 +229,12 @@ test('open uploads end after a week and answers of finished ones after a day, ho
 test('a server knows the rules that others write and delete', () => {
   const known = rememberRules()
   const stored = (bucket: string) => ({
-    ...{ key: rulesKey(bucket), value: new TextEncoder().encode(String(rules(days(1)).body)) },
-    ...{ createRevision: 1, modRevision: 1, version: 1, lease: 0n },
+    key: rulesKey(bucket),
+    value: new TextEncoder().encode(String(rules(days(1)).body)),
+    createRevision: 1,
+    modRevision: 1,
+    version: 1,
+    lease: 0n,
   })
   const ending = (): readonly string[] =>
     ['a', 'b'].filter((bucket) => known.fieldsFor({ bucket, key: '' }, { sizeBytes: 0, modifiedMs: 0 }).length > 0)

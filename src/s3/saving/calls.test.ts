@@ -122,7 +122,7 @@ test('content that cannot be kept ends its call once, and leaves no blob', () =>
     { hold: HOLD, file: 'a' },
   ].map(wire.encodeFileBlob)
   for (const [messages, code, spoil] of [
-    ...[[], [Uint8Array.of(0xff)], ...names.map((name) => [name, ...content])].map((one) => [
+    ...[[], [Uint8Array.of(0xff)], ...names.map((name) => [name].concat(content))].map((one) => [
       one,
       /^(?:invalid|protocol|malformed)[\w-]*$/,
     ]),
