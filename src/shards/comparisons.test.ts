@@ -68,6 +68,7 @@ function begin() {
     }),
     all: () => [0],
     deletions: () => stage.deleted,
+    onBegin() {},
     onCompared: (_shard, { blobs, bytes, late, lost, mended }) =>
       stage.told.push([blobs, bytes, late, lost, mended].join(' ')),
   } satisfies ComparisonsContext)
