@@ -22,7 +22,8 @@ import {
   queueFigures,
   revisionsOf,
 } from './index.ts'
-import { kindInterval, newestKey } from './keys.ts'
+import { kindInterval, newestKey, recordKindOf } from './keys.ts'
+import { WatchGroup } from './watch-group.ts'
 
 const SPACE = spaceId(0)
 const ALL = { start: EMPTY, end: EMPTY }
@@ -177,4 +178,49 @@ test('figures of queues name a limited number of queues, repeated jobs and worke
   const figures = queueFigures(engine, SPACE, store, 0)
   const workers = ['10000', '10001', '10002'].map((queue) => countWorkers(engine, SPACE, store, queue))
   assert.deepEqual([figures.length, figures[0]?.ticks.length, workers], [100, 100, [1_000, 1, 0]])
+})
+
+test('each change of a key takes steps from its slice, so that a turn ends after a bounded number of them', () => {
+  const subject = testStore(undefined, [7n])
+  const keys = numbered(20, String)
+  for (const operations of [
+    keys.map((key) => putOp(key, '')),
+    keys.map((key) => deleteOp(key)),
+    [deleteOp('1', '2')],
+  ]) {
+    putMany(subject, keys)
+    const slice = { writer: subject.engine.writer, left: 1_000 }
+    assert.ok(subject.store.applySlice({ type: 'txn', request: txnRequest([], operations) }, slice)?.ok)
+    assert.ok(slice.left <= 800 && slice.left >= 700, `${slice.left} steps are left`)
+  }
+})
+
+test('keys that leave a store are counted once, also if they were deleted or have old versions', () => {
+  const { store, engine, put, deleteRange } = testStore()
+  for (const key of ['a', 'b', 'b', 'c', 'z']) put(key, '')
+  deleteRange('c')
+  store.handover.discard({ start: utf8('b'), end: utf8('d') }, store.revision, engine.writer)
+  const counts: (number | undefined)[] = []
+  for (let isDone = false; !isDone; counts.push(store.keyCount))
+    isDone = store.handover.removeDiscarded(1, engine.writer)
+  assert.deepEqual(counts, [2, 2, 2, 2])
+})
+
+test('a key is matched without a look at the watchers of other prefixes', () => {
+  const group = new WatchGroup<{ readonly range: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } }>()
+  let looks = 0
+  const counted = (name: string): Uint8Array =>
+    new Proxy(utf8(name), { get: (bytes, part) => (looks++, Reflect.get(bytes, part)) })
+  for (const name of numbered(100, String))
+    group.add({ range: { key: utf8(`${name}/`), rangeEnd: counted(`${name}0`) } })
+  looks = 0
+  let matched = 0
+  group.match(utf8('10050/a'), () => matched++)
+  assert.deepEqual([matched, looks], [1, 0])
+})
+
+test('the kinds of records have the numbers under which released versions have written them', () => {
+  const kinds = Array.from({ length: 13 }, (_, i) => recordKindOf(Uint8Array.of(0x10, 0, 0, i + 1)))
+  assert.equal(kinds.join(' '), 'meta replica revision version lease attached leases queue ready time user holder ')
+  assert.deepEqual(newestKey(spaceId(258), utf8('a\0')), Uint8Array.of(0x10, 1, 2, 4, 0x61, 0, 0xff, 0, 1))
 })

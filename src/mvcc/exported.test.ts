@@ -20,8 +20,8 @@ import {
   importedCompaction,
   kindInterval,
   newestOf,
-  openStore,
   revisionsOf,
+  openStore,
 } from './index.ts'
 
 const SPACE = spaceId(0)
@@ -57,12 +57,14 @@ function copyOf(engine: SortedEngine): SortedEngine {
     assert.ok(store.add({ ...at, key, pair: at.isDeletion ? undefined : pair.value }))
     records.push(store.indexed({ ...at, key }, at.isDeletion))
   }
-  records.push(...store.rest())
+  // Whoever writes a backup takes each record as it is when it comes.
+  for (const { key, value } of store.rest()) records.push({ key: key.slice(), value: value.slice() })
   const copy = createSortedEngine()
   for (const [i, { key, value }] of records.entries()) {
     assert.ok(i === 0 || compareBytes(records[i - 1]?.key ?? key, key) < 0, 'in the order of keys')
     copy.writer.put(key, value)
   }
+  assert.equal(openStore(copy, SPACE).leases.count, leases.length)
   return copy
 }
 

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, spaceId, text, utf8 } from '../base/index.ts'
-import { deleteRequest, nameOf, putOp, putRequest, txnRequest } from '../../test/mvcc-requests.ts'
+import { deleteOp, deleteRequest, nameOf, putOp, putRequest, txnRequest } from '../../test/mvcc-requests.ts'
 import { createSortedEngine } from '../../test/sorted-engine.ts'
 import { decodeWatchResponse } from '../messages/index.ts'
 import type { MvccOperation, MvccStore, WatchHub, WatchSink, WatchSpec } from './index.ts'
@@ -234,8 +234,10 @@ test('the pair before a change is the one from before its transaction, however l
   for (const value of [large, 'small', large]) it.put('k', value)
   it.apply({ type: 'deleteRange', request: deleteRequest('k') })
   it.put('k', 'new')
+  // Only a deletion without an upper bound may follow a put of its key.
+  it.apply({ type: 'txn', request: txnRequest([], [putOp('k', 'between'), deleteOp('k', Uint8Array.of(0))]) })
   it.hub.turn()
-  assert.deepEqual(before, [undefined, large, 'small', large, undefined])
+  assert.deepEqual(before, [undefined, large, 'small', large, undefined, 'new', 'new'])
 })
 
 test('the hub asks for a turn whenever a stream has something to hear, and each question is answered once', () => {
@@ -265,6 +267,8 @@ test('the hub asks for a turn whenever a stream has something to hear, and each 
   for (let i = 0; i < 2; i++) {
     it.put('a')
     it.hub.turn()
+    // The sink may still hold a part of what it was given.
+    assert.equal(stream.isSynced(0), false)
   }
   assert.deepEqual([after(() => stream.whenSynced()), stream.isSynced(0)], [['0:a@3'], false])
   assert.deepEqual(it.hub.stats(), { watchers: 1, behind: 1, streams: 1, pending: 0, sent: 2, puts: 3, deletes: 0 })
