@@ -174,6 +174,16 @@ test('locks: a write before or after its holder’s turn is found, and so is one
   ])
 })
 
+test('locks: the transaction that releases a lock may write for its holder, and not for the next one', () => {
+  const line: LineChange[] = [
+    { revision: 3, key: 'l/a', isThere: true },
+    { revision: 4, key: 'l/b', isThere: true },
+    { revision: 7, key: 'l/a', isThere: false },
+  ]
+  assert.deepEqual(judgeTurns(line, [{ revision: 7, token: 3 }]), [])
+  assert.deepEqual(checks(judgeTurns(line, [{ revision: 7, token: 4 }])), ['lock-overlap'])
+})
+
 test('monotonic reads: a client that sees an older revision, or an older version, than it saw is found', () => {
   const history = createHistory()
   const get = (client: string, revision: number, modRevision?: number): void =>

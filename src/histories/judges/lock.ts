@@ -91,8 +91,8 @@ export function judgeHoldings<One extends Holding>(holdings: readonly One[]): re
 }
 
 /**
- * Checks that each write under the lock came from the holder that was first in line at that revision. `line` and
- * `writes` must be sorted by revision.
+ * Checks that each write under the lock came from the holder that was first in line when its transaction began. The
+ * same transaction may release the lock. `line` and `writes` must be sorted by revision.
  */
 export function judgeTurns<One extends FencedWrite>(
   line: readonly LineChange[],
@@ -107,7 +107,7 @@ export function judgeTurns<One extends FencedWrite>(
   let at = 0
   for (const write of writes) {
     const { revision, token } = write
-    for (let change = line[at]; change !== undefined && change.revision <= revision; change = line[++at]) {
+    for (let change = line[at]; change !== undefined && change.revision < revision; change = line[++at]) {
       if (!change.isThere) places.delete(change.key)
       else if (!places.has(change.key)) places.set(change.key, change.revision)
     }
