@@ -31,6 +31,7 @@ test('a batch has at most 64 writes, and fits into a request', () => {
   for (const [count, length, sizes] of [
     [130, 4, [64, 64, 2]],
     [7, 262_144, [3, 3, 1]],
+    [3, 500_000, [1, 1, 1]],
   ] as const) {
     const stage = play(createTestStore(), false)
     for (let i = 0; i < count; i++)

@@ -286,3 +286,12 @@ test('a device asks nothing about what is in a store that has failed, because it
     assert.deepEqual([stage.device.state.hasFailed, stage.sent.length], [true, 1])
   }
 })
+
+test('a batch that the servers have not taken leaves the store, also if all its writes are handed back', () => {
+  const store = createTestStore()
+  put(play(store), 'b25l')
+  const next = play(store)
+  for (const known of [1, 0]) next.answer({ type: 'behind', known, isWhole: true, lacking: [] })
+  next.hear({})
+  assert.deepEqual([refusals(next).length, play(store).sent], [1, []])
+})

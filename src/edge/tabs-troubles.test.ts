@@ -292,7 +292,34 @@ test('a tab that has slept shows what was stored meanwhile as soon as it wakes, 
   second.freeze(true)
   const values = [{ name: '4/1', value: 'YQ==', timeMs: 1, sum: '0' }]
   ;(browser.records as Map<string, string>).set(`cell ${TITLE}`, JSON.stringify(values))
+  browser.said.length = 0
   second.thaw()
   browser.run(20)
+  assert.ok(
+    browser.said.some(({ type }) => type === 'leads'),
+    'it is told anew whether there is a connection',
+  )
   assert.deepEqual([second.device.shown(TITLE).values.length, second.told], [1, visibleOf(second.device)])
+})
+
+test('a tab that has given up the lead knows at once how the next one is, also if it is hidden', () => {
+  const [browser, first] = begin()
+  first.isVisible = false
+  first.freeze()
+  browser.run(15_000)
+  first.thaw()
+  settle(browser)
+  assert.deepEqual([leads(first), first.device.state.isOnline], [false, true])
+})
+
+test('a write of another tab is not taken before the ones that it follows, and none is taken twice', () => {
+  const [browser, first] = begin()
+  const say = browser.play(() => undefined)
+  const sums = [2, 3, 1, 3, 2, 2, 3].map((number) => {
+    const write = { cell: LIKES, kind: 'add', value: '', amount: String(10 ** number), seen: [] } as const
+    say({ type: number === 1 ? 'write' : 'later', tab: 'other', number, write })
+    browser.run(100)
+    return Number(first.device.shown(LIKES).sum)
+  })
+  assert.deepEqual(sums, [0, 0, 10, 10, 110, 110, 1_110])
 })
