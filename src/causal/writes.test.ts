@@ -84,7 +84,7 @@ test('a write that changes nothing is answered without a name, and costs no entr
   for (const operations of [[{ type: 'remove', cell }], [], [putOf('a'), most, most]] as const)
     copy.write(operations, (result) => answers.push(result.ok ? result.value : result.error.code))
   run(10)
-  assert.deepEqual(answers, [undefined, undefined, 'invalid-request'])
+  assert.deepEqual(answers.splice(0), [undefined, undefined, 'invalid-request'])
   assert.deepEqual([machine.disk.entries, has(machine, 'a')], [[], false])
   copy.write([putOf('a'), putOf('b'), { type: 'remove', cell }], (result) => answers.push(result.ok && result.value))
   run(10)
