@@ -245,6 +245,30 @@ for (const [kind, makeBench] of [
     await bench.end()
   })
 
+  test(`${kind}: a batch that fills a commit becomes durable by itself, and the engine says so`, async () => {
+    const bench = await makeBench()
+    let durable = 0
+    const engine = await opened(bench, { ...PATIENT, checkpointDelayMs: 100, onDurable: () => durable++ })
+    for (const index of [1, 2]) {
+      apply(engine, index, { a: 'v'.repeat(1_100_000) })
+      if (index === 1) engine.checkpoint(() => undefined)
+    }
+    await bench.pass(1_000)
+    assert.deepEqual([engine.durableIndex(G1), durable], [2, 2])
+    await bench.end()
+  })
+
+  test(`${kind}: a cursor that has ended does not begin again after a checkpoint`, async () => {
+    const bench = await makeBench()
+    const engine = await opened(bench, PATIENT)
+    apply(engine, 1, { a: '1' })
+    const cursor = engine.scan(utf8('a'), utf8('b'))
+    const steps = [cursor.next(), cursor.next()]
+    await checkpoint(bench, engine)
+    assert.deepEqual([...steps, cursor.next()], [true, false, false])
+    await bench.end()
+  })
+
   test(`${kind}: a close waits for the checkpoints that were asked for, and nothing is written after it`, async () => {
     const bench = await makeBench()
     const engine = await opened(bench, { ...PATIENT, checkpointDelayMs: 100 })
