@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { err, failure, groupId, logIndex, ok, type Result } from '../base/index.ts'
-import type { DiskFile, World } from '../world/index.ts'
+import { type DiskFile, SECTOR_BYTES, type World } from '../world/index.ts'
 import type { LogEntry } from './index.ts'
 import { base, counting, type Counts, entries, G1, G2, readAll, recoveredOf, Rig } from './log.testkit.ts'
 
@@ -196,4 +196,24 @@ test('an idle group is written forward in small portions, also after the disk ha
   }
   assert.ok(batches.length === 4 && Math.max(...batches) < 400_000, batches.join())
   assert.deepEqual(readAll(rig, G2, 1, 3), entries(1, 3, 1, 270_000))
+})
+
+test('an append that is made when an empty one is done is written too', () => {
+  const { rig } = begun({ markerDelayMs: 1e9 })
+  rig.settle<void>((done) => rig.log.append([], () => rig.log.append([{ group: G1, entries: entries(1, 1, 1) }], done)))
+})
+
+test('markers and compactions use the reserve at the end of a file, so they need no space on a full disk', () => {
+  const { rig } = begun({ segmentBytes: 4_194_304 })
+  const { disk } = rig.machine
+  disk.capacityBytes = disk.usedBytes
+  // The header and two batches have a sector each, and this one ends where the reserve of the first megabyte begins.
+  const sizeBytes = 1_048_576 - 65_536 - 3 * SECTOR_BYTES - 100
+  rig.append([{ group: G1, entries: entries(1, 1, 1, sizeBytes) }])
+  rig.log.compact(G1, base(1, 1))
+  rig.rest(1_000)
+  assert.deepEqual([rig.fullness, rig.log.stats().waitingBytes], [[], 0])
+  rig.log.append([{ group: G1, entries: entries(2, 2, 1) }], () => {})
+  rig.rest(20)
+  assert.deepEqual(rig.fullness, [true])
 })

@@ -110,3 +110,33 @@ test('the place of a group that is gone, or was compacted further, is not compac
   rig.crash()
   assert.deepEqual(rig.open().recovered, [])
 })
+
+test('reads that come together open their segment once, and none stays open after the log is closed', () => {
+  const rig = new Rig('together')
+  const open: DiskFile[] = []
+  rig.open(watched(rig.machine.world, open))
+  rig.append([{ group: G1, base: base(0, 0), entries: entries(1, 3, 1) }])
+  const read: boolean[] = []
+  for (const index of [1, 2, 3]) rig.log.read(G1, logIndex(index), logIndex(3), 0, ({ ok }) => read.push(ok))
+  rig.rest(10 * READ_MS)
+  assert.deepEqual([read, open.length], [[true, true, true], 2])
+  rig.close()
+  assert.deepEqual(open, [])
+})
+
+test('a log that is closed while it tries a full disk again ends that write first, and writes nothing afterwards', () => {
+  const rig = new Rig('closing', { markerDelayMs: 1_000 })
+  const { disk } = rig.machine
+  const open: DiskFile[] = []
+  rig.open(watched(rig.machine.world, open))
+  rig.append([{ group: G1, base: base(0, 0), entries: entries(1, 3, 1) }])
+  const operations: string[] = []
+  disk.fault = (operation) => (operations.push(operation), operation === 'write' ? 'disk-full' : undefined)
+  rig.log.append([{ group: G1, entries: entries(4, 4, 1) }], () => assert.fail('the disk is full'))
+  rig.rest(20)
+  operations.length = 0
+  rig.simulation.run({ until: () => operations.includes('write') })
+  rig.close()
+  rig.rest(1_000)
+  assert.deepEqual([operations, open, rig.simulation.findings], [['write', 'truncate', 'close'], [], []])
+})
