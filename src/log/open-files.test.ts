@@ -134,9 +134,14 @@ test('a log that is closed while it tries a full disk again ends that write firs
   disk.fault = (operation) => (operations.push(operation), operation === 'write' ? 'disk-full' : undefined)
   rig.log.append([{ group: G1, entries: entries(4, 4, 1) }], () => assert.fail('the disk is full'))
   rig.rest(20)
+  // The compaction is tried first, and then the append.
+  rig.log.compact(G1, base(1, 1))
   operations.length = 0
   rig.simulation.run({ until: () => operations.includes('write') })
   rig.close()
   rig.rest(1_000)
-  assert.deepEqual([operations, open, rig.simulation.findings], [['write', 'truncate', 'close'], [], []])
+  assert.deepEqual(
+    [operations, open, rig.simulation.findings],
+    [['write', 'truncate', 'write', 'truncate', 'close'], [], []],
+  )
 })
