@@ -7,6 +7,7 @@ import type { Job, Operation } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
 import { type Scene, story } from '../simulated.testkit.ts'
 import { createFreeList } from './choosing.ts'
+import { parseCron } from './cron.ts'
 import { readFreeJobs } from './free-jobs.ts'
 import { isOwnPart } from './parts.ts'
 import { recordsOf } from './records.ts'
@@ -177,4 +178,43 @@ test('clients that choose divide the jobs among themselves evenly, and each job 
   const ids = Array.from({ length: 600 }, (_, i) => `${i}`)
   assert.ok(ids.every((id) => owners.filter((isOwn) => isOwn(id)).length === 1))
   assert.ok(owners.every((isOwn) => Math.abs(ids.filter(isOwn).length - 200) < 50))
+})
+
+bothWays('a job with a date is not begun before it', async ({ simulation, clients: [client] }) => {
+  const { clock } = simulation.process('ann').world
+  const at = new Date(clock.wallMs() + 5_000)
+  await queueOf(client).push('a', { at })
+  await queueOf(client).take()
+  assert.ok(Math.abs(clock.wallMs() - at.getTime()) < 1_000, `${clock.wallMs() - at.getTime()} ms`)
+})
+
+bothWays(
+  'a worker whose claim was removed is told once when it ends the job, and goes on',
+  async ({ simulation, clients: [ann, bob] }) => {
+    const told: unknown[] = []
+    const work = async ({ id }: Job<string>): Promise<void> => {
+      if (told.push(id) === 1) await recordsOf(bob, 'q').claims.delete(id)
+    }
+    await queueOf(bob).push('a', { id: 'a' })
+    const worker = queueOf(ann).work(work, { onError: (error) => told.push((error as SkeinError).code) })
+    await simulation.sleep(3_000)
+    assert.deepEqual([told, await queueOf(bob).size()], [['a', 'lease-lost', 'a'], 0])
+    await worker.stop()
+  },
+)
+
+test('each field of a cron expression takes its first and last number, and none beyond them', () => {
+  const bounds = [
+    [0, 59],
+    [0, 59],
+    [0, 23],
+    [1, 31],
+    [1, 12],
+    [0, 7],
+  ] as const
+  for (const [at, [first, last]] of bounds.entries()) {
+    const parse = (number: number): unknown => parseCron(bounds.map((_, i) => (i === at ? number : '*')).join(' '))
+    for (const number of [first, last]) parse(number)
+    for (const number of [first - 1, last + 1]) assert.throws(() => parse(number), /can be read/)
+  }
 })
