@@ -34,16 +34,22 @@ export async function askOnce(
   return askFiles(world, address, signer, { ...request, path: `/${BUCKET}/${request.path}` })
 }
 
-/** All attempts have the same name, as those of AWS' SDKs. */
+/**
+ * All attempts have the same name, as those of AWS' SDKs. A server that refuses the signature has not looked at the file,
+ * so its answer is not final if an earlier attempt may have taken effect.
+ */
 export async function askSurely(asking: Asking, asker: Asker, request: FilesRequest): Promise<FilesAnswer> {
   const fields = { 'amz-sdk-invocation-id': `${asker.id} ${request.method}`, ...request.fields }
+  let mayHaveEffect = false
   for (let attempt = 0; attempt < MOST_ATTEMPTS; attempt++) {
     try {
-      return await askOnce(asking, asker, attempt, { ...request, fields })
+      const answer = await askOnce(asking, asker, attempt, { ...request, fields })
+      if (answer.status !== 403 || !mayHaveEffect) return answer
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
-      await asker.sleep(RETRY_MS)
+      mayHaveEffect ||= error.code === 'outcome-unknown' && request.method !== 'GET' && request.method !== 'HEAD'
     }
+    await asker.sleep(RETRY_MS)
   }
   throw new SkeinError(failure('outcome-unknown', 'no server has answered'))
 }
