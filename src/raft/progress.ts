@@ -38,6 +38,9 @@ export interface Progress {
   /** When the follower was last sent the end of the log, and the leader's `proposedBytes` at that time. */
   sentMs: number
   sentBytes: number
+  /** Since when something is held back from the follower (`spares.ts`), and whether its last entries were. */
+  heldSinceMs: number | undefined
+  wasHeld: boolean
   /** Until then clients of the follower's server are assumed to wait for what it applies. */
   awaitedUntilMs: number
 }
@@ -63,6 +66,8 @@ export function createProgress(id: MemberId, next: LogIndex, recentActive: boole
     usualMs: Number.POSITIVE_INFINITY,
     sentMs: Number.NEGATIVE_INFINITY,
     sentBytes: 0,
+    heldSinceMs: undefined,
+    wasHeld: false,
     awaitedUntilMs: Number.NEGATIVE_INFINITY,
   }
 }

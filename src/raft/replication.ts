@@ -11,7 +11,7 @@ import { sizeOf } from './log-tail.ts'
 import type { Progress } from './progress.ts'
 import { becomeProbe, becomeSnapshot, createProgress, isPaused } from './progress.ts'
 import { promiseWanted } from './promises.ts'
-import { heldUntil } from './spares.ts'
+import { holdBack } from './spares.ts'
 import type { Entry, RaftInput } from './types.ts'
 
 const NONE: readonly Entry[] = []
@@ -35,7 +35,7 @@ export function updatePeers(core: Core, recentActive: boolean): void {
 export function replicate(core: Core): void {
   core.heldUntilMs = Number.POSITIVE_INFINITY
   for (const peer of core.progress.values()) {
-    const untilMs = heldUntil(core, peer)
+    const untilMs = holdBack(core, peer)
     if (untilMs === undefined) sendAppends(core, peer)
     else if (untilMs < core.heldUntilMs) core.heldUntilMs = untilMs
   }

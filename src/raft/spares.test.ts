@@ -34,6 +34,11 @@ function answer(group: Group, name: number): void {
   group.deliver(name, 1, 'appendReply')
 }
 
+function tickAt(group: Group, atMs: number): void {
+  group.now = atMs
+  group.step(1, { type: 'tick' })
+}
+
 const receivers = (group: Group): number[] =>
   group.sent(1, 'append').flatMap((sent) => (sent.type === 'append' && sent.entries.length > 0 ? Number(sent.to) : []))
 
@@ -51,6 +56,7 @@ test('only as many followers as a majority needs get an entry at once, and those
 
 test('the others get all entries in one append, at the latest after the delay', () => {
   const group = busy(3)
+  const firstMs = group.now
   for (const data of ['a', 'b', 'c']) {
     group.propose(1, data)
     group.now += 2
@@ -58,12 +64,33 @@ test('the others get all entries in one append, at the latest after the delay', 
   }
   const { commit, lastIndex } = group.at(1).raft.status()
   assert.deepEqual([commit, termsOf(group.at(3)).length], [lastIndex, lastIndex - 3])
-  assert.deepEqual([group.at(1).raft.nextDeadline(), group.at(1).raft.heldUntilMs()], [DELAY_MS, DELAY_MS])
-  group.pass(DELAY_MS - group.now)
+  assert.equal(group.at(1).raft.heldUntilMs(), firstMs + DELAY_MS)
+  tickAt(group, firstMs + DELAY_MS)
   assert.deepEqual(receivers(group), [3])
   group.settle()
   assert.equal(group.at(3).raft.status().commit, lastIndex)
   assert.equal(group.at(1).raft.heldUntilMs(), Number.POSITIVE_INFINITY)
+})
+
+test('shortly before the delay is over, what is held back leaves with the next entry, and its commit waits in turn', () => {
+  const group = busy(3)
+  group.propose(1, 'held')
+  group.settle()
+  group.now += DELAY_MS - 1
+  assert.deepEqual(receiversOf(group), [2, 3])
+  group.now += 1
+  group.settle()
+  const { commit } = group.at(1).raft.status()
+  assert.deepEqual(
+    [2, 3].map((name) => group.at(name).raft.status().commit),
+    [commit, commit - 1],
+  )
+  tickAt(group, group.at(1).raft.heldUntilMs())
+  group.settle()
+  assert.deepEqual(
+    [group.at(3).raft.status().commit, group.at(1).raft.heldUntilMs()],
+    [commit, Number.POSITIVE_INFINITY],
+  )
 })
 
 test('an entry after a pause and a large one go to all at once, and so do many small ones', () => {
@@ -79,9 +106,9 @@ test('an entry after a pause and a large one go to all at once, and so do many s
 test('if the chosen follower takes three times as long as usual, or is lost, the other one is asked', () => {
   const slow = busy(3)
   slow.propose(1, 'next')
-  slow.pass(5.9)
+  tickAt(slow, slow.now + 5.9)
   assert.deepEqual(receivers(slow), [2])
-  slow.pass(0.2)
+  tickAt(slow, slow.now + 0.2)
   assert.deepEqual(receivers(slow), [2, 3])
   const lost = busy(3)
   lost.propose(1, 'next')

@@ -17,38 +17,53 @@ import { isPaused } from './progress.ts'
 const LATE_AFTER = 3
 /** More than this is sent at once, because writing it takes longer than waking the follower. */
 const MOST_HELD_BYTES = 16_384
+/** In this last share of the delay, any turn sends what is held back, so that as a rule no timer has to wake the leader. */
+const LAST_SHARE = 0.2
 
-/** Returns until when the leader sends no entries to this follower, or undefined if it sends them now. */
-export function heldUntil(core: Core, peer: Progress): number | undefined {
+/** Returns until when the leader sends no entries and no commits to this follower, or undefined if it sends them now. */
+export function holdBack(core: Core, peer: Progress): number | undefined {
   const { spares } = core.options
-  if (spares === undefined || peer.state !== 'replicate' || peer.next > core.log.lastIndex) return undefined
-  const dueMs = peer.sentMs + spares.delayMs
-  if (core.now >= dueMs || core.now < peer.awaitedUntilMs) return undefined
-  if (core.proposedBytes - peer.sentBytes > MOST_HELD_BYTES) return undefined
-  if (core.transfer !== undefined || core.log.configIndex > core.commit) return undefined
-  const untilMs = Math.min(dueMs, coveredUntil(core, peer, spares.distanceTo))
-  return untilMs > core.now ? untilMs : undefined
+  const { heldSinceMs } = peer
+  peer.heldSinceMs = undefined
+  if (spares === undefined || peer.state !== 'replicate') return undefined
+  const hasEntries = peer.next <= core.log.lastIndex
+  // While writes go on, the next entries tell the commit as well.
+  if (!hasEntries && !(peer.wasHeld && peer.toldCommit < core.commit && peer.match >= core.commit)) return undefined
+  const isInTime =
+    heldSinceMs === undefined
+      ? core.now < peer.sentMs + spares.delayMs
+      : core.now < heldSinceMs + spares.delayMs * (1 - LAST_SHARE)
+  if (isInTime && mayWait(core, peer) && isCovered(core, peer, spares.distanceTo)) {
+    peer.heldSinceMs = heldSinceMs ?? core.now
+    return peer.heldSinceMs + spares.delayMs
+  }
+  peer.wasHeld = hasEntries && heldSinceMs !== undefined
+  return undefined
 }
 
-/** Returns until when quicker followers make this one needless, if they answer nothing more. */
-function coveredUntil(core: Core, peer: Progress, distanceTo: (id: MemberId) => number | undefined): number {
+function mayWait(core: Core, peer: Progress): boolean {
+  if (core.now < peer.awaitedUntilMs || core.proposedBytes - peer.sentBytes > MOST_HELD_BYTES) return false
+  return core.transfer === undefined && core.log.configIndex <= core.commit
+}
+
+/** Returns whether quicker followers make this one needless for a commit. */
+function isCovered(core: Core, peer: Progress, distanceTo: (id: MemberId) => number | undefined): boolean {
   const { voters, votersOutgoing } = core.log.config
-  if (votersOutgoing.length > 0 || !voters.includes(peer.id)) return Number.NEGATIVE_INFINITY
+  if (votersOutgoing.length > 0 || !voters.includes(peer.id)) return false
   let quicker = 0
   let farthest = -1
-  let untilMs = Number.POSITIVE_INFINITY
   for (const other of core.progress.values()) {
-    if (!isQuicker(other, peer) || !voters.includes(other.id)) continue
-    if (other.state !== 'replicate' || isPaused(other, core.options)) continue
-    const lateMs = (other.inflight[0]?.sentMs ?? Number.POSITIVE_INFINITY) + LATE_AFTER * other.usualMs
-    if (lateMs <= core.now) continue
+    if (!isQuicker(other, peer) || !voters.includes(other.id) || !isPrompt(core, other)) continue
     quicker++
     farthest = Math.max(farthest, distanceTo(other.id) ?? -1)
-    untilMs = Math.min(untilMs, lateMs)
   }
   const needed = Math.floor(voters.length / 2) + (voters.includes(core.id) ? 0 : 1)
-  const isCovered = quicker >= needed && farthest >= (distanceTo(peer.id) ?? Number.POSITIVE_INFINITY)
-  return isCovered ? untilMs : Number.NEGATIVE_INFINITY
+  return quicker >= needed && farthest >= (distanceTo(peer.id) ?? Number.POSITIVE_INFINITY)
+}
+
+function isPrompt({ now, options }: Core, peer: Progress): boolean {
+  if (peer.state !== 'replicate' || isPaused(peer, options)) return false
+  return now - (peer.inflight[0]?.sentMs ?? now) <= LATE_AFTER * peer.usualMs
 }
 
 /** A follower whose time is not known yet is quicker than none. */

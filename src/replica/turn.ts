@@ -49,6 +49,7 @@ export function runTurn(replica: ReplicaState): void {
   if (leadsWholeState) followWrites(replica)
   if (replica.reads.release(READS_PER_TURN)) replica.schedule()
   startTimer(replica)
+  followHeld(replica)
 }
 
 function refusalOf({ alarms }: ReplicaState['applier']): WriteRefusal | undefined {
@@ -131,8 +132,7 @@ function startTimer(replica: ReplicaState): void {
   }
   const dueMs = Math.min(replica.raft.nextDeadline(), nextCheck(replica))
   const { timerGridMs } = replica.options
-  const onGridMs = timerGridMs === undefined ? dueMs : Math.ceil(dueMs / timerGridMs) * timerGridMs
-  const atMs = Math.min(onGridMs, replica.raft.heldUntilMs())
+  const atMs = timerGridMs === undefined ? dueMs : Math.ceil(dueMs / timerGridMs) * timerGridMs
   // A timer that fires too early costs less than replacing it in every turn.
   if (replica.timer !== undefined && replica.timer.atMs <= atMs) return
   replica.timer?.handle.cancel()
@@ -140,6 +140,24 @@ function startTimer(replica: ReplicaState): void {
   if (atMs === Number.POSITIVE_INFINITY) return
   const handle = clock.setTimer(Math.max(0, atMs - clock.monotonicMs()), () => onTimer(replica))
   replica.timer = { atMs, handle }
+}
+
+/**
+ * Sees to it that entries which the core holds back leave in time. This timer is one of its own, because it is cancelled
+ * as a rule, and must not end on the common grid.
+ */
+function followHeld(replica: ReplicaState): void {
+  const atMs = replica.raft.heldUntilMs()
+  if (atMs === (replica.heldTimer?.atMs ?? Number.POSITIVE_INFINITY)) return
+  replica.heldTimer?.handle.cancel()
+  replica.heldTimer = undefined
+  if (atMs === Number.POSITIVE_INFINITY) return
+  const { clock } = replica.world
+  const handle = clock.setTimer(Math.max(0, atMs - clock.monotonicMs()), () => {
+    replica.heldTimer = undefined
+    step(replica, { type: 'tick' })
+  })
+  replica.heldTimer = { atMs, handle }
 }
 
 function onTimer(replica: ReplicaState): void {
