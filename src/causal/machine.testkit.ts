@@ -39,6 +39,8 @@ export type Machine = {
   strain: Strain
   /** The timers of its copy that have neither rung nor been cancelled. */
   readonly timers: Set<Timer>
+  /** What its copies have told of stalls. */
+  readonly stalls: (number | undefined)[]
   /** The events that it has logged as warnings or errors. */
   readonly complaints: string[]
 }
@@ -226,6 +228,7 @@ export function createMachines(
         recovered: recovered(machine.disk),
         peers: () => all.flatMap(({ id }) => (id === machine.id || id === machine.unlisted ? [] : [id])),
         send: (to: MemberId, message: CausalMessage) => send(machine, to, message),
+        onStall: (sinceMs: number | undefined) => void machine.stalls.push(sinceMs),
       }
       openCopy({ ...OPTIONS, keepEntries }, environment, (copy) => (machine.copy = copy))
     })
@@ -246,6 +249,7 @@ export function createMachines(
     compared: 0,
     unlisted: undefined,
     strain: noStrain(),
+    stalls: [],
     timers: new Set(),
     complaints: [],
   }))

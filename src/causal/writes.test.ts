@@ -77,6 +77,26 @@ test('writes wait while the engine is under pressure, up to 32 MiB of them, and 
   }
 })
 
+test('a copy tells of a second in which it could store nothing, and of its end, but not of shorter times', () => {
+  const { copy, machine, run, write } = solo(0, 1_000)
+  const hang = (isHanging: boolean): void => {
+    machine.strain.isUnderPressure = isHanging
+    copy.onEnginePressure(isHanging)
+    if (isHanging) copy.write([putOf('a')], () => undefined)
+  }
+  for (const hinder of [hang, copy.onLogFull]) {
+    const toldIn = (isHindered: boolean, ms: number): readonly string[] => {
+      hinder(isHindered)
+      run(ms)
+      return machine.stalls.splice(0).map((sinceMs) => (sinceMs === undefined ? 'over' : 'stuck'))
+    }
+    assert.deepEqual([toldIn(true, 900), toldIn(false, 10), toldIn(true, 900)], [[], [], []])
+    assert.deepEqual([toldIn(true, 200), toldIn(true, 5_000), toldIn(false, 5_000)], [['stuck'], [], ['over']])
+  }
+  for (let i = 0; i < 2_000; i++) write(putOf('b'))
+  assert.deepEqual(machine.stalls, [])
+})
+
 test('a write that changes nothing is answered without a name, and costs no entry', () => {
   const { copy, machine, run } = solo(0, 1_000)
   const answers: unknown[] = []

@@ -11,6 +11,7 @@ import { encodeChanges, encodeHeld, encodeVector } from '../wire/index.ts'
 import type { Draft } from './draft.ts'
 import { createDraft } from './draft.ts'
 import { followEnds, isOrdered, writeTime } from './ends.ts'
+import { createStalls } from './stalls.ts'
 import type { CopyState } from './state.ts'
 import { readCell, recordKey } from './state.ts'
 
@@ -64,8 +65,10 @@ export function createWrites(state: CopyState, stored: (entry: Stored) => void):
   let isPaused = false
   let isLogFull = false
   let whenIdle: (() => void) | undefined
+  const stalls = createStalls(world.clock, (sinceMs) => environment.onStall?.(sinceMs))
 
   const schedule = (): void => {
+    if (waiting.length > 0) stalls.waits()
     if (isScheduled) return
     isScheduled = true
     world.endOfTurn(() => {
@@ -107,6 +110,7 @@ export function createWrites(state: CopyState, stored: (entry: Stored) => void):
   const finish = (): void => {
     const jobs = writing
     writing = []
+    if (!isLogFull) stalls.moved()
     for (const { done } of jobs) done(ok())
     if (waiting.length > 0) schedule()
     if (!isBusy) tellIdle()
@@ -142,12 +146,17 @@ export function createWrites(state: CopyState, stored: (entry: Stored) => void):
       isPaused = false
       schedule()
     },
-    onLogFull: (isFull) => void (isLogFull = isFull),
+    onLogFull(isFull) {
+      isLogFull = isFull
+      if (isFull) stalls.waits()
+      else if (!isBusy && waiting.length === 0) stalls.moved()
+    },
     onEnginePressure: (isUnderPressure) => (isUnderPressure ? undefined : schedule()),
     close() {
       const [begun, unsent] = [writing, waiting]
       writing = []
       waiting = []
+      stalls.close()
       for (const { done } of begun) done(err(failure('outcome-unknown', 'this copy closed while it wrote to its disk')))
       for (const { done } of unsent) done(err(failure('stopping', 'this copy is closing')))
       tellIdle()

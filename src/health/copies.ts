@@ -1,12 +1,13 @@
 /**
- * Finds out when nobody could write to an available space. Each of its copies takes writes alone, so that is only while none of them runs.
+ * Finds out when nobody could write to an available space. Each of its copies takes writes alone, so that is only while none of them runs
+ * on a disk that takes writes.
  */
 import type { SpaceRanges } from '../wire/index.ts'
 import { type Alike, spacesAlike } from './alike.ts'
 import type { Gap, Past, Run } from './past.ts'
 
-/** A time in which a copy took writes. */
-type Service = { readonly run: string; readonly fromMs: number; toMs: number }
+/** A time in which a copy took writes. From `toMs` to `ranMs` it still ran, but its disk took none. */
+type Service = { readonly run: string; readonly fromMs: number; toMs: number; ranMs: number }
 
 export function gapsOfCopies(past: Past, runs: ReadonlyMap<string, Run>): readonly Gap[] {
   const alike = spacesAlike(past.events, past.spaces)
@@ -18,13 +19,17 @@ export function gapsOfCopies(past: Past, runs: ReadonlyMap<string, Run>): readon
       return services
     })
   for (const event of past.events) {
-    const { run, atMs: fromMs } = event
-    if (event.type === 'serves')
-      for (const services of servicesOf(event.spaces))
-        services.push({ run, fromMs, toMs: runs.get(run)?.toMs ?? Infinity })
-    if (event.type === 'leaves')
-      for (const services of servicesOf(event.spaces))
-        for (const one of services) if (one.run === run) one.toMs = Math.min(one.toMs, fromMs)
+    if (event.type !== 'serves' && event.type !== 'leaves' && event.type !== 'stuck') continue
+    const { run, atMs } = event
+    const endMs = runs.get(run)?.toMs ?? Infinity
+    for (const services of servicesOf(event.spaces)) {
+      const last = services.findLast((one) => one.run === run)
+      if (last !== undefined) {
+        last.toMs = Math.min(last.toMs, event.type === 'stuck' ? Math.max(last.fromMs, event.sinceMs) : atMs)
+        if (event.type !== 'stuck') last.ranMs = Math.min(last.ranMs, atMs)
+      }
+      if (event.type === 'serves') services.push({ run, fromMs: atMs, toMs: endMs, ranMs: endMs })
+    }
   }
   return Array.from(served).flatMap(([spaces, services]) => {
     const gaps = gapsBetween(spaces, services)
@@ -48,11 +53,15 @@ function knownSinceMs(server: string, services: readonly Service[], runs: Readon
 
 function gapsBetween(spaces: Alike, services: readonly Service[]): readonly Gap[] {
   const gaps: Gap[] = []
+  const gap = (fromMs: number, toMs: number | undefined): Gap => {
+    const hasRun = services.some((one) => one.toMs <= fromMs && one.ranMs > fromMs)
+    return { spaces, fromMs, toMs, ...(hasRun && { why: 'disks' }) }
+  }
   const [first, ...more] = services.toSorted((one, other) => one.fromMs - other.fromMs)
   let untilMs = first?.toMs ?? Infinity
   for (const { fromMs, toMs } of more) {
-    if (fromMs > untilMs) gaps.push({ spaces, fromMs: untilMs, toMs: fromMs })
+    if (fromMs > untilMs) gaps.push(gap(untilMs, fromMs))
     untilMs = Math.max(untilMs, toMs)
   }
-  return untilMs === Infinity ? gaps : [...gaps, { spaces, fromMs: untilMs, toMs: undefined }]
+  return untilMs === Infinity ? gaps : [...gaps, gap(untilMs, undefined)]
 }

@@ -40,8 +40,8 @@ export type Gap = {
    */
   readonly before?: string
   readonly after?: string | undefined
-  /** An alarm refused writes. */
-  readonly why?: 'quota' | 'damage' | undefined
+  /** An alarm refused writes, or the disks of the copies of an available space took none. */
+  readonly why?: 'quota' | 'damage' | 'disks' | undefined
 }
 
 export type Reign = {

@@ -131,6 +131,20 @@ test('a copy that has moved leaves an available space to the others', () => {
   assert.match(story.join(), /For 6.0 s nothing could be written to carts, because S1 was killed, and there is no/)
 })
 
+test('an available space is out while no copy has a disk that takes writes, and one such copy is enough', () => {
+  const two = `${BEGUN}
+    2     S1 serves spaces=3
+    2     S2 serves spaces=3
+    21    S1 stuck spaces=3 since=20
+    25    S2 stuck spaces=3 since=24`
+  const because = 'because each copy that ran had a disk that was full or did not answer.'
+  assert.deepEqual(sentences(two), [`For 76 s until now nothing could be written to carts, ${because}`])
+  assert.deepEqual(sentences(`${two}\n30 S1 serves spaces=3`), [
+    `For 6.0 s nothing could be written to carts, ${because}`,
+  ])
+  assert.deepEqual(sentences(`${two}\n23 S1 serves spaces=3`), [])
+})
+
 test('an outage is told also if all copies have moved since', () => {
   const story = sentences(`${BEGUN}
     2     S3 serves spaces=3

@@ -182,10 +182,11 @@ function missingOf({ past }: Known, gaps: readonly Gap[], gone: readonly Away[])
   return `${listOf(names)} ${verb}, and ${Math.floor(size / 2) + 1} of ${size} ${what} are needed`
 }
 
-/** Why writes were refused although there was a leader. */
+/** Why writes were refused although servers were there to take them. */
 const REFUSALS: Readonly<Record<NonNullable<Gap['why']>, string>> = {
   quota: 'the quota was reached',
   damage: 'a copy was damaged',
+  disks: 'each copy that ran had a disk that was full or did not answer',
 }
 
 function whyOf(

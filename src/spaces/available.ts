@@ -9,7 +9,7 @@ import { openCopy } from '../causal/index.ts'
 import type { Replica } from '../replica/index.ts'
 import { refusalOfValues, restoredInterval } from '../replica/index.ts'
 import type { CopyDistanceView, PeerFrame, SpaceRecord } from '../wire/index.ts'
-import type { Directory, Groups, MemberContext, ServerTransport } from '../server/index.ts'
+import type { Directory, Groups, MemberContext, Past, ServerTransport } from '../server/index.ts'
 import { lifeIdOf, LIMITS, quotaOf } from '../server/index.ts'
 import type { DeviceTokens } from './device-tokens.ts'
 import { createDeviceTokens } from './device-tokens.ts'
@@ -95,6 +95,7 @@ export type AvailableCopiesContext = Pick<MemberContext, 'world' | 'options' | '
   readonly transport: Pick<ServerTransport, 'of'>
   readonly home: () => Replica | undefined
   readonly directory: Pick<Directory, 'nameOf'>
+  readonly past: Pick<Past, 'tellOfSpace'>
   /** Returns how large the space is on this server, or undefined until it has been counted. */
   readonly sizeOf: (space: GroupId) => number | undefined
 }
@@ -104,10 +105,12 @@ type Open = {
   readonly face: AvailableCopy
   readonly stopListening: () => void
   isServing: boolean
+  /** Whether its disk has kept it from storing writes for a while. */
+  isStuck: boolean
 }
 
 export function createAvailableCopies(context: AvailableCopiesContext): AvailableCopies {
-  const { world, options, storage, self, cluster, groups, transport, home, directory, sizeOf } = context
+  const { world, options, storage, self, cluster, groups, transport, home, directory, past, sizeOf } = context
   const { nameOf } = directory
   const { log, engine } = storage
   const quotaBytes = quotaOf(options.quotaBytes)
@@ -135,6 +138,13 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
     open?.copy.close()
   }
 
+  const onStall = (space: GroupId, sinceMs: number | undefined): void => {
+    const open = copies.get(space)
+    if (open === undefined) return
+    open.isStuck = sinceMs !== undefined
+    if (open.isServing) past.tellOfSpace(space, sinceMs === undefined ? { type: 'serves' } : { type: 'stuck', sinceMs })
+  }
+
   const distanceOf = ({ server = self, lacks, behindMs, awayMs }: CopyDistance): CopyDistanceView => ({
     memberId: server,
     name: nameOf(server),
@@ -160,6 +170,7 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
         recovered: groups.recovered(number),
         ...(beforeStart && { beforeStart }),
         peers: () => peersOf(number),
+        onStall: (sinceMs: number | undefined) => onStall(number, sinceMs),
         send: (to: MemberId, message: Extract<PeerFrame, { type: 'causal' }>['message']) =>
           sendBulk(to, { type: 'causal', group: number, message }),
       }
@@ -194,14 +205,16 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
           isAt: (server) => listed(number).some((one) => one.server === server),
           distance: (done) => copy.measure((copies) => done(copies.map(distanceOf))),
         }
-        copies.set(number, { copy, face, stopListening: storage.listen(copy), isServing: false })
+        copies.set(number, { copy, face, stopListening: storage.listen(copy), isServing: false, isStuck: false })
         return done()
       })
     },
     isOpen: (space) => copies.has(space),
     serve(space) {
       const open = copies.get(space)
-      if (open !== undefined) open.isServing = true
+      if (open === undefined) return
+      open.isServing = true
+      if (!open.isStuck) past.tellOfSpace(space, { type: 'serves' })
     },
     get(space) {
       const open = copies.get(space)

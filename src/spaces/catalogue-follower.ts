@@ -216,10 +216,9 @@ function open(follower: Follower, one: WantedCopy, beforeStart?: (start: () => v
 }
 
 function serveAvailable(follower: Follower, one: WantedCopy): void {
-  const { available, served, member } = follower.keeping
+  const { available, served } = follower.keeping
   serve(follower, one, () => {
     available.serve(one.space.number)
-    member.past.tellOfSpace(one.space.number, { type: 'serves' })
     served.changed()
   })
 }

@@ -16,7 +16,8 @@ export type SpaceRanges = string
  * serves. `aliveMs` is the last sign of life of its run before, which ended in order if `wasStopped`. `away`: the
  * connection to another server has ended, from which nothing was heard since `sinceMs`. `back`: there is one again. `cut`: a part of a wide
  * space has got the end of the keys of another one. `serves`: the copies of these available spaces on this server take writes from now on.
- * `leaves`: they do not any more, because the server has deleted them.
+ * `leaves`: they do not any more, because the server has deleted them. `stuck`: they have stored no write since `sinceMs`, because the disk is
+ * full or does not answer. `serves` ends that.
  */
 export type PastNews =
   | { readonly type: 'started'; readonly aliveMs?: number; readonly wasStopped?: boolean }
@@ -32,6 +33,7 @@ export type PastNews =
       readonly why?: 'quota' | 'damage'
     }
   | { readonly type: 'serves' | 'leaves'; readonly spaces: SpaceRanges }
+  | { readonly type: 'stuck'; readonly spaces: SpaceRanges; readonly sinceMs: number }
   | { readonly type: 'follows'; readonly spaces: SpaceRanges; readonly term: number; readonly server: string }
   | { readonly type: 'away'; readonly server: string; readonly sinceMs: number }
   | { readonly type: 'back'; readonly server: string }
@@ -78,6 +80,7 @@ const FIELDS: { readonly [Type in PastNews['type']]: Readonly<Record<string, Che
   stalled: { ...OF_SPACES, sinceMs: isNumber, why: isMissingOr((value) => value === 'quota' || value === 'damage') },
   serves: { spaces: isRanges },
   leaves: { spaces: isRanges },
+  stuck: { spaces: isRanges, sinceMs: isNumber },
   follows: { ...OF_SPACES, server: isName },
   away: { server: isName, sinceMs: isNumber },
   back: { server: isName },

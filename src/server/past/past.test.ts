@@ -59,6 +59,15 @@ stage(
   },
 )
 
+stage('events of a space keep their order, also if they are told together', async ({ open, sleep }) => {
+  const past = open(1)
+  past.tell({ type: 'started' })
+  for (const told of [{ type: 'serves' }, { type: 'stuck', sinceMs: 0 }, { type: 'serves' }] as const)
+    for (const space of [3, 4]) past.tellOfSpace(groupId(space), told)
+  await sleep(100)
+  assert.deepEqual(types(past), ['started', 'serves', 'stuck', 'serves'])
+})
+
 stage('starts that fail say nothing, and do not hide when the server last ran', async ({ machine, open, sleep }) => {
   const first = open(1)
   first.tell({ type: 'started' })

@@ -27,6 +27,7 @@ const SIGN_MS = 250
 type ToldOfSpace =
   | WritesTold
   | { readonly type: 'serves' | 'leaves' }
+  | { readonly type: 'stuck'; readonly sinceMs: number }
   | { readonly type: 'follows'; readonly term: Term; readonly server: string }
 
 export interface Past {
@@ -65,6 +66,8 @@ export function createPast({ world, directory, name, run, agreedMs, onTold }: Pa
   const beganMs = clock.monotonicMs()
   const memory = createMemory(run)
   let waiting: Waiting[] = []
+  /** For each space, the place of its last event among those that wait. */
+  const lastPlaces = new Map<GroupId, number>()
   let count = 0
   let isLoaded = false
   const afterReading: (() => void)[] = []
@@ -96,6 +99,7 @@ export function createPast({ world, directory, name, run, agreedMs, onTold }: Pa
       return { ...about, ...news, ...lastRun, ...since, ...(spaces && { spaces: rangesOf(spaces) }) }
     })
     waiting = []
+    lastPlaces.clear()
     for (const event of told) memory.add(event)
     file.add(told)
     onTold(told)
@@ -140,16 +144,20 @@ export function createPast({ world, directory, name, run, agreedMs, onTold }: Pa
       add({ atMs: clock.monotonicMs(), news })
     },
     tellOfSpace(space, told) {
-      const same = waiting.find(
-        ({ news, spaces }) =>
+      // An event must not join one that came before the last one of its space, because their order says what holds now.
+      const after = lastPlaces.get(space) ?? -1
+      const same = waiting.findIndex(
+        ({ news, spaces }, place) =>
+          place > after &&
           spaces !== undefined &&
           news.type === told.type &&
           termOf(news) === termOf(told) &&
           aboutOf(news) === aboutOf(told) &&
           (!('sinceMs' in news) || !('sinceMs' in told) || Math.abs(news.sinceMs - told.sinceMs) < GATHER_MS),
       )
-      if (same === undefined) add({ atMs: clock.monotonicMs(), news: { ...told, spaces: '' }, spaces: [space] })
-      else same.spaces?.push(space)
+      lastPlaces.set(space, same < 0 ? waiting.length : same)
+      if (same < 0) add({ atMs: clock.monotonicMs(), news: { ...told, spaces: '' }, spaces: [space] })
+      else waiting[same]?.spaces?.push(space)
     },
     since: memory.since,
     hear: (events) =>
