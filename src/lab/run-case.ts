@@ -89,9 +89,7 @@ export async function runCase(
 ): Promise<ScenarioRun> {
   const simulation = simulationOf({ seed, ...doors })
   const mayJoin = workload.mayJoin === true || changesMembers(plan)
-  const spareCopyDelayMs =
-    SPARE_COPY_DELAYS_MS[drawsOf(seed, 'spares', 'cluster').integer(0, SPARE_COPY_DELAYS_MS.length)] ?? 0
-  const options = { spareCopyDelayMs, ...server }
+  const options = { spareCopyDelayMs: spareCopyDelayOf(seed), ...server }
   const cluster = createSimCluster(simulation, workload.servers, options, laterAddresses(plan, workload, mayJoin))
   const only = workload.only && new Set(workload.only)
   const active = workload.only && new Set(workload.only.map((name) => name.slice(0, name.lastIndexOf(':'))))
@@ -181,6 +179,10 @@ export async function runCase(
     events: simulation.events,
     simulatedMs: simulation.nowMs,
   }
+}
+
+function spareCopyDelayOf(seed: number): number {
+  return SPARE_COPY_DELAYS_MS[drawsOf(seed, 'spares', 'cluster').integer(0, SPARE_COPY_DELAYS_MS.length)] ?? 0
 }
 
 /** Returns where servers may be found later, besides the addresses with which the cluster begins. */

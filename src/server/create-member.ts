@@ -1,4 +1,5 @@
 /** Makes the parts of a member, and ends them. */
+import type { MemberId } from '../base/index.ts'
 import { LEVELS } from '../base/index.ts'
 import { createLinks } from '../links/index.ts'
 import type { Replica } from '../replica/index.ts'
@@ -23,7 +24,6 @@ import type { Card } from './members/publisher.ts'
 import { publishCard } from './members/publisher.ts'
 import { createStopper } from './groups/stopper.ts'
 import { createTransport } from './groups/transport.ts'
-import type { ServerSite } from '../wire/index.ts'
 import type { ServerOptions } from './types.ts'
 
 /**
@@ -32,6 +32,7 @@ import type { ServerOptions } from './types.ts'
 export function createMember(context: MemberContext, first: Identity): MemberState {
   const { world, options, settings, storage } = context
   const { member: self, cluster } = first
+  const { requestTimeoutMs, electionTimeoutMs } = settings
   const identity = createIdentityKeeper(world, options.dataDirectory, first)
   const { links, accept } = (options.createLinks ?? createLinks)(
     world,
@@ -46,18 +47,9 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
     },
     linksHandlers(() => member),
   )
-  const directory = createDirectory({
-    world,
-    self,
-    links,
-    scheme: schemeOf(settings.peerTls),
-    overrides: options.dialOverrides ?? {},
-    given: options.cluster ?? [],
-    identity: () => identity.current,
-  })
+  const directory = createDirectory({ world, self, links, identity: () => identity.current, ...dialling(context) })
   const transport = createTransport(world, links, () => directory.peers)
   const home = (): Replica | undefined => groups.get(HOME_GROUP)
-  const { requestTimeoutMs } = settings
   const levels = createLevels({ self, links, identity, home, requestTimeoutMs, nowMs: () => world.clock.monotonicMs() })
   const tasks = createTasks(world)
   const clocks = createMemberClocks({ world, tasks, self, home, peers: () => directory.peers, levels, transport })
@@ -65,11 +57,7 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
   const groups = createGroups(world, storage, transport, levels.ofGroup, {
     tasks,
     clocks: () => clocks.look(),
-    // Without distances nothing is held back. Servers of a lower level would need longer to replace a leader that does it.
-    distanceTo: (server) =>
-      identity.current.level < LEVELS.promises
-        ? undefined
-        : distanceBetween(settings.site, context.listener().siteOf(server)),
+    distanceTo: (server) => distanceTo(context, identity.current.level, server),
     ...allowedBy(levels),
     ...toldTo(remembered),
   })
@@ -95,8 +83,8 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
       requestTimeoutMs,
       onAddressKnown: () => identity.change({ hasMoved: false }, () => undefined),
     }),
-    stopper: createStopper(world, transport, () => groups.all(), settings.electionTimeoutMs),
-    leaderless: createLeaderless(world, settings.electionTimeoutMs),
+    stopper: createStopper(world, transport, () => groups.all(), electionTimeoutMs),
+    leaderless: createLeaderless(world, electionTimeoutMs),
     refusals: 0,
     refused: new Map(),
     isLeaving: false,
@@ -105,12 +93,24 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
   return member
 }
 
-function distanceBetween(here: ServerSite, there: ServerSite | undefined): number | undefined {
+/** Returns 0 for a server on this machine, 1 for one in this zone, and 2 for any other. Nothing is held back without a distance. */
+function distanceTo(context: MemberContext, level: number, server: MemberId): number | undefined {
+  // Servers of a lower level would need longer to replace a leader that holds entries back.
+  if (level < LEVELS.promises) return undefined
+  const here = context.settings.site
+  const there = context.listener().siteOf(server)
   if (there === undefined) return undefined
   if (there.zone !== here.zone) return 2
   // Servers that name no machine have one each.
   return there.machine !== '' && there.machine === here.machine ? 0 : 1
 }
+
+/** How this server was told to reach the others. */
+const dialling = ({ options, settings }: MemberContext) => ({
+  scheme: schemeOf(settings.peerTls),
+  overrides: options.dialOverrides ?? {},
+  given: options.cluster ?? [],
+})
 
 /** What a leader may do once every member knows it. */
 const allowedBy = (levels: MemberState['levels']) => ({

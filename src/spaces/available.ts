@@ -138,13 +138,6 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
     open?.copy.close()
   }
 
-  const onStall = (space: GroupId, sinceMs: number | undefined): void => {
-    const open = copies.get(space)
-    if (open === undefined) return
-    open.isStuck = sinceMs !== undefined
-    if (open.isServing) past.tellOfSpace(space, sinceMs === undefined ? { type: 'serves' } : { type: 'stuck', sinceMs })
-  }
-
   const distanceOf = ({ server = self, lacks, behindMs, awayMs }: CopyDistance): CopyDistanceView => ({
     memberId: server,
     name: nameOf(server),
@@ -170,7 +163,7 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
         recovered: groups.recovered(number),
         ...(beforeStart && { beforeStart }),
         peers: () => peersOf(number),
-        onStall: (sinceMs: number | undefined) => onStall(number, sinceMs),
+        onStall: (sinceMs: number | undefined) => tellStall(past, number, copies.get(number), sinceMs),
         send: (to: MemberId, message: Extract<PeerFrame, { type: 'causal' }>['message']) =>
           sendBulk(to, { type: 'causal', group: number, message }),
       }
@@ -193,13 +186,8 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
           waitFor: copy.waitFor,
           fresh: (ms, done) =>
             copy.within(ms, (late) => done(late.length === 0 ? ok() : err(stale(ms, late.map(nameOf))))),
-          refusalOfSize(addedBytes) {
-            // A copy that has just begun has only what it has grown by, and a recovered one is counted soon.
-            const sizeBytes = sizeOf(number) ?? Math.max(0, copy.grownBytes)
-            if (sizeBytes + addedBytes < quotaBytes) return undefined
-            const text = `the copy at this server has ${sizeBytes} bytes, the write may add ${addedBytes}`
-            return failure('quota-exceeded', `${text}, and the quota of a space is ${quotaBytes}`)
-          },
+          // A copy that has just begun has only what it has grown by, and a recovered one is counted soon.
+          refusalOfSize: (added) => overQuota(sizeOf(number) ?? Math.max(0, copy.grownBytes), added, quotaBytes),
           devices: copy.devices,
           deviceTokens,
           isAt: (server) => listed(number).some((one) => one.server === server),
@@ -271,6 +259,23 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
 }
 
 const EMPTY_COPY: ComparedCopy = { hasAllOf: () => false, canGo: () => true, askAgain() {} }
+
+function tellStall(
+  past: AvailableCopiesContext['past'],
+  space: GroupId,
+  open: Open | undefined,
+  sinceMs: number | undefined,
+): void {
+  if (open === undefined) return
+  open.isStuck = sinceMs !== undefined
+  if (open.isServing) past.tellOfSpace(space, sinceMs === undefined ? { type: 'serves' } : { type: 'stuck', sinceMs })
+}
+
+function overQuota(sizeBytes: number, addedBytes: number, quotaBytes: number): Failure | undefined {
+  if (sizeBytes + addedBytes < quotaBytes) return undefined
+  const text = `the copy at this server has ${sizeBytes} bytes, the write may add ${addedBytes}`
+  return failure('quota-exceeded', `${text}, and the quota of a space is ${quotaBytes}`)
+}
 
 function stale(ms: number, servers: readonly string[]): Failure {
   const text = `this copy may lack what ${servers.join(' and ')} had ${ms} ms ago, and cannot ask`
