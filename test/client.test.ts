@@ -13,7 +13,7 @@ import { COMPARE_RESULT, COMPARE_TARGET } from '../src/messages/index.ts'
 import type { NodeWorld } from '../src/world/node/index.ts'
 import { freePorts, openNodeWorld } from '../src/world/node/index.ts'
 import type { TestCluster } from './cluster.testkit.ts'
-import { startCluster, until } from './cluster.testkit.ts'
+import { allListed, startCluster, until } from './cluster.testkit.ts'
 import type { EtcdCluster } from './etcd.testkit.ts'
 import { ELECTION_TIMEOUT_MS, missing, startEtcd } from './etcd.testkit.ts'
 import { codeOf } from '../src/base/refusals.testkit.ts'
@@ -175,6 +175,7 @@ describe('client', () => {
   before(async () => {
     // The shortest time of a lease follows from this timeout, and is compared with etcd's.
     skein = await startCluster(3, { electionTimeoutMs: ELECTION_TIMEOUT_MS })
+    await allListed(skein.endpoints)
   })
   after(async () => {
     for (const client of clients) client.close()

@@ -1,7 +1,10 @@
 /** Clusters of real servers inside the test process: real sockets on loopback, real files in a temporary directory. */
+import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { ClientOptions } from '../src/client/index.ts'
+import { connectClient } from '../src/client/index.ts'
 import type { RunningServer, ServerOptions } from '../src/server/index.ts'
 import type { PageFiles } from '../src/host/index.ts'
 import { startServer } from '../src/host/index.ts'
@@ -99,5 +102,25 @@ export async function allReady(endpoints: readonly string[]): Promise<void> {
   while (!(await Promise.all(endpoints.map(isReady))).every(Boolean)) {
     if (Date.now() > end) throw new Error(`not all of ${endpoints.join(', ')} are ready after ${PATIENCE_MS} ms`)
     await new Promise((resolve) => setTimeout(resolve, 5))
+  }
+}
+
+/**
+ * Resolves once each of these servers lists all members with their names and addresses. A member tells them only after
+ * it knows a leader, so they are missing for a moment in a new cluster.
+ */
+export async function allListed(endpoints: readonly string[], options: Partial<ClientOptions> = {}): Promise<void> {
+  const world = openNodeWorld({ onFail: assert.ifError })
+  const end = Date.now() + PATIENCE_MS
+  for (const endpoint of endpoints) {
+    const client = connectClient(world, { ...options, endpoints: [endpoint] })
+    try {
+      while ((await client.memberList()).members.some(({ name }) => name === '')) {
+        if (Date.now() > end) throw new Error(`${endpoint} does not know all names after ${PATIENCE_MS} ms`)
+        await new Promise((resolve) => setTimeout(resolve, 5))
+      }
+    } finally {
+      client.close()
+    }
   }
 }

@@ -7,7 +7,7 @@ import { after, before, describe, test } from 'node:test'
 import type { ServiceError } from '@grpc/grpc-js'
 import { Client, credentials, Metadata } from '@grpc/grpc-js'
 import type { TestCluster } from './cluster.testkit.ts'
-import { startCluster, until } from './cluster.testkit.ts'
+import { allListed, startCluster, until } from './cluster.testkit.ts'
 import type { Plain } from './etcd-proto.ts'
 import { etcdService } from './etcd-proto.ts'
 import type { EtcdCluster } from './etcd.testkit.ts'
@@ -250,6 +250,7 @@ describe("etcd's calls through gRPC", { skip }, () => {
   let theirs: Client
   before(async () => {
     ;[skein, etcd] = await Promise.all([startCluster(3, { electionTimeoutMs: ELECTION_TIMEOUT_MS }), startEtcd(3)])
+    await allListed(skein.endpoints)
     // The first connection leads to the leader, because only there MoveLeader's other refusals can be seen.
     await until(() => skein.leader() !== undefined)
     ours = connect(skein.leader()?.address as string)

@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import type { TestCluster } from './cluster.testkit.ts'
-import { startCluster } from './cluster.testkit.ts'
+import { allListed, startCluster } from './cluster.testkit.ts'
 import type { EtcdCluster } from './etcd.testkit.ts'
 import { ELECTION_TIMEOUT_MS, missing, startEtcd } from './etcd.testkit.ts'
 import type { Outcome } from './etcdctl.testkit.ts'
@@ -61,6 +61,7 @@ describe('etcdctl member', { skip }, () => {
   const gone = new Map<readonly string[], string>()
   before(async () => {
     ;[skein, etcd] = await Promise.all([startCluster(3, { electionTimeoutMs: ELECTION_TIMEOUT_MS }), startEtcd(3)])
+    await allListed(skein.endpoints)
   })
   after(async () => {
     await Promise.all([skein?.close(), etcd?.close()])

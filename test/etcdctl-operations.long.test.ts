@@ -17,7 +17,7 @@ import { connectClient } from '../src/client/index.ts'
 import { ALARM_TYPE } from '../src/messages/index.ts'
 import { openNodeWorld } from '../src/world/node/index.ts'
 import type { TestCluster } from './cluster.testkit.ts'
-import { startCluster } from './cluster.testkit.ts'
+import { allListed, startCluster } from './cluster.testkit.ts'
 import type { EtcdCluster } from './etcd.testkit.ts'
 import { ELECTION_TIMEOUT_MS, missing, startEtcd } from './etcd.testkit.ts'
 import type { Outcome } from './etcdctl.testkit.ts'
@@ -38,6 +38,7 @@ describe('etcdctl 3.4, as an operator uses it', { skip }, () => {
   let etcd: EtcdCluster
   before(async () => {
     ;[skein, etcd] = await Promise.all([startCluster(3, { electionTimeoutMs: ELECTION_TIMEOUT_MS }), startEtcd(3)])
+    await allListed(skein.endpoints)
   })
   after(async () => {
     for (const child of children) child.kill('SIGKILL')

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import type { TestCluster } from './cluster.testkit.ts'
-import { startCluster, until } from './cluster.testkit.ts'
+import { allListed, startCluster, until } from './cluster.testkit.ts'
 import type { EtcdCluster } from './etcd.testkit.ts'
 import { ELECTION_TIMEOUT_MS, missing, startEtcd } from './etcd.testkit.ts'
 import { SAME, SAME_OF_ALL } from './etcdctl-table.ts'
@@ -18,6 +18,7 @@ describe('etcdctl 3.4', { skip }, () => {
   let etcd: EtcdCluster
   before(async () => {
     ;[skein, etcd] = await Promise.all([startCluster(3, { electionTimeoutMs: ELECTION_TIMEOUT_MS }), startEtcd(3)])
+    await allListed(skein.endpoints)
   })
   after(async () => {
     await Promise.all([skein?.close(), etcd?.close()])

@@ -7,7 +7,7 @@ import { text } from '../src/base/index.ts'
 import { connectClient } from '../src/client/index.ts'
 import { freePorts, openNodeWorld } from '../src/world/node/index.ts'
 import { createAuthority, textsOf } from './certificates.testkit.ts'
-import { startCluster } from './cluster.testkit.ts'
+import { allListed, startCluster } from './cluster.testkit.ts'
 import { missing } from './etcd.testkit.ts'
 import { etcdctl } from './etcdctl.testkit.ts'
 
@@ -42,6 +42,7 @@ test(
       assert.equal(text((await client.space('orders').get('a'))?.value ?? new Uint8Array()), '1')
 
       // Go's client replaces its endpoints like this when it is told to synchronise them.
+      await allListed(cluster.endpoints)
       const { members } = JSON.parse(await run(far, 'member list -w json')) as Listed
       const urls = members.flatMap(({ clientURLs }) => clientURLs ?? [])
       assert.deepEqual(urls.toSorted(), ports.map((port) => `http://${port}`).toSorted())
@@ -110,6 +111,7 @@ test(
         direct.close()
       }
       assert.equal((await client.space('orders').range({ prefix: 'key' })).count, 4)
+      await allListed(cluster.endpoints, { tls })
       const { members } = await connectClient(world, { endpoints: ports, tls }).memberList()
       assert.deepEqual(
         members.flatMap(({ clientUrls }) => clientUrls).toSorted(),
