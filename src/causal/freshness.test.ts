@@ -123,7 +123,8 @@ test('reads share one question to each peer, and one that came after the questio
   say(1, { type: 'have', number: second, vector: upTo(1) })
   run(490)
   read(500)
-  assert.deepEqual([fresh, questions(), machine.timers.size], [[0, 500], [], 0])
+  // The reads have left no timer. The only one looks whether the disk hangs, for a second after a write.
+  assert.deepEqual([fresh, questions(), machine.timers.size], [[0, 500], [], 1])
 })
 
 test('a read names a silent peer after a second, and one that is away at once', () => {
