@@ -18,11 +18,20 @@ export function gapsOfCopies(past: Past, runs: ReadonlyMap<string, Run>): readon
       served.set(group, services)
       return services
     })
-  for (const event of past.events) {
+  // A run's own count says what came after what, because its clock may have been set back.
+  for (const event of past.events.toSorted((one, other) => one.number - other.number)) {
     if (event.type !== 'serves' && event.type !== 'leaves' && event.type !== 'stuck') continue
     const { run, atMs } = event
     const endMs = runs.get(run)?.toMs ?? Infinity
     for (const services of servicesOf(event.spaces)) {
+      // Only a copy that serves tells that it is stuck. It has done so for as long as is remembered of its run.
+      if (event.type === 'stuck' && !services.some((one) => one.run === run))
+        services.push({
+          run,
+          fromMs: Math.min(runs.get(run)?.fromMs ?? atMs, event.sinceMs),
+          toMs: endMs,
+          ranMs: endMs,
+        })
       const last = services.findLast((one) => one.run === run)
       if (last !== undefined) {
         last.toMs = Math.min(last.toMs, event.type === 'stuck' ? Math.max(last.fromMs, event.sinceMs) : atMs)

@@ -137,12 +137,32 @@ test('an available space is out while no copy has a disk that takes writes, and 
     2     S2 serves spaces=3
     21    S1 stuck spaces=3 since=20
     25    S2 stuck spaces=3 since=24`
-  const because = 'because each copy that ran had a disk that was full or did not answer.'
+  const because = 'because no copy that ran could store anything, as happens if disks are full or hang.'
   assert.deepEqual(sentences(two), [`For 76 s until now nothing could be written to carts, ${because}`])
   assert.deepEqual(sentences(`${two}\n30 S1 serves spaces=3`), [
     `For 6.0 s nothing could be written to carts, ${because}`,
   ])
   assert.deepEqual(sentences(`${two}\n23 S1 serves spaces=3`), [])
+})
+
+test('a copy that is stuck has served before, also if that is forgotten', () => {
+  const story = sentences(`${BEGUN}
+    20    S1 serves spaces=3
+    50    S2 away server=S1 since=50
+    50    S3 away server=S1 since=50
+    60    S1 started alive=50
+    60    S1 serves spaces=3
+    81    S2 stuck spaces=3 since=80
+    82    S2 serves spaces=3`)
+  assert.doesNotMatch(story.join(), /carts/)
+})
+
+test('a copy is not stuck for ever if its clock is set back meanwhile', () => {
+  const story = sentences(`${BEGUN}
+    2     S1 serves spaces=3
+    21    S1 stuck spaces=3 since=20
+    18    S1 serves spaces=3`)
+  assert.deepEqual(story, [])
 })
 
 test('an outage is told also if all copies have moved since', () => {

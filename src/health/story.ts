@@ -186,7 +186,7 @@ function missingOf({ past }: Known, gaps: readonly Gap[], gone: readonly Away[])
 const REFUSALS: Readonly<Record<NonNullable<Gap['why']>, string>> = {
   quota: 'the quota was reached',
   damage: 'a copy was damaged',
-  disks: 'each copy that ran had a disk that was full or did not answer',
+  disks: 'no copy that ran could store anything, as happens if disks are full or hang',
 }
 
 function whyOf(
