@@ -178,12 +178,15 @@ story('snapshot: the follower loses power after each disk operation on the way',
   it.onLog(({ process, event }) => {
     if (process === behind.name && event === 'snapshot-begins') begun = true
   })
-  // One operation later each time, until a life has seen the whole of it.
-  for (let after = 1; ; after++) {
+  // One operation later every second time, until a life has seen the whole of it. What outlives a loss of power is
+  // chance, so at each operation the process is also killed, which keeps all that was written before.
+  for (let life = 2; ; life++) {
+    const after = life >> 1
+    const crash = (): void => behind.crash({ silent: false, keepWrites: life % 2 === 1 })
     begun = false
     operations = 0
     behind.process.disk.fault = () => {
-      if (begun && ++operations === after) it.simulation.at(it.simulation.nowMs, () => behind.crash({ silent: false }))
+      if (begun && ++operations === after) it.simulation.at(it.simulation.nowMs, crash)
       return undefined
     }
     behind.start()
