@@ -8,6 +8,7 @@ import { yieldMacrotask } from '../world/node/index.ts'
 import { checkOf, createSimCluster, createSimulation, type Fault, type FaultPlan, startNemesis } from './index.ts'
 import { createBudget } from './faults/budget.ts'
 import { judgeProgress } from './liveness.ts'
+import { runScenario, SCENARIOS } from './scenarios.ts'
 
 /** Returns the problems that the check finds in a cluster. If `isCut` is true, its servers do not hear each other. */
 async function judged(seed: number, isCut: boolean): Promise<{ problems: readonly string[]; up: number }> {
@@ -56,4 +57,11 @@ test('who is being removed is gone for the judge: of three servers no other is k
     assert.deepEqual(await judgeProgress({ seed: 1, simulation, cluster, budget }, { inflict }), [])
     assert.equal(broken.length, 1)
   })
+})
+
+test('a slow leader is no slower than the timeouts of its servers allow', async () => {
+  // This seed failed once: its servers wait 300 ms for a write, and the slow links of their leader took 400.
+  const clash = SCENARIOS.find(({ name }) => name === 'clash')
+  assert.ok(clash !== undefined)
+  assert.deepEqual((await runScenario(clash, clash.draw(10), { yieldMacrotask })).problems, [])
 })

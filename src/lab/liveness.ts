@@ -8,6 +8,7 @@
  */
 import { SkeinError, utf8 } from '../base/index.ts'
 import { connectClient } from '../client/index.ts'
+import type { ServerOptions } from '../server/index.ts'
 import { type Draws, drawsOf } from './sim/draws.ts'
 import type { Budget } from './faults/budget.ts'
 import type { Fault } from './faults/fault.ts'
@@ -40,13 +41,15 @@ type Strained = {
 export async function judgeProgress(
   { seed, simulation, cluster, budget }: Strained,
   nemesis: Pick<Nemesis, 'inflict'>,
+  options: Partial<ServerOptions> = {},
 ): Promise<readonly string[]> {
   const draws = drawsOf(seed, 'liveness', 'rest')
   const { spared, out } = restOf(cluster.servers, draws, budget)
   const rest = [...out, ...spared]
   if (rest.length === 0) return []
   const well = cluster.servers.filter((server) => !rest.includes(server) && server.up)
-  const faults = spared.map((server, i) => brokenBy(cluster.servers.indexOf(server), draws, 100 + i * 4))
+  const addedMs = bearableDelayMs(options)
+  const faults = spared.map((server, i) => brokenBy(cluster.servers.indexOf(server), draws, 100 + i * 4, addedMs))
   const undo = nemesis.inflict(faults)
   const { world } = simulation.process('progress')
   const client = connectClient(world, {
@@ -98,15 +101,22 @@ function restOf(
   }
 }
 
-function brokenBy(place: number, draws: Draws, item: number): Fault {
+/**
+ * Returns how much slower the links of a server may be. If it stays the leader, a write crosses them four times and each
+ * part of a snapshot twice. That must take at most half of the time for which these servers are told to wait.
+ */
+function bearableDelayMs({ requestTimeoutMs = Infinity, tuning }: Partial<ServerOptions>): number {
+  return Math.min(100, requestTimeoutMs / 8, (tuning?.snapshotTimeoutMs ?? Infinity) / 4)
+}
+
+function brokenBy(place: number, draws: Draws, item: number, addedMs: number): Fault {
   const targets = [place]
   const u = draws.fraction(item)
   if (u < 0.25) return { kind: 'crash', atMs: 0, params: { targets, keepWrites: true, silent: u < 0.12 } }
   if (u < 0.4) return { kind: 'pause', atMs: 0, params: { targets } }
   // The tail is short because one very late message would hold up everything behind it. Such a leader would stall for
-  // seconds, and still be heard often enough to stay leader. The delay is short because a write crosses the link four
-  // times, and some servers wait only 800 ms for one.
-  if (u < 0.55) return { kind: 'slow-links', atMs: 0, params: { target: place, addedMs: 100, tailMs: 10 } }
+  // seconds, and still be heard often enough to stay leader.
+  if (u < 0.55) return { kind: 'slow-links', atMs: 0, params: { target: place, addedMs, tailMs: addedMs / 10 } }
   if (u < 0.65) return { kind: 'stalled-disk', atMs: 0, params: { target: place } }
   const direction = (['both', 'in', 'out'] as const)[draws.integer(item + 1, 3)] ?? 'both'
   return { kind: 'isolate', atMs: 0, params: { targets, direction, mode: 'hold' } }

@@ -142,7 +142,7 @@ export async function runCase(
     await simulation.sleep(workload.durationMs)
     if (workload.isHopeless !== true) {
       nemesis.mend()
-      stage.problems.push(...(await judgeProgress(stage, nemesis)))
+      stage.problems.push(...(await judgeProgress(stage, nemesis, server)))
       stage.problems.push(...(await nemesis.repaired()))
       await simulation.sleep(play.mendedMs)
     }
