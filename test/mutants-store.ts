@@ -86,8 +86,8 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'watch',
-    check: 'watch-order',
-    seeds: 60,
+    check: 'watch-compacted',
+    seeds: 20,
   },
   {
     name: 'key-keeps-old-lease',
