@@ -16,9 +16,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replacement: 'if (!state.windows.isNew(command) && entry.index < 0) {',
       },
     ],
-    scenario: 'clash',
-    check: 'linearizable',
-    seeds: 20,
+    test: { file: 'src/server/groups/twice.test.ts', name: 'a write that reaches the log twice takes effect once' },
   },
   {
     name: 'window-not-from-snapshot',
