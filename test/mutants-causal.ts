@@ -192,9 +192,10 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
           '    ...member, world: { ...world, random: { ...world.random, bytes: () => new Uint8Array(new BigUint64Array([self + (identity.current.incarnation << 8n)]).buffer) } },\n    cluster:',
       },
     ],
-    scenario: 'available',
-    check: 'equal',
-    seeds: 10,
+    test: {
+      file: 'src/spaces/available-cases.test.ts',
+      name: 'two starts from one image of a disk never give their writes the same name',
+    },
   },
   {
     name: 'available-last-writer-wins',

@@ -27,7 +27,10 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
         replacement: 'batch.door === door',
       },
     ],
-    ...HISTORIES,
+    test: {
+      file: 'src/causal/devices.test.ts',
+      name: 'a batch that cannot be taken is refused for good, and a later attempt is taken',
+    },
   },
   {
     name: 'device-replaces-unseen',

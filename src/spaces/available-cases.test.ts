@@ -90,6 +90,26 @@ story(
   },
 )
 
+story('two starts from one image of a disk never give their writes the same name', {}, async (it) => {
+  await begin(it)
+  await it.simulation.sleep(3_000)
+  const [server] = await it.followers()
+  assert.ok(server)
+  const restore = server.process.disk.image()
+  for (const item of ['book', 'pen']) {
+    server.crash({ silent: false })
+    restore()
+    // It writes before the others can tell it what its last start has written.
+    const heal = cutOff(it, server.name)
+    server.start()
+    await it.simulation.sleep(1_000)
+    await cartsAt(it, server.name).set('ann').add(item)
+    heal()
+    await untilEqual(it, items, NAMES)
+  }
+  assert.deepEqual(await untilEqual(it, items, NAMES), ['book', 'pen'])
+})
+
 story('an addition whose answer is lost counts once at most', {}, async (it) => {
   await begin(it)
   let [least, most] = [0, 0]
