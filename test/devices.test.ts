@@ -227,8 +227,9 @@ test('a batch is taken by the server that it names, whichever one passes it on',
   const { life, server, door } = (JSON.parse(line) as { readonly result: Record<string, string> }).result
   const write = { type: 'COUNTER', name: btoa('ann/once'), action: 'PUT', amount: '1' }
   const batch = { life, server, door, attempt: 1, device: btoa('0123456789abcdef'), number: 1, writes: [write] }
-  const answers = await Promise.all([1, 2, 0].map(async (at) => (await ask(at, 'push', batch)).json()))
-  assert.equal(answers.length, 3)
+  const push = async (at: number): Promise<unknown> => (await ask(at, 'push', batch)).json()
+  // Another server is asked first, while it cannot have heard of the batch from the one that is named.
+  const answers = [await push(1), ...(await Promise.all([2, 0].map(push)))]
   for (const answer of answers) assert.deepEqual(answer, answers[0])
   assert.equal((answers[0] as { readonly results: readonly object[] }).results.length, 1)
   assert.equal(await whenCertain(async () => space.counter('ann/once').get({ atMostStaleMs: 0 })), 1)

@@ -177,8 +177,8 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/edge/device.test.ts',
-      name: 'if their storage fails, nothing counts twice either, and no old text comes back',
+      file: 'src/edge/answers.test.ts',
+      name: 'when its store fails, a device sends what is new under another id, and leaves what is stored to the store',
     },
   },
   {

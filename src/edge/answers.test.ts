@@ -211,6 +211,7 @@ test('when its store fails, a device sends what is new under another id, and lea
     first?.writes.map(({ amount, value }) => `${amount}${value}`),
     ['4', '0b25l'],
   )
+  assert.notEqual(first?.device, stage.device.state.identity.device)
   stage.answer({ type: 'taken', results: [{ name: '5/1' }, { name: '5/2' }] })
   assert.deepEqual([stage.sent.length, stage.device.unsent, stage.device.shown(LIKES).sum], [1, 1, 7n])
   put(stage, 'dHdv')
