@@ -201,8 +201,8 @@ export const FILES_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/shards/full-disks.test.ts',
-      name: 'a server is emptied although another one takes no files',
+      file: 'src/shards/rooms.test.ts',
+      name: 'a copy that has come since the servers were asked takes room there',
     },
   },
   {

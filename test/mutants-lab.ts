@@ -188,7 +188,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'proclaimed-without-lease',
-    mistake: 'what an elected client proclaims does not end with its lease: after its death nobody leads any more',
+    mistake: 'what an elected client proclaims does not end with its lease',
     edits: [
       {
         file: 'src/client/locks/election.ts',
@@ -196,9 +196,10 @@ export const LAB_MUTANTS: readonly Mutant[] = [
         replacement: 'const put = { ...PUT_DEFAULTS, key: place.key, value }',
       },
     ],
-    scenario: 'holders',
-    check: 'heirs',
-    seeds: 10,
+    test: {
+      file: 'src/client/locks/election.test.ts',
+      name: 'what a leader proclaims is seen by others, and ends with its lease',
+    },
   },
   {
     name: 'lease-of-first-version',

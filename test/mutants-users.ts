@@ -20,7 +20,10 @@ export const USERS_MUTANTS: readonly Mutant[] = [
           "return need === 'cluster' && hasUsers ? users.refusal('root', by) : clusterUsers.refusal('root', by)",
       },
     ],
-    ...found('rights', 5),
+    test: {
+      file: 'src/etcd/guard.test.ts',
+      name: 'the user root of a space changes no members, and the user root of the cluster does',
+    },
   },
   {
     name: 'space-root-defragments-all',

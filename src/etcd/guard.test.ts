@@ -1,9 +1,9 @@
-/** Rights that are taken back while a call is under way. */
+/** Whose rights count for a call, also if they are taken back while it is under way. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, ok } from '../base/index.ts'
 import { SPACE_PATHS } from '../wire/index.ts'
-import { guardedSpaces, guardedStream } from './guard.ts'
+import { guarded, guardedSpaces, guardedStream } from './guard.ts'
 
 const DENIED = failure('permission-denied', 'not root')
 
@@ -37,4 +37,21 @@ test('a change of spaces is judged by the users that a leader has confirmed', ()
   const handlers = guardedSpaces({ clusterUsers } as never, [[SPACE_PATHS.delete, () => void seen.push('deleted')]])
   handlers.get(SPACE_PATHS.delete)?.(new Uint8Array(), { fail: () => void seen.push('refused') } as never)
   assert.deepEqual(seen, ['refused'])
+})
+
+test('the user root of a space changes no members, and the user root of the cluster does', () => {
+  const root = { refusal: () => undefined }
+  const stranger = { refusal: () => DENIED }
+  // The cluster has users, so it refuses somebody without a login.
+  const clusterRoot = { refusal: (need: string) => (need === 'user' ? DENIED : undefined) }
+  const outcome = (call: string, users: object, clusterUsers: object): string => {
+    let seen = 'nothing'
+    const look = (_by: unknown, _deadlineMs: number, done: (looked: unknown) => void): void => done(ok({}))
+    const requests = { users: { ...users, look }, clusterUsers: { ...clusterUsers, look } }
+    const handler = guarded(`/etcdserverpb.Cluster/Member${call}`, requests as never, () => void (seen = 'done'))
+    handler(new Uint8Array(), { fail: () => void (seen = 'refused') } as never)
+    return seen
+  }
+  for (const call of ['Add', 'Remove', 'Update', 'Promote'])
+    assert.deepEqual([outcome(call, root, stranger), outcome(call, stranger, clusterRoot)], ['refused', 'done'], call)
 })

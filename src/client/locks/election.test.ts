@@ -1,0 +1,12 @@
+import assert from 'node:assert/strict'
+import { story } from '../simulated.testkit.ts'
+
+story('what a leader proclaims is seen by others, and ends with its lease', async (scene) => {
+  const [ann, bob] = scene.clients
+  const lease = await ann.grantLease(60)
+  const leadership = await ann.election('chair').campaign('ann', { lease })
+  await leadership.proclaim('ann, again')
+  assert.equal((await bob.election('chair').leader())?.text, 'ann, again')
+  await bob.revokeLease(lease.id)
+  assert.equal((await bob.range({ key: leadership.key })).count, 0)
+})
