@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { createTestStore } from './device.testkit.ts'
 import { createEdge } from './edge.ts'
 import { add, LIKES, play, put, refusals, shown, TITLE } from './stage.testkit.ts'
+import type { DeviceState } from './state.ts'
 import type { Store } from './types.ts'
 
 test('a taken write is shown until the mirror has it, and later writes name it as the servers do', () => {
@@ -211,7 +212,8 @@ test('when its store fails, a device sends what is new under another id, and lea
     first?.writes.map(({ amount, value }) => `${amount}${value}`),
     ['4', '0b25l'],
   )
-  assert.notEqual(first?.device, stage.device.state.identity.device)
+  const { identity } = stage.device.state as DeviceState
+  assert.notEqual(first?.device, identity.device)
   stage.answer({ type: 'taken', results: [{ name: '5/1' }, { name: '5/2' }] })
   assert.deepEqual([stage.sent.length, stage.device.unsent, stage.device.shown(LIKES).sum], [1, 1, 7n])
   put(stage, 'dHdv')
