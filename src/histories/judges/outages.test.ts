@@ -31,3 +31,11 @@ test('a time in which clients tried no living server needs no word, and may have
   assert.deepEqual(judgeWith([6_000], [[5_000, 8_000]]), [])
   assert.deepEqual(judgeWith([8_500], []), ['untold'])
 })
+
+test('an outage may be shorter than a silence in which clients reached no server, and never longer', () => {
+  // Seed 1439000019 of past failed once: the servers that clients tried had been replaced by others.
+  const limits = { acknowledgedMs: [0, 100, 10_000, 10_100], leastMs: 1_000, marginMs: 300, toleranceMs: 50 }
+  const count = (unseenMs: readonly number[], toMs: number): number =>
+    judgeOutages({ ...limits, unseenMs, told: [{ fromMs: 5_000, toMs }] }).length
+  assert.deepEqual([count([200], 8_000), count([200], 10_090), count([], 8_000)], [0, 1, 2])
+})

@@ -62,6 +62,12 @@ export function judgeOutages({
   const isTrue = (one: Interval, silence: Interval): boolean =>
     isRight(one, silence) ||
     joined.some((whole) => whole.fromMs <= silence.fromMs && whole.toMs >= silence.toMs && isRight(one, whole))
+  /** While no client could reach a server, others may have taken writes for any part of the time. */
+  const isUnseen = (one: Interval): boolean =>
+    perhaps.some(
+      (silence) =>
+        !isSeen(silence) && silence.fromMs - toleranceMs <= one.fromMs && one.toMs <= silence.toMs + toleranceMs,
+    )
   const last = acknowledgedMs.at(-1) ?? 0
   const first = acknowledgedMs[0] ?? 0
   return [
@@ -70,6 +76,7 @@ export function judgeOutages({
       .map((silence) => `untold: ${describe(silence)} no write was acknowledged, and the servers tell ${listOf(told)}`),
     ...told
       .filter((one) => one.toMs > first && one.fromMs < last && !perhaps.some((silence) => isTrue(one, silence)))
+      .filter((one) => !isUnseen(one))
       .map((one) => {
         const waited = `nobody waited longer than ${Math.round(longestIn(one))} ms then`
         return `invented: the servers tell of an outage ${describe(one)}, and ${waited}; outages were ${listOf(perhaps)}`
