@@ -102,7 +102,10 @@ export const FILE_VERSION_MUTANTS: readonly Mutant[] = [
         replacement: '',
       },
     ],
-    ...found('past', 30),
+    test: {
+      file: 'src/s3/versions/undelete.test.ts',
+      name: 'a file that is written while an old one is put back stays',
+    },
   },
   {
     name: 'files-rule-by-own-clock',

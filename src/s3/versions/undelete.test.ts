@@ -83,7 +83,7 @@ function bench(isKept: boolean = true) {
     const { objects, bytes, oldVersions, oldBytes } = left.ok ? left.value : assert.fail()
     return [objects, bytes, oldVersions, oldBytes]
   }
-  return { time, put, remove, read, bringBack, list, walk }
+  return { context, now, time, put, remove, read, bringBack, list, walk }
 }
 
 test('undelete brings back what was deleted since the given time, and nothing that was deleted before', () => {
@@ -118,6 +118,18 @@ test('undelete brings back what was deleted since the given time, and nothing th
     }),
     { seed: SEED, numRuns: 200 },
   )
+})
+
+test('a file that is written while an old one is put back stays', () => {
+  const { context, now, put, remove, read } = bench()
+  put('a', 'old')
+  remove('a')
+  const content = { bytes: utf8('new'), blob: undefined, sizeBytes: 3, etag: 'new', checksums: [] }
+  const commit: Context['store']['commit'] = (...given) =>
+    putObject(context, askOf('PUT', 'a'), content, () => context.store.commit(...given))
+  const all = { prefix: '', after: '', sinceMs: 0, withExpired: false, isDryRun: false }
+  now((done) => undelete({ ...context, store: { ...context.store, commit } }, askOf('POST', ''), all, done))
+  assert.equal(read('a'), 'new')
 })
 
 const rulesIn = (rule: string): readonly Rule[] => {
