@@ -1,4 +1,4 @@
-/** Whose rights count for a call, also if they are taken back while it is under way. */
+/** A call is judged by the rights of the user who has to have them, also if they are taken back while it is under way. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, ok } from '../base/index.ts'

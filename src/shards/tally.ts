@@ -32,7 +32,7 @@ export interface Tallies {
   get(shard: number): Tally | undefined
 }
 
-/** By how much a change has changed the counts. */
+/** This says by how much one change of a blob has moved the counts. */
 type Difference = Pick<BlobChange, 'id' | 'revision'> & Pick<Tally, 'blobs' | 'bytes'>
 
 const sizeOf = (record: KeyValue | undefined): number => {
