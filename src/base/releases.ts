@@ -9,6 +9,7 @@ export const RELEASED: readonly { readonly version: string; readonly level: numb
   { version: '0.1.0', level: 0 },
   { version: '0.2.0', level: 4 },
   { version: '0.3.0', level: 14 },
+  { version: '0.4.0', level: 21 },
 ]
 
 /**
