@@ -21,6 +21,7 @@ import {
   versionPlace,
 } from '../files/index.ts'
 import type { StoredBlob } from '../files/index.ts'
+import { RULES } from '../s3/index.ts'
 import type { BackupContext } from './context.ts'
 import type { Listing, OnDamage, Saved } from './listing.ts'
 import { readListing } from './listing.ts'
@@ -35,6 +36,7 @@ export const ACCESS_KEYS = 'k/'
 /** Uploads that are under way, and everything about single servers and disks, mean nothing to another cluster. */
 const SAVED: readonly string[] = [
   RIGHTS,
+  RULES,
   BUCKETS,
   CLOSED,
   ACCESS_KEYS,

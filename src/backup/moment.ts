@@ -24,6 +24,8 @@ export type SavedFiles = {
   readonly listings: readonly Listing[]
   /** The users of the cluster by the numbers that rights and access keys name. */
   readonly users: Readonly<Record<string, string>>
+  /** Absent in backups of versions before 0.5.0, which did not save lifecycle rules. */
+  readonly withRules?: true
 }
 
 export type Moment = {

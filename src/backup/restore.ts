@@ -2,11 +2,11 @@
  * Brings files back into a running cluster: those of one name, of a prefix, of a bucket, or all. Each comes back with the head that it had, so
  * its date, its ETag and its header fields are those of before. A file that cannot be read whole is left out and told, and ends nothing.
  */
-import { EMPTY, failure, fromLatin1, latin1, SkeinError, utf8 } from '../base/index.ts'
+import { EMPTY, failure, fromLatin1, latin1, SkeinError, text, utf8 } from '../base/index.ts'
 import type { SavingCalls } from '../client/index.ts'
 import type { StoredBlob } from '../files/index.ts'
 import { decodeBlobList, encodeBlobList } from '../files/index.ts'
-import { ownerOf } from '../s3/index.ts'
+import { ownerOf, RULES } from '../s3/index.ts'
 import type { RestoreResponse } from '../wire/index.ts'
 import { chunksOf, getChunk } from './chunks.ts'
 import type { SavedFile } from './content.ts'
@@ -14,9 +14,10 @@ import { ACCESS_KEYS, bucketsOf, filesOf, LOST_CONTENT, RIGHTS } from './content
 import type { BackupContext } from './context.ts'
 import { drawName, forEach, inTurns, passes, sleep } from './context.ts'
 import { doorsOf } from './doors.ts'
+import { addExpiring, type Expiring } from './expiring.ts'
 import type { Hold } from './hold.ts'
 import { holdFiles } from './hold.ts'
-import type { Listing } from './listing.ts'
+import type { Listing, OnDamage } from './listing.ts'
 import { readListing } from './listing.ts'
 import type { SavedFiles } from './moment.ts'
 
@@ -48,11 +49,18 @@ export type RestoreReport = {
   /** Users with rights who do not exist in this cluster. */
   readonly missingUsers: readonly string[]
   readonly accessKeys: readonly string[]
+  /** Buckets that did not get the lifecycle rules of the backup: they existed, or the server is older than 0.5.0. */
+  readonly withoutRules: readonly string[]
+  /** Restored objects that lifecycle rules will delete. */
+  readonly expiring: readonly Expiring[]
+  /** The one object that was asked for had a delete marker as its current version. */
+  readonly wasDeleted: boolean
 }
 
 const FILES_AT_ONCE = 8
 const ATTEMPTS = 5
 
+/** Rejects with `not-found`, before it changes anything, if the backup lacks the bucket, prefix or object. */
 export async function restoreFiles(
   context: BackupContext,
   calls: SavingCalls,
@@ -65,7 +73,9 @@ export async function restoreFiles(
   const lost = new Map<string, string>()
   const onDamage = (names: string, reason: string): void => void lost.set(names, reason)
   const [wanted = ''] = wish.start.split('/', 1)
+  await requireInBackup(context, saved, wish)
   const buckets: string[] = []
+  const withoutRules: string[] = []
   /** Nobody can use these before they are whole. */
   const closed: string[] = []
   const staysClosed: string[] = []
@@ -73,8 +83,10 @@ export async function restoreFiles(
   if (wish.to === undefined)
     for await (const { name: bucket, record, listing: own } of bucketsOf(context, saved.listings, wanted, onDamage)) {
       if (wanted !== '' && bucket !== wanted) continue
-      const rights = await rightsTo(context, own, saved.users, bucket)
-      const made = await calls.restoreBucket({ bucket, record, ...rights, opens: false })
+      const rights = await rightsTo(context, own, saved.users, bucket, onDamage)
+      const rules = await rulesOf(context, own, bucket, onDamage)
+      const made = await calls.restoreBucket({ bucket, record, ...rights, rules, opens: false })
+      if (rules.length > 0 && made.hasSameRules !== true && (made.isNew || coversBuckets)) withoutRules.push(bucket)
       for (const user of made.missingUsers) missingUsers.add(user)
       if (made.isNew) (made.wasClosed === true && !coversBuckets ? staysClosed : closed).push(bucket)
       buckets.push(bucket)
@@ -89,8 +101,14 @@ export async function restoreFiles(
 
   const report = { files: 0, bytes: 0, kept: [] as string[], damaged: [] as { name: string; reason: string }[] }
   const lacking = new Set<string>()
+  const expiring = new Map<string, Expiring>()
+  let wasDeleted = false
   const whole = (): RestoreReport => ({
     ...report,
+    damaged: [...report.damaged, ...Array.from(lost, ([name, reason]) => ({ name, reason }))],
+    withoutRules,
+    expiring: Array.from(expiring.values()),
+    wasDeleted,
     lackOldVersions: Array.from(lacking),
     buckets,
     staysClosed,
@@ -98,6 +116,8 @@ export async function restoreFiles(
     accessKeys,
   })
   const hold = await holdFiles(context, calls)
+  if (hold === undefined && wish.to !== undefined)
+    throw new SkeinError(failure('not-found', `there is no bucket ${wish.to}`))
   if (hold === undefined) return whole()
   try {
     const doors = doorsOf(closed, async (bucket) => {
@@ -106,6 +126,7 @@ export async function restoreFiles(
     const chosen = async function* (): AsyncGenerator<SavedFile> {
       for await (const file of filesOf(context, saved.listings, wish.start, onDamage))
         if (wish.isOne !== true || file.name === wish.start) {
+          wasDeleted ||= wish.isOne === true && file.isMarker && !file.isOld
           await doors.begin(file)
           yield file
         }
@@ -114,12 +135,16 @@ export async function restoreFiles(
     const bringBack = inTurns<SavedFile>(async (file) => {
       try {
         const done = await restoreFile(context, hold, file, wish)
-        if (done.isLeftOut && !file.isMarker) lacking.add(file.name)
+        if (done.isLeftOut === true && !file.isMarker) lacking.add(file.name)
         if (!done.isNew) {
           if (!file.isOld && !file.isMarker) report.kept.push(file.name)
         } else {
           if (!file.isOld && !file.isMarker) report.files++
           report.bytes += done.bytes
+          const { expiresMs: firstMs = 0, ruleId: rule = '' } = done
+          const slash = file.name.indexOf('/')
+          const [bucket, firstKey] = [wish.to ?? file.name.slice(0, slash), shownName(file.name.slice(slash + 1))]
+          if (firstMs > 0) addExpiring(expiring, { bucket, rule, isOld: file.isOld, firstKey, firstMs })
         }
       } catch (error) {
         // The record of a bucket can be in a damaged piece. Then the other buckets come back all the same.
@@ -135,8 +160,42 @@ export async function restoreFiles(
   } finally {
     await hold.end()
   }
-  for (const [name, reason] of lost) report.damaged.push({ name, reason })
   return whole()
+}
+
+async function requireInBackup(
+  context: BackupContext,
+  { listings }: SavedFiles,
+  { start, isOne }: RestoreWish,
+): Promise<void> {
+  if (start === '') return
+  // A damaged piece may hold the name. The restore then reports that damage.
+  let isDamaged = false
+  const onDamage = (): void => void (isDamaged = true)
+  const [bucket = ''] = start.split('/', 1)
+  let hasBucket = false
+  for await (const { name } of bucketsOf(context, listings, bucket, onDamage)) hasBucket ||= name === bucket
+  const key = shownName(start.slice(bucket.length + 1))
+  if (hasBucket && key === '' && isOne !== true) return
+  // Names are sorted, so an exact match comes first.
+  const first = await filesOf(context, listings, start, onDamage).next()
+  if (isDamaged || (first.done !== true && (isOne !== true || first.value.name === start))) return
+  const what = hasBucket
+    ? `object ${isOne === true ? '' : 'with the prefix '}${JSON.stringify(key)} in the bucket ${bucket}`
+    : `bucket ${JSON.stringify(shownName(bucket))}`
+  const hint = 'Check the name, or choose another backup with --at. skein backup list TARGET shows them.'
+  throw new SkeinError({ ...failure('not-found', `this backup has no ${what}`), hint })
+}
+
+async function rulesOf(
+  context: BackupContext,
+  listing: Listing,
+  bucket: string,
+  onDamage: OnDamage,
+): Promise<Uint8Array> {
+  for await (const { name, value } of readListing(context, listing, RULES + bucket, onDamage))
+    return name === RULES + bucket ? value : EMPTY
+  return EMPTY
 }
 
 async function rightsTo(
@@ -144,10 +203,11 @@ async function rightsTo(
   listing: Listing,
   users: SavedFiles['users'],
   bucket: string,
+  onDamage: OnDamage,
 ): Promise<{ readonly readers: readonly string[]; readonly writers: readonly string[] }> {
   const rights = { read: new Set<string>(), write: new Set<string>() }
   const prefix = `${RIGHTS}${bucket}/`
-  for await (const { name } of readListing(context, listing, prefix)) {
+  for await (const { name } of readListing(context, listing, prefix, onDamage)) {
     const [right, number = ''] = name.slice(prefix.length).split('/')
     const user = users[number]
     // Rights of users who were deleted mean nothing.
@@ -162,7 +222,7 @@ function userOf({ users }: SavedFiles, id: string): string {
   return typeof owner === 'number' ? (users[owner] ?? '') : ''
 }
 
-type Done = Pick<Required<RestoreResponse>, 'isNew' | 'isLeftOut'> & { readonly bytes: number }
+type Done = Pick<RestoreResponse, 'isNew' | 'isLeftOut' | 'expiresMs' | 'ruleId'> & { readonly bytes: number }
 
 async function restoreFile(context: BackupContext, hold: Hold, saved: SavedFile, wish: RestoreWish): Promise<Done> {
   const { calls } = hold
@@ -181,8 +241,8 @@ async function restoreFile(context: BackupContext, hold: Hold, saved: SavedFile,
   const { content } = saved
   if (content === undefined) throw new SkeinError(failure('backup-damaged', LOST_CONTENT))
   if ('value' in content) {
-    const { isNew, isLeftOut = false } = await calls.restoreFile({ ...request, content: content.value, blobs: EMPTY })
-    return { isNew, isLeftOut, bytes: content.value.length }
+    const response = await calls.restoreFile({ ...request, content: content.value, blobs: EMPTY })
+    return { ...response, bytes: content.value.length }
   }
   // The content of a file that is there already would be sent in vain, for example after an interruption.
   if (saved.isOld || !request.replaces) {
@@ -193,12 +253,12 @@ async function restoreFile(context: BackupContext, hold: Hold, saved: SavedFile,
   if (!list.ok) throw new SkeinError(failure('backup-damaged', `the parts of ${saved.name} cannot be read`))
   const blobs: StoredBlob[] = []
   for (const blob of list.value.blobs) blobs.push(await restoreBlob(context, hold, file, blob))
-  const { isNew, isLeftOut = false } = await calls.restoreFile({
+  const response = await calls.restoreFile({
     ...request,
     content: EMPTY,
     blobs: encodeBlobList({ blobs, checksums: list.value.checksums }),
   })
-  return { isNew, isLeftOut, bytes: blobs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) }
+  return { ...response, bytes: blobs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) }
 }
 
 /** What a call sends at once. Requests of servers have at most 2 MiB. */
@@ -228,3 +288,4 @@ const PAUSE_MS = 500
 
 /** Names as they are stored have one character for each byte. */
 export const storedName = (name: string): string => latin1(utf8(name))
+const shownName = (stored: string): string => text(fromLatin1(stored))

@@ -89,7 +89,7 @@ export async function saveCluster(context: BackupContext, backed: Backed): Promi
       const isSame = JSON.stringify(first.listing) === JSON.stringify(last.listing)
       const listings = isSame ? [last.listing] : [last.listing, first.listing]
       await saveContent(context, hold, listings, sent)
-      saved = { listings, users, count: last.count, bytes: last.bytes }
+      saved = { listings, users, count: last.count, bytes: last.bytes, withRules: true }
       await hold.confirm()
     } else if (files !== undefined && lacksFiles === undefined) saved = { listings: [], users, count: 0, bytes: 0 }
     const moment = {

@@ -37,6 +37,7 @@ import type { Store } from './store.ts'
 
 export { ownerOf } from './access-keys.ts'
 export { readLastBackup } from './saving/last-backup.ts'
+export { RULES } from './rules/keys.ts'
 export { rememberRules } from './rules/known-rules.ts'
 export { endOldUploads } from './uploads/ending.ts'
 export type { FileUsers } from './access.ts'
@@ -96,7 +97,7 @@ export function createFiles(context: FilesContext): Files {
     objects: createObjectService({ ...context, dayMs, needVersions }),
     unary: new Map([
       ...filesHandlers(context),
-      ...savingHandlers(context),
+      ...savingHandlers({ ...context, dayMs }),
       ...undoHandlers(operating, users),
       ...lookingHandlers({ ...operating, users, secretOf: context.secretOf }),
       [FILES_PATHS.check, checkHandler(context)],

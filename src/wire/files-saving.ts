@@ -121,20 +121,25 @@ export type RestoreBucketRequest = {
   readonly writers: readonly string[]
   /** The bucket has everything now, and can be used. Until then it only takes files that are restored. */
   readonly opens: boolean
+  /** The stored lifecycle configuration, if the bucket had one. Servers before 0.5.0 ignore it. */
+  readonly rules?: Uint8Array
 }
-const RESTORE_BUCKET: MessageCodec<RestoreBucketRequest> = message<RestoreBucketRequest>(
+type WholeBucket = Required<RestoreBucketRequest>
+const RESTORE_BUCKET: MessageCodec<WholeBucket> = message<WholeBucket>(
   'RestoreBucketRequest',
-  () => ({ bucket: '', record: new Uint8Array(0), readers: [], writers: [], opens: false }),
+  () => ({ bucket: '', record: new Uint8Array(0), readers: [], writers: [], opens: false, rules: new Uint8Array(0) }),
   {
     bucket: stringField(1),
     record: bytesField(2),
     readers: repeatedField(3, STRING),
     writers: repeatedField(4, STRING),
     opens: boolField(5),
+    rules: bytesField(6),
   },
 )
 export const decodeRestoreBucketRequest: MessageCodec<RestoreBucketRequest>['decode'] = RESTORE_BUCKET.decode
-export const encodeRestoreBucketRequest: MessageCodec<RestoreBucketRequest>['encode'] = RESTORE_BUCKET.encode
+export const encodeRestoreBucketRequest = (request: RestoreBucketRequest): Uint8Array =>
+  RESTORE_BUCKET.encode({ rules: new Uint8Array(0), ...request })
 
 export type RestoreKeyRequest = {
   /** The access key. */
@@ -161,18 +166,28 @@ export type RestoreResponse = {
   readonly isLeftOut?: boolean
   /** The bucket was closed already, because an earlier restore was interrupted. */
   readonly wasClosed?: boolean
+  /** The bucket now has exactly the lifecycle rules of the request. */
+  readonly hasSameRules?: boolean
+  /** When a lifecycle rule will expire the restored version, or 0 if none will. */
+  readonly expiresMs?: number
+  /** The id of that rule. */
+  readonly ruleId?: string
 }
 type WholeResponse = Required<RestoreResponse>
+const OPTIONAL = { isLeftOut: false, wasClosed: false, hasSameRules: false, expiresMs: 0, ruleId: '' }
 const RESTORE_RESPONSE: MessageCodec<WholeResponse> = message<WholeResponse>(
   'RestoreResponse',
-  () => ({ isNew: false, missingUsers: [], isLeftOut: false, wasClosed: false }),
+  () => ({ isNew: false, missingUsers: [], ...OPTIONAL }),
   {
     isNew: boolField(1),
     missingUsers: repeatedField(2, STRING),
     isLeftOut: boolField(3),
     wasClosed: boolField(4),
+    hasSameRules: boolField(5),
+    expiresMs: uint64Field(6),
+    ruleId: stringField(7),
   },
 )
 export const decodeRestoreResponse: MessageCodec<WholeResponse>['decode'] = RESTORE_RESPONSE.decode
 export const encodeRestoreResponse = (response: RestoreResponse): Uint8Array =>
-  RESTORE_RESPONSE.encode({ isLeftOut: false, wasClosed: false, ...response })
+  RESTORE_RESPONSE.encode({ ...OPTIONAL, ...response })

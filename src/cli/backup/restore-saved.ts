@@ -92,7 +92,7 @@ export async function restoreSavedFiles(parsed: Parsed, output: Output, { open, 
     try {
       const report = await restoreFiles(context, calls, files, { ...wish, withKeys })
       tellRestored(output, report, { files, isWhole, withKeys })
-      return report.damaged.length === 0 ? EXIT.ok : EXIT.refused
+      return report.damaged.length === 0 && !report.wasDeleted ? EXIT.ok : EXIT.refused
     } finally {
       calls.close()
     }
@@ -115,13 +115,34 @@ function wishOf(parsed: Parsed): RestoreWish {
   }
 }
 
+/** The latest time that a Date can hold. A rule may count more days than that. */
+const LAST_DATE_MS = 8.64e15
+
 type About = { readonly files: SavedFiles; readonly isWhole: boolean; readonly withKeys: boolean }
 
-function tellRestored(output: Output, report: RestoreReport, { isWhole, withKeys }: About): void {
+function tellRestored(output: Output, report: RestoreReport, { files: saved, isWhole, withKeys }: About): void {
   const { files, bytes, kept, lackOldVersions, damaged, buckets, staysClosed, missingUsers, accessKeys } = report
   if (output.json) return output.object(report)
   const where = buckets.length === 0 ? '' : ` in ${buckets.join(', ')}`
   output.print(`${count(files, 'file')} with ${sizeText(bytes)} ${files === 1 ? 'is' : 'are'} back${where}`)
+  if (report.wasDeleted)
+    output.print('  The object was already deleted when this backup was made. Choose an earlier one with --at.')
+  for (const { bucket, rule, isOld, count: number, firstKey, firstMs } of report.expiring) {
+    const what = count(number, isOld ? 'restored noncurrent version' : 'restored object')
+    const first = `${number === 1 ? '' : 'the first, '}${JSON.stringify(firstKey)}`
+    const when = new Date(Math.min(firstMs, LAST_DATE_MS)).toISOString()
+    output.print(
+      inOneLine(`  The lifecycle rule ${JSON.stringify(rule)} of ${bucket} will expire ${what}: ${first} at ${when}`),
+    )
+  }
+  if (report.expiring.length > 0)
+    output.print('  To keep them, change the rule before then, or restore into another bucket with --to.')
+  if (report.withoutRules.length > 0)
+    output.print(
+      `  The lifecycle rules of ${report.withoutRules.join(', ')} were not restored: an existing bucket keeps its own, and servers before 0.5.0 cannot restore them.`,
+    )
+  if (isWhole && buckets.length > 0 && saved.withRules !== true)
+    output.print('  Backups of versions before 0.5.0 have no lifecycle rules. If the buckets had any, set them again.')
   if (kept.length > 0)
     output.print(`  ${count(kept.length, 'file')} existed and stayed as they are. --force replaces them.`)
   if (lackOldVersions.length > 0)

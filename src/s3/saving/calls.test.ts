@@ -222,7 +222,10 @@ test('a bucket comes back closed with all its rights, and opens once it has its 
         }),
       )
     for (const more of [{ bucket: 'A' }, { record: Uint8Array.of(0xff) }]) assert.match(bucket(more), /^[a-z-]+$/)
-    assert.deepEqual([bucket({ opens: true }), bucket({}), bucket({})], ['', 'isNew gone', 'isNew wasClosed gone'])
+    assert.deepEqual(
+      [bucket({ opens: true }), bucket({}), bucket({})],
+      ['', 'isNew hasSameRules gone', 'isNew wasClosed hasSameRules gone'],
+    )
     assert.equal(restoreFile(service, 'saved', { bucket: 'films' }), 'isNew')
     service.ask('PUT /films')
     for (const method of ['GET', 'PUT'])

@@ -23,11 +23,19 @@ import type { Ask } from '../ask.ts'
 import { failureOf } from '../handlers.ts'
 import type { Problem } from '../problem.ts'
 import { problem } from '../problem.ts'
+import { notingDay } from '../rules/ending.ts'
+import type { Moment } from '../rules/rules.ts'
 import type { Store } from '../store.ts'
 import type { Restored } from './restored-version.ts'
 
 /** Calls back with `isNew: false` if the bucket is not closed. */
-export function openBucket(store: Store, bucket: string, untilMs: number, done: Done<RestoreResponse>): void {
+export function openBucket(
+  store: Store,
+  bucket: string,
+  now: Moment,
+  untilMs: number,
+  done: Done<RestoreResponse>,
+): void {
   store.read([closedBucketRange(bucket)], untilMs, (answers) => {
     if (!answers.ok) return done(err(failureOf(answers.error)))
     const [found] = answers.value
@@ -36,7 +44,8 @@ export function openBucket(store: Store, bucket: string, untilMs: number, done: 
     const key = keepingIn(found) === undefined ? bucketKey(bucket) : keptBucketKey(bucket)
     const request = {
       compare: [unchanged(closed.key, closed.modRevision), bucketIsMissing(bucket)],
-      success: [putting(key, closed.value), deleting(closed.key)],
+      // Restored objects keep their dates. Lifecycle rules first run at the next midnight, so the operator can change them.
+      success: [putting(key, closed.value), deleting(closed.key), notingDay(bucket, now)],
       failure: [],
     }
     return store.commit(request, { untilMs }, (opened) =>

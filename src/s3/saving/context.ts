@@ -11,6 +11,8 @@ export type SavingContext = Pick<HandlersContext, 'prepare'> & {
   readonly store: Store
   readonly blobs: Blobs
   readonly users: FileUsers
+  /** The length of a day for lifecycle rules. */
+  readonly dayMs: number
   /** Calls back without a failure once every server knows versions, now and for ever. */
   readonly needVersions: (untilMs: number, done: Done<void>) => void
   /** Returns a failure until every server knows holds. */

@@ -20,6 +20,7 @@ import { insideOf, isWanted } from './closed-bucket.ts'
 import { changeHold, isDrawnName } from './holds.ts'
 import { noteBackup } from './last-backup.ts'
 import { restoreBucket, restoreKey } from './restored-bucket.ts'
+import { expirationFinder } from './restored-expiration.ts'
 import { restoreFile } from './restored-file.ts'
 import type { Restored } from './restored-version.ts'
 
@@ -54,6 +55,7 @@ export function savingHandlers(context: SavingContext): ReadonlyMap<string, Unar
     })
   }
 
+  const findExpiration = expirationFinder(context)
   const bringBack: UnaryHandler = (message, call) => {
     const request = decodeRestoreFileRequest(message)
     if (!request.ok) return call.fail(toStatus(request.error))
@@ -62,7 +64,13 @@ export function savingHandlers(context: SavingContext): ReadonlyMap<string, Unar
     const end: Done<Restored> = (restored) => {
       if (!restored.ok) return call.fail(toStatus(restored.error))
       const [isNew, isLeftOut] = [restored.value === 'new', restored.value === 'left-out']
-      return call.respond([encodeRestoreResponse({ isNew, isLeftOut, missingUsers: [] })])
+      const response = { isNew, isLeftOut, missingUsers: [] }
+      if (!isNew || file.asks) return call.respond([encodeRestoreResponse(response)])
+      return findExpiration(file, untilMs, (found) =>
+        found.ok
+          ? call.respond([encodeRestoreResponse({ ...response, ...found.value })])
+          : call.fail(toStatus(found.error)),
+      )
     }
     // An old version can be restored in several ways, which only its whole state tells.
     if (file.asks && !file.isOld) return isWanted(store, file, untilMs, end)

@@ -1,6 +1,6 @@
-/** Brings back buckets with the rights to them, and access keys. */
+/** Brings back buckets with their permissions and lifecycle rules, and access keys. */
 import type { Done } from '../../base/index.ts'
-import { err, failure, ok } from '../../base/index.ts'
+import { EMPTY, equalBytes, err, failure, ok } from '../../base/index.ts'
 import {
   accessKeyKey,
   bucketIsMissing,
@@ -9,9 +9,11 @@ import {
   closedKey,
   decodeBucket,
   decodeCreation,
+  deleting,
   KEEPING,
   keptBucketKey,
   putting,
+  range,
   unchanged,
 } from '../../files/index.ts'
 import type { RestoreBucketRequest, RestoreKeyRequest, RestoreResponse } from '../../wire/index.ts'
@@ -20,10 +22,11 @@ import { isBucketName } from '../ask.ts'
 import type { Grant } from '../grants.ts'
 import { granting } from '../grants.ts'
 import { failureOf } from '../handlers.ts'
+import { rulesKey } from '../rules/keys.ts'
 import { openBucket } from './closed-bucket.ts'
 import type { SavingContext } from './context.ts'
 
-type RestoringContext = Pick<SavingContext, 'world' | 'store' | 'users' | 'needVersions'>
+type RestoringContext = Pick<SavingContext, 'world' | 'store' | 'users' | 'needVersions' | 'dayMs'>
 
 /** A transaction has at most 128 operations, and a right takes two. */
 const RIGHTS_AT_ONCE = 60
@@ -31,14 +34,15 @@ const RIGHTS_AT_ONCE = 60
 /**
  * Rights go to the users with the same names, because the users of another cluster have other numbers. They come with the bucket or not at
  * all: one that exists keeps the rights that people have given and revoked since. A new one stays closed until it has its files.
+ * Likewise, an existing bucket keeps its lifecycle rules: those of the backup could expire objects that were written since.
  */
 export function restoreBucket(
-  { world, store, users, needVersions }: RestoringContext,
-  { bucket, record, readers, writers, opens }: RestoreBucketRequest,
+  { world, store, users, needVersions, dayMs }: RestoringContext,
+  { bucket, record, readers, writers, opens, rules = EMPTY }: RestoreBucketRequest,
   untilMs: number,
   done: Done<RestoreResponse>,
 ): void {
-  if (opens) return openBucket(store, bucket, untilMs, done)
+  if (opens) return openBucket(store, bucket, { nowMs: world.clock.wallMs(), dayMs }, untilMs, done)
   const made = decodeBucket(record)
   if (!made.ok) return done(made)
   if (!isBucketName(bucket)) return done(err(failure('invalid-request', 'no bucket has such a name')))
@@ -49,6 +53,7 @@ export function restoreBucket(
   ]
   const rights: { readonly user: number; readonly grant: Grant }[] = []
   let wasClosed = false
+  let hadSameRules = false
   const isKept = made.value.versions !== KEEPING.never
   const key = isKept ? keptBucketKey(bucket) : bucketKey(bucket)
   /** The bucket comes last, so that an interrupted restore does not leave it without some of the rights. */
@@ -56,11 +61,17 @@ export function restoreBucket(
     const some = rights.splice(0, RIGHTS_AT_ONCE)
     const isLast = rights.length === 0
     const success = some.flatMap((right) => granting({ bucket, ...right }, world.clock))
-    if (isLast) success.push(putting(closedKey(key), record))
+    if (isLast)
+      success.push(
+        putting(closedKey(key), record),
+        rules.length > 0 ? putting(rulesKey(bucket), rules) : deleting(rulesKey(bucket)),
+      )
     store.commit({ compare: [bucketIsMissing(bucket)], success, failure: [] }, { untilMs }, (result) => {
       if (!result.ok) return done(err(failureOf(result.error)))
       const isNew = result.value.succeeded
-      return isNew && !isLast ? write() : done(ok({ isNew, missingUsers, wasClosed }))
+      return isNew && !isLast
+        ? write()
+        : done(ok({ isNew, missingUsers, wasClosed, hasSameRules: isNew || hadSameRules }))
     })
   }
   const findNext = (): void => {
@@ -74,9 +85,10 @@ export function restoreBucket(
       return findNext()
     })
   }
-  return store.read([closedBucketRange(bucket)], untilMs, (answers) => {
+  return store.read([closedBucketRange(bucket), range(rulesKey(bucket))], untilMs, (answers) => {
     if (!answers.ok) return done(err(failureOf(answers.error)))
     wasClosed = answers.value[0]?.kvs.length !== 0
+    hadSameRules = equalBytes(answers.value[1]?.kvs[0]?.value ?? EMPTY, rules)
     if (!isKept) return findNext()
     // Older servers would take the bucket for one that does not exist, and must not serve it.
     return needVersions(untilMs, (known) => (known.ok ? findNext() : done(known)))

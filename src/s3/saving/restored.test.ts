@@ -94,6 +94,6 @@ test('a bucket with versions comes back only if all servers know them, also if n
     return told
   }
   assert.deepEqual(restore(KEEPING.off), OLDER)
-  assert.deepEqual(restore(KEEPING.never), ok({ isNew: true, missingUsers: [], wasClosed: false }))
+  assert.deepEqual(restore(KEEPING.never), ok({ isNew: true, missingUsers: [], wasClosed: false, hasSameRules: true }))
 })
 const OLDER = err(failure('unimplemented', 'a server is older'))

@@ -1,0 +1,18 @@
+/** Sums up which restored objects the lifecycle rules will expire, in memory that grows only with the number of rules. */
+export type Expiring = {
+  readonly bucket: string
+  readonly rule: string
+  /** Whether these are noncurrent versions. */
+  readonly isOld: boolean
+  readonly count: number
+  /** The key that expires first, and when. */
+  readonly firstKey: string
+  readonly firstMs: number
+}
+
+export function addExpiring(all: Map<string, Expiring>, one: Omit<Expiring, 'count'>): void {
+  const id = JSON.stringify([one.bucket, one.rule, one.isOld])
+  const known = all.get(id)
+  const first = known !== undefined && known.firstMs <= one.firstMs ? known : one
+  all.set(id, { ...first, count: (known?.count ?? 0) + 1 })
+}
