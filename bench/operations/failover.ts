@@ -8,11 +8,12 @@ import type { Bench, Row } from './row.ts'
 import { leaderOf, pause, quantile } from './row.ts'
 
 const FAILOVERS = 20
+const ATTEMPT_INTERVAL_MS = 20
 const GIVEN_UP_MS = 30_000
 
 export const failover: Row = {
   name: 'failover',
-  about: '20 times SIGKILL of the leader of three, heartbeat 100 ms, election 1,000 ms',
+  about: '20 times SIGKILL of the leader of three, heartbeat 100 ms, election 1,000 ms, a new put every 20 ms',
   limitSeconds: 300,
   hasPeer: true,
   async measure({ start, connect, isQuick }) {
@@ -44,21 +45,28 @@ export async function loseLeader(
   await keys.put('failover', 'before')
   await before?.(keys)
   await cluster.kill(leader)
-  const began = performance.now()
-  for (;;) {
-    try {
-      await keys.put('failover', 'after')
-      break
-    } catch (error) {
-      // The write is repeated until it is acknowledged, because that time is measured. There is a limit, because a
-      // closed client would fail at once and for ever.
-      if (performance.now() - began > GIVEN_UP_MS) throw error
-      await new Promise((resolve) => setImmediate(resolve))
-    }
-  }
-  const tookMs = performance.now() - began
+  const tookMs = await timeToFirstSuccess(() => keys.put('failover', 'after'))
   client.close()
   await cluster.start(leader)
   await pause(1_000)
   return tookMs
+}
+
+/**
+ * Attempts overlap. An etcd follower forwards a put to the dead leader and holds it until the request times out, so
+ * one attempt at a time would measure that timeout instead of the election.
+ */
+async function timeToFirstSuccess(attempt: () => Promise<unknown>): Promise<number> {
+  const began = performance.now()
+  const outcome: { tookMs?: number; error?: unknown } = {}
+  while (outcome.tookMs === undefined) {
+    if (performance.now() - began > GIVEN_UP_MS)
+      throw new Error(`no write succeeded within ${GIVEN_UP_MS} ms`, { cause: outcome.error })
+    attempt().then(
+      () => (outcome.tookMs ??= performance.now() - began),
+      (error: unknown) => (outcome.error = error),
+    )
+    await pause(ATTEMPT_INTERVAL_MS)
+  }
+  return outcome.tookMs
 }
