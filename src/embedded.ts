@@ -9,7 +9,7 @@ import type { Failure, FailureCode, Result } from './base/index.ts'
 import type { Client } from './client/index.ts'
 import { startServer } from './host/index.ts'
 import type { RunningServer, ServerEvent, ServerOptions, ServerStatus } from './server/index.ts'
-import { loadTracing, openNodeWorld, readPageFiles, startThread } from './world/node/index.ts'
+import { loadTracing, openNodeWorld, readPageFiles, startThread, type ThreadHandlers } from './world/node/index.ts'
 
 export type StartOptions = ServerOptions & {
   /**
@@ -132,7 +132,7 @@ export function startInThread(
       onEvent({ type: 'failed', violation })
       reject(new SkeinError(failure('internal', violation.message), { cause: violation }))
     }
-    const thread = startThread(new URL('./server-thread.js', here), options, {
+    const handlers: ThreadHandlers = {
       onMessage(said) {
         const message = said as FromThread
         switch (message.type) {
@@ -176,7 +176,8 @@ export function startInThread(
         fail(new InvariantViolation('thread-runs', why.message))
         over.open()
       },
-    })
+    }
+    const thread = startThread(new URL('./server-thread.js', here), options, handlers, { usesAddon: true })
   })
 }
 

@@ -119,6 +119,9 @@ const REAL_LAB: readonly string[] = ['lab/real', 'lab/sandbox']
  */
 const WEB = 'src/proof/web.ts'
 
+/** Observes the process's exit to stop worker threads safely, and calls `process.exit` only inside those. */
+const THREADS = 'src/world/node/threads.ts'
+
 /** Rooms that run inside a server, where results come by callback. */
 const SERVER_ROOMS: ReadonlySet<string> = new Set([
   'tasks',
@@ -401,7 +404,7 @@ export const LAWS: readonly Law[] = [
     check: (sources) =>
       scan(
         sources,
-        (path) => isSource(path) && roomOf(path) !== 'cli',
+        (path) => isSource(path) && roomOf(path) !== 'cli' && path !== THREADS,
         /(?<![.\w])process\.(?:exit|abort|exitCode|on|once|addListener|prependListener)\b/g,
       ),
   },

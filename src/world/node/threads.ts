@@ -2,8 +2,9 @@
  * Runs a module in a worker thread and exchanges messages with it. An error that the module throws ends the thread and
  * is passed to `onEnd`. It never reaches the thread that started it.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
+import { isMainThread, MessageChannel, type MessagePort, parentPort, Worker, workerData } from 'node:worker_threads'
 import { isError } from '../../base/index.ts'
 
 export type ThreadHandlers = {
@@ -20,14 +21,42 @@ const BEGUN = 'skein.thread.begun'
 
 export interface Thread {
   send(message: unknown): void
-  /** Ends the thread at once. Resolves when it has ended. */
+  /** Ends the thread, whatever it is waiting for. Resolves when it has exited. */
   end(): Promise<void>
 }
 
+export type ThreadOptions = {
+  /**
+   * Terminating a worker inside a call to an addon such as lmdb aborts the whole process. With this option, `end` and
+   * `process.exit` first ask the thread to exit between two turns of its event loop.
+   */
+  readonly usesAddon?: boolean
+}
+
+/** How long a thread that uses an addon may take to finish its turn before it is terminated anyway. */
+const EXIT_TIMEOUT_MS = 5_000
+
+/** `exited` is shared memory, because a process that is exiting receives no more messages. */
+type WorkerData = { readonly data: unknown; readonly exitPort: MessagePort; readonly exited: Int32Array }
+
 /** Starts a thread. `module` is the URL of a compiled module, which gets `data` from `insideThread`. */
-export function startThread(module: URL, data: unknown, handlers: ThreadHandlers): Thread {
+export function startThread(module: URL, data: unknown, handlers: ThreadHandlers, options: ThreadOptions = {}): Thread {
+  const { port1: exitRequests, port2: exitPort } = new MessageChannel()
+  const exited = new Int32Array(new SharedArrayBuffer(4))
   // A test environment such as jsdom replaces the class URL by its own, which Node.js does not accept.
-  const worker = new Worker(fileURLToPath(module.href), { workerData: data })
+  const worker = new Worker(fileURLToPath(module.href), {
+    workerData: { data, exitPort, exited } satisfies WorkerData,
+    transferList: [exitPort],
+  })
+  const requestExit = (): void => exitRequests.postMessage(undefined, [])
+  const whenExited = new Promise((resolve) => worker.once('exit', resolve))
+  if (options.usesAddon === true) {
+    const stopListening = onProcessExit(() => {
+      requestExit()
+      Atomics.wait(exited, 0, 0, EXIT_TIMEOUT_MS)
+    })
+    worker.once('exit', stopListening)
+  }
   let thrown: Error | undefined
   let hasBegun = false
   worker.on('message', (message: unknown) => {
@@ -45,8 +74,25 @@ export function startThread(module: URL, data: unknown, handlers: ThreadHandlers
   return {
     send: (message) => worker.postMessage(message, []),
     async end() {
+      if (options.usesAddon !== true) return void (await worker.terminate())
+      requestExit()
+      await Promise.race([whenExited, sleep(EXIT_TIMEOUT_MS, undefined, { ref: false })])
       await worker.terminate()
     },
+  }
+}
+
+/** Raises the listener limit too: an application with many embedded servers has no leak to be warned about. */
+function onProcessExit(listener: () => void): () => void {
+  const adjustLimit = (by: number): void => {
+    const limit = process.getMaxListeners()
+    if (limit > 0) process.setMaxListeners(Math.max(1, limit + by))
+  }
+  adjustLimit(1)
+  process.on('exit', listener)
+  return () => {
+    process.off('exit', listener)
+    adjustLimit(-1)
   }
 }
 
@@ -62,9 +108,16 @@ export function insideThread():
   | undefined {
   const port = parentPort
   if (isMainThread || port === null) return undefined
+  const { data, exitPort, exited } = workerData as WorkerData
+  process.on('exit', () => {
+    Atomics.store(exited, 0, 1)
+    Atomics.notify(exited, 0)
+  })
+  // In a worker, `process.exit` ends only that thread.
+  exitPort.on('message', () => process.exit()).unref()
   port.postMessage(BEGUN)
   return {
-    data: workerData as unknown,
+    data,
     send: (message) => port.postMessage(message),
     onMessage: (heard) => void port.on('message', heard),
     close: () => port.close(),
