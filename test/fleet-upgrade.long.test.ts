@@ -11,18 +11,16 @@ import { startFleet } from './fleet.testkit.ts'
 import { buildOlder, missing, RELEASES } from './older.testkit.ts'
 import { serverProcesses } from './processes.testkit.ts'
 
-const INSTANCES = ['old-1', 'old-2', 'new-1', 'new-2']
-
 /** Servers of the first of these do not hand out jobs yet. */
-const OLDER = RELEASES.slice(-2)
+const OLDER = RELEASES.slice(1)
+const INSTANCES = [...OLDER.map((_, i) => `old-${i + 1}`), 'new-1', 'new-2']
 
 test(
   `instances with clients of ${OLDER.map(({ version }) => version).join(', ')} and of this version share a queue while the cluster is upgraded`,
   { skip: OLDER.map(({ commit }) => missing(commit)).find(Boolean) ?? false },
   async (t) => {
     const builds = OLDER.map(({ commit }) => buildOlder(commit))
-    t.after(() => builds.forEach(({ remove }) => remove()))
-    const program = builds[0]?.program ?? ''
+    const program = builds[0] ?? ''
     const servers = await serverProcesses(3)
     t.after(() => servers.close())
     for (const i of servers.lives.keys()) servers.start(i, { program })
@@ -35,7 +33,7 @@ test(
     t.after(() => fleet.close())
     const start = (name: string): void => {
       const older = name.startsWith('old') ? builds[Number(name.at(-1)) - 1] : undefined
-      fleet.start(name, older && pathToFileURL(join(dirname(older.program), '..', 'index.js')).href)
+      fleet.start(name, older && pathToFileURL(join(dirname(older), '..', 'index.js')).href)
     }
     for (const name of INSTANCES) start(name)
     await fleet.worked(INSTANCES, 3)

@@ -82,12 +82,29 @@ async function writeFiles(client: Client, round: string, endpoint: string, key: 
     assert.equal((await s3('PUT', `/photos/${name}-${round.replaceAll(' ', '-')}`, { body })).status, 200)
 }
 
+const RULES =
+  '<LifecycleConfiguration><Rule><ID>drafts</ID><Status>Enabled</Status><Filter><Prefix>drafts/</Prefix></Filter>' +
+  '<Expiration><Days>90</Days></Expiration></Rule></LifecycleConfiguration>'
+const VERSIONS = [FILES.large, FILES.small]
+
+/** Writes what came with 0.4.0: a lifecycle rule, and two versions of an object under a delete marker. */
+async function writeVersions(client: Client, round: string, endpoint: string, key: AccessKey): Promise<void> {
+  const s3 = s3Client(endpoint, key)
+  const bucket = round.replaceAll(' ', '-')
+  await client.buckets.create(bucket)
+  const versioning = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'
+  assert.equal((await s3('PUT', `/${bucket}?versioning`, { body: versioning })).status, 200)
+  assert.equal((await s3('PUT', `/${bucket}?lifecycle`, { body: RULES })).status, 200)
+  for (const body of VERSIONS) assert.equal((await s3('PUT', `/${bucket}/report`, { body })).status, 200)
+  assert.equal((await s3('DELETE', `/${bucket}/report`)).status, 204)
+}
+
 async function make(release: Release): Promise<void> {
   const older = buildOlder(release.commit)
   const servers = await serverProcesses(1)
   const client = Skein.connect({ endpoints: servers.endpoints })
   const start = async (): Promise<void> => {
-    servers.start(0, { program: older.program })
+    servers.start(0, { program: older })
     await servers.healthy(0)
   }
   await start()
@@ -96,31 +113,34 @@ async function make(release: Release): Promise<void> {
     await write(client, round)
     if (release.knowsSpaces) await writeSpaces(client, round)
     if (key !== undefined) await writeFiles(client, round, servers.endpoints[0] ?? '', key)
+    if (key !== undefined && release.knowsVersions) await writeVersions(client, round, servers.endpoints[0] ?? '', key)
   }
   await writeAll('in the engine')
   await servers.stop(0)
   await start()
   await writeAll('in the log')
   const files: Record<string, string> = {}
+  const keep = (name: string): void => {
+    const root = join(servers.directory, name)
+    if (statSync(root).isFile()) files[name] = readFileSync(root, 'base64')
+    else if (statSync(root).isDirectory())
+      for (const child of readdirSync(root)) if (child !== 'server.log') keep(`${name}/${child}`)
+  }
   const backup = (name: string, ...options: readonly string[]): void => {
     const file = join(servers.directory, name)
-    execFileSync(process.execPath, [older.program, 'backup', file, ...options, '--endpoints', servers.endpoints.join()])
-    files[name] = readFileSync(file, 'base64')
+    execFileSync(process.execPath, [older, 'backup', file, ...options, '--endpoints', servers.endpoints.join()])
+    keep(name)
   }
   backup('backup')
   if (release.knowsSpaces) for (const space of ['orders', 'carts']) backup(space, '--space', space)
   if (release.knowsFiles) for (const space of ['visitors', 'jobs']) backup(space, '--space', space)
+  if (release.knowsVersions) backup('everything', '--all-spaces', '--files')
   if (key !== undefined) files[KEY_FILE] = Buffer.from(JSON.stringify(key)).toString('base64')
   await servers.kill(0)
   client.close()
-  const root = join(servers.directory, 'S1')
-  for (const path of readdirSync(root, { recursive: true, encoding: 'utf8' })) {
-    if (statSync(join(root, path)).isFile() && path !== 'server.log')
-      files[`S1/${path}`] = readFileSync(join(root, path), 'base64')
-  }
+  keep('S1')
   writeFileSync(fileOf(release), brotliCompressSync(JSON.stringify(files)))
   await servers.close()
-  older.remove()
 }
 
 for (const release of RELEASES) if (process.env['SKEIN_MAKE_OLDER_DATA'] === release.version) await make(release)
@@ -191,14 +211,29 @@ async function assertValues(client: Client): Promise<void> {
   assert.deepEqual(await carts.set('books').values(), ['in the engine', 'in the log'])
 }
 
+const ROUNDS = ['in-the-engine', 'in-the-log']
+const accessKeyIn = (directory: string) => JSON.parse(readFileSync(join(directory, KEY_FILE), 'utf8')) as AccessKey
+
+async function assertVersions(endpoint: string, key: AccessKey): Promise<void> {
+  const s3 = s3Client(endpoint, key)
+  for (const bucket of ROUNDS) {
+    assert.equal((await s3('GET', `/${bucket}/report`)).fields['x-amz-delete-marker'], 'true')
+    const listing = (await s3('GET', `/${bucket}?versions`)).bytes.toString()
+    const ids = Array.from(listing.matchAll(/<Version>.*?<VersionId>(.*?)</g), ([, id]) => id).toReversed()
+    assert.equal(ids.length, VERSIONS.length)
+    for (const [i, body] of VERSIONS.entries())
+      assert.ok((await s3('GET', `/${bucket}/report?versionId=${ids[i]}`)).bytes.equals(body), `${bucket} ${i}`)
+  }
+}
+
 /** Reads the files with the access key of that time, whose secret is computed from the cluster key. */
 async function assertFiles(client: Client, endpoint: string, directory: string): Promise<void> {
   assert.deepEqual(
-    (await client.buckets.list()).map(({ name }) => name),
+    (await client.buckets.list()).map(({ name }) => name).filter((name) => !ROUNDS.includes(name)),
     ['photos'],
   )
-  const s3 = s3Client(endpoint, JSON.parse(readFileSync(join(directory, KEY_FILE), 'utf8')) as AccessKey)
-  for (const round of ['in-the-engine', 'in-the-log'])
+  const s3 = s3Client(endpoint, accessKeyIn(directory))
+  for (const round of ROUNDS)
     for (const [name, body] of Object.entries(FILES)) {
       const { status, bytes } = await s3('GET', `/photos/${name}-${round}`)
       assert.equal(status, 200)
@@ -237,7 +272,7 @@ async function open(options: StartOptions): Promise<EmbeddedServer> {
 }
 
 for (const release of RELEASES) {
-  const { version, knowsSpaces, knowsFiles } = release
+  const { version, knowsSpaces, knowsFiles, knowsVersions } = release
   test(`a data directory of ${version} is opened, and every entry of its log is understood`, async (t) => {
     const { directory, options } = await unpack(t, release)
     const first = await open(options)
@@ -253,6 +288,11 @@ for (const release of RELEASES) {
       await assertWide(first.client)
       await assertJobs(first.client)
     }
+    if (knowsVersions) {
+      await assertVersions(options.listen, accessKeyIn(directory))
+      const rules = await s3Client(options.listen, accessKeyIn(directory))('GET', '/in-the-log?lifecycle')
+      assert.match(rules.bytes.toString(), /<Prefix>drafts\/<\/Prefix>.*<Days>90</)
+    }
     await first.stop()
     // Without the engine, the server applies the whole log once more. Available spaces keep no log for that.
     rmSync(join(options.dataDirectory, 'engine'), { recursive: true })
@@ -263,6 +303,7 @@ for (const release of RELEASES) {
       await assertFiles(second.client, options.listen, directory)
       await assertWide(second.client)
     }
+    if (knowsVersions) await assertVersions(options.listen, accessKeyIn(directory))
     await second.stop()
   })
 
@@ -296,5 +337,28 @@ for (const release of RELEASES) {
     if (!knowsFiles) return
     await assertWide(server.client)
     await assertJobs(server.client)
+  })
+
+  if (!knowsVersions) continue
+  test(`a backup of ${version} with objects and their versions is restored`, async (t) => {
+    const { directory, options } = await unpack(t, release)
+    const { client } = await open({ ...options, dataDirectory: join(directory, 'restored') })
+    const what = [
+      'restore',
+      join(directory, 'everything'),
+      '--all-spaces',
+      '--copies',
+      '1',
+      '--endpoints',
+      options.listen,
+    ]
+    await promisify(execFile)(process.execPath, [CLI, ...what])
+    const key = await client.accessKeys.create()
+    writeFileSync(join(directory, KEY_FILE), JSON.stringify(key))
+    await assertFiles(client, options.listen, directory)
+    await assertVersions(options.listen, key)
+    await assertValues(client)
+    await assertWide(client)
+    await assertJobs(client)
   })
 }

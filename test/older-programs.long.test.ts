@@ -174,8 +174,7 @@ async function usesSpaces(
 for (const release of RELEASES) {
   const { version, commit, knowsSpaces, knowsFiles: knowsWide }: Release = release
   test(`the commands of ${version} work with servers of today`, { skip: missing(commit) }, async (t) => {
-    const { program: older, remove } = buildOlder(commit)
-    t.after(remove)
+    const older = buildOlder(commit)
     const { servers, client } = await startToday(t, 3)
     const to = ['--endpoints', servers.endpoints.join()]
     await fill(client)

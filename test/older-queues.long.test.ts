@@ -72,8 +72,7 @@ async function sharesTicks(today: Client, older: Client): Promise<void> {
 
 for (const { version, commit } of RELEASES)
   test(`workers of ${version} share queues with those of today`, { skip: missing(commit) }, async (t) => {
-    const { program, remove } = buildOlder(commit)
-    t.after(remove)
+    const program = buildOlder(commit)
     const library = (await import(pathToFileURL(join(dirname(program), '..', 'index.js')).href)) as Older
     const cluster = await startCluster(1)
     t.after(() => cluster.close())

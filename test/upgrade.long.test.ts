@@ -54,8 +54,7 @@ type Cluster = {
 }
 
 async function startOlder(t: TestContext, release: Release): Promise<Cluster> {
-  const { program: older, remove } = buildOlder(release.commit)
-  t.after(remove)
+  const older = buildOlder(release.commit)
   const servers = await serverProcesses(SERVERS.length)
   for (const i of SERVERS) servers.start(i, { program: older })
   const client = Skein.connect({ endpoints: servers.endpoints.slice(0, 1), timeoutMs: 60_000 })
