@@ -79,3 +79,6 @@ export interface Disk {
    */
   lock(path: string, done: Done<DirectoryLock>): void
 }
+
+/** `mkfs` creates this directory at the root of a new volume, which still counts as empty. */
+export const LOST_AND_FOUND = 'lost+found'

@@ -26,7 +26,7 @@ export { addressOfUrl, addressProblem, formatAddress, isHostName, isLoopback, pa
 export type { Clock, Timer } from './clock.ts'
 export type { Diagnostics, LogFields, LogLevel } from './diagnostics.ts'
 export type { DirectoryLock, Disk, DiskFile } from './disk.ts'
-export { SECTOR_BYTES } from './disk.ts'
+export { LOST_AND_FOUND, SECTOR_BYTES } from './disk.ts'
 export type {
   Address,
   CertificateRules,

@@ -1,5 +1,5 @@
 /** `skein backup`. A backup gets its name only once it is complete, checked and on disk. */
-import { closeSync, fsyncSync, lstatSync, mkdirSync, openSync, renameSync, rmSync, writeSync } from 'node:fs'
+import { closeSync, fsyncSync, lstatSync, mkdirSync, openSync, renameSync, writeSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { SpaceSource } from '../../backup/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -13,6 +13,7 @@ import { EXIT, exitCodeOf, refuse, usage } from '../exit.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
+import { temporaryAt } from '../temporary.ts'
 import { unwritable } from '../unwritable.ts'
 
 export const BACKUP_OPTIONS: OptionSpecs = {
@@ -87,7 +88,7 @@ function refuseToReplace(file: string, parsed: Parsed): void {
 async function save(source: SpaceSource, file: string, parsed: Parsed, output: Output): Promise<number> {
   const least = await source.least()
   const path = resolve(file)
-  const unfinished = `${path}.unfinished`
+  const { path: unfinished, remove } = temporaryAt(`${path}.unfinished`)
   try {
     const { summary, etcd } = await receiveSince(least, source, path, unfinished)
     if (isForEtcd(parsed) && etcd === undefined)
@@ -105,9 +106,8 @@ async function save(source: SpaceSource, file: string, parsed: Parsed, output: O
     syncDirectory(dirname(path))
     if (etcd !== undefined) return tellEtcd(output, file, 'written for etcd', etcd)
     return tell(output, file, summary as BackupSummary, 'written')
-  } catch (error) {
-    rmSync(unfinished, { force: true })
-    throw error
+  } finally {
+    remove()
   }
 }
 

@@ -4,6 +4,7 @@ import type { Dirent } from 'node:fs'
 import { link, mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Place, Stored } from '../../backup/index.ts'
+import { temporaryAt } from '../temporary.ts'
 import { unwritable } from '../unwritable.ts'
 
 /** Matches files that are being written, or that a crash has left. */
@@ -16,7 +17,7 @@ export function openDirectory(root: string, give: typeof link = link): Place {
     get: (name) => readFile(pathOf(name)).catch(unlessMissing),
     async put(name, bytes, only, limit) {
       const path = pathOf(name)
-      const unfinished = `${path}.${randomBytes(8).toString('hex')}.new`
+      const { path: unfinished, remove } = temporaryAt(`${path}.${randomBytes(8).toString('hex')}.new`)
       try {
         await mkdir(dirname(path), { recursive: true })
         await writeDurably(unfinished, bytes)
@@ -28,7 +29,7 @@ export function openDirectory(root: string, give: typeof link = link): Place {
       } catch (error) {
         return unwritable(path, error)
       } finally {
-        await rm(unfinished, { force: true })
+        remove()
       }
     },
     list: (prefix) => filesBelow(root, prefix.replace(/\/$/, '')),

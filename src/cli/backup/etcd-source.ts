@@ -4,8 +4,7 @@
  * any backup.
  */
 import { createHash } from 'node:crypto'
-import { closeSync, existsSync, fstatSync, mkdtempSync, openSync, readSync, rmSync, statSync, writeSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { closeSync, existsSync, fstatSync, openSync, readSync, statSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { failure, SkeinError } from '../../base/index.ts'
@@ -15,6 +14,7 @@ import type { BoltSource } from '../../wire/index.ts'
 import { decodeEtcdLease, etcdNumber, isBolt, openBolt } from '../../wire/index.ts'
 import { nodeSums } from '../../world/node/index.ts'
 import { refuse } from '../exit.ts'
+import { withTemporaryDirectory } from '../temporary.ts'
 import { unwritable } from '../unwritable.ts'
 import { createDiskSorter } from './disk-sorter.ts'
 import { firstMissing } from './etcd-log.ts'
@@ -42,7 +42,7 @@ export async function withBackup<T>(path: string, use: (file: string, etcd?: Fro
   try {
     const head = Buffer.alloc(HEAD_BYTES)
     if (isBolt(head.subarray(0, readSync(file, head, 0, HEAD_BYTES, 0)))) {
-      return await withDirectory(async (directory) => {
+      return await withTemporaryDirectory('skein-', async (directory) => {
         const target = join(directory, 'backup')
         const etcd = await convert(file, isDirectory ? path : undefined, target).catch((error: unknown) => {
           if (!(error instanceof SkeinError) || error.code === 'disk-full') throw error
@@ -58,27 +58,6 @@ export async function withBackup<T>(path: string, use: (file: string, etcd?: Fro
   if (isDirectory) refuse('backup-damaged', `${database} is no file of bbolt`)
   return use(path)
 }
-
-/** Calls `use` with a temporary directory, of which nothing is left, also if somebody stops the program. */
-async function withDirectory<T>(use: (directory: string) => Promise<T>): Promise<T> {
-  const directory = mkdtempSync(join(tmpdir(), 'skein-'))
-  const remove = (): void => rmSync(directory, { recursive: true, force: true })
-  const stopped = (): never => {
-    remove()
-    process.exit(STOPPED)
-  }
-  for (const signal of SIGNALS) process.once(signal, stopped)
-  try {
-    return await use(directory)
-  } finally {
-    remove()
-    for (const signal of SIGNALS) process.off(signal, stopped)
-  }
-}
-
-/** What a shell tells of a program that was ended with Ctrl-C. */
-const STOPPED = 130
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 async function convert(file: number, dataDirectory: string | undefined, target: string): Promise<FromEtcd> {
   const { size } = fstatSync(file)

@@ -1,6 +1,5 @@
 /** `skein restore` from what `skein backup TARGET --all-spaces --files` has saved. */
-import { createWriteStream, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { createWriteStream } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
@@ -14,6 +13,7 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { sizeText } from '../size.ts'
+import { temporaryDirectory } from '../temporary.ts'
 import { count, SUFFIX, withDisk } from './backup-file.ts'
 import type { OpenTarget } from './targets.ts'
 
@@ -57,7 +57,7 @@ export async function withSavedSpaces(
   which: (name: string) => boolean,
   use: (directory: string) => Promise<number>,
 ): Promise<number> {
-  const directory = mkdtempSync(join(tmpdir(), 'skein-restore-'))
+  const { path: directory, remove } = temporaryDirectory('skein-restore-')
   try {
     await withDisk(async (world) => {
       const context = { world, target: open(world) }
@@ -70,7 +70,7 @@ export async function withSavedSpaces(
     })
     return await use(directory)
   } finally {
-    rmSync(directory, { recursive: true, force: true })
+    remove()
   }
 }
 

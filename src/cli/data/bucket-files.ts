@@ -5,9 +5,8 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { createWriteStream } from 'node:fs'
-import { mkdtemp, rename, rm, stat } from 'node:fs/promises'
+import { rename, stat } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
-import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { failure, SkeinError } from '../../base/index.ts'
@@ -18,6 +17,8 @@ import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { sizeText } from '../size.ts'
+import type { Temporary } from '../temporary.ts'
+import { temporaryAt, temporaryDirectory } from '../temporary.ts'
 import type { Servers } from './ask-bucket.ts'
 import { askBucket, bytesOf, Passing, refusalOf } from './ask-bucket.ts'
 import { putFile } from './copy-files.ts'
@@ -128,7 +129,7 @@ async function saveFile(servers: Servers, text: string, to: string, output: Outp
     return EXIT.ok
   }
   const path = await pathFor(to, basename(place.key))
-  const half = join(dirname(path), `.${basename(path)}.${process.pid}.part`)
+  const { path: half, remove } = temporaryAt(join(dirname(path), `.${basename(path)}.${process.pid}.part`))
   const file = createWriteStream(half, { flags: 'wx' })
   // Without a listener, a full disk would end the process at once.
   const failed = once(file, 'error').then(([error]) => Promise.reject(error as Error))
@@ -144,8 +145,9 @@ async function saveFile(servers: Servers, text: string, to: string, output: Outp
     return EXIT.ok
   } catch (error) {
     file.destroy()
-    await rm(half, { force: true })
     throw error
+  } finally {
+    remove()
   }
 }
 
@@ -207,7 +209,7 @@ export async function storeFile(servers: Servers, from: string, text: string, ou
   const isFolder = key === '' || key.endsWith('/')
   if (isFolder && from === STANDARD) usage(`${JSON.stringify(text)} names no file: write BUCKET/KEY`)
   const place = isFolder ? `${bucket}/${key}${basename(from)}` : text
-  const { path, remove } = from === STANDARD ? await savedInput() : { path: from, remove: async () => {} }
+  const { path, remove } = from === STANDARD ? await savedInput() : { path: from, remove: () => {} }
   try {
     const stored = await putFile({ path: Buffer.from(path) }, { name: place, place }, servers)
     if (typeof stored !== 'number')
@@ -216,19 +218,18 @@ export async function storeFile(servers: Servers, from: string, text: string, ou
     else output.print(`${inOneLine(place)} has ${sizeText(stored)}.`)
     return EXIT.ok
   } finally {
-    await remove()
+    remove()
   }
 }
 
 /** A request for S3 has to say its length first. */
-async function savedInput(): Promise<{ readonly path: string; readonly remove: () => Promise<void> }> {
-  const folder = await mkdtemp(join(tmpdir(), 'skein-put-'))
-  const remove = (): Promise<void> => rm(folder, { recursive: true, force: true })
+async function savedInput(): Promise<Temporary> {
+  const { path: folder, remove } = temporaryDirectory('skein-put-')
   const path = join(folder, 'input')
   try {
     await pipeline(process.stdin, createWriteStream(path, { mode: 0o600 }))
   } catch (error) {
-    await remove()
+    remove()
     throw error
   }
   return { path, remove }

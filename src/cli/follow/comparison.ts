@@ -2,8 +2,7 @@
  * Compares a cluster with the etcd that it follows: keys and their history by the checksum that both compute, leases
  * with their times, and users and roles with their passwords. Nobody may write to the etcd meanwhile.
  */
-import { closeSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { closeSync, openSync, readSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Client } from '../../client/index.ts'
 import type { BoltFile } from '../../wire/index.ts'
@@ -11,6 +10,7 @@ import { decodeEtcdUser, openBolt } from '../../wire/index.ts'
 import { toHex } from '../../base/index.ts'
 import type { FollowState } from '../../wire/index.ts'
 import { refuse } from '../exit.ts'
+import { temporaryDirectory } from '../temporary.ts'
 import { leaseTimes } from './follower.ts'
 
 export type Side = { readonly client: Client; readonly endpoint: string }
@@ -56,7 +56,7 @@ export async function compareUsers(etcd: Side, skein: Side): Promise<number> {
 }
 
 async function usersOf({ client, endpoint }: Side): Promise<string> {
-  const directory = mkdtempSync(join(tmpdir(), 'skein-'))
+  const { path: directory, remove } = temporaryDirectory('skein-')
   const file = openSync(join(directory, 'snapshot'), 'wx+', 0o600)
   try {
     let sizeBytes = 0
@@ -69,7 +69,7 @@ async function usersOf({ client, endpoint }: Side): Promise<string> {
     return textOf(openBolt({ sizeBytes: sizeBytes - DIGEST_BYTES, read }))
   } finally {
     closeSync(file)
-    rmSync(directory, { recursive: true, force: true })
+    remove()
   }
 }
 

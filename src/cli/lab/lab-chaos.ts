@@ -9,6 +9,7 @@ import { commandName } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
 import type { Output } from '../output.ts'
+import { STOP_SIGNALS } from '../until-stopped.ts'
 import { paint } from '../output.ts'
 import { makeDirectoryFor } from '../unwritable.ts'
 
@@ -42,14 +43,14 @@ export async function labChaos(parsed: Parsed, output: Output): Promise<number> 
     directory,
     tell: (line) => output.progress(line),
   })
-  process.on('SIGINT', stop).on('SIGTERM', stop)
+  for (const signal of STOP_SIGNALS) process.on(signal, stop)
   try {
     const result = await done
     if (output.json) output.object(result)
     else print(result, output)
     return EXITS[result.verdict]
   } finally {
-    process.off('SIGINT', stop).off('SIGTERM', stop)
+    for (const signal of STOP_SIGNALS) process.off(signal, stop)
   }
 }
 

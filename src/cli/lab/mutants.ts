@@ -7,19 +7,10 @@
  * Everything else comes from the checkout's own build, with the tests.
  */
 import { spawnSync } from 'node:child_process'
-import {
-  copyFileSync,
-  cpSync,
-  existsSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { copyFileSync, cpSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { temporaryDirectory } from '../temporary.ts'
 import type { NamedTest } from './mutant-tests.ts'
 
 /** `text` must occur exactly once in `file`, whose path begins at the root of the checkout. */
@@ -83,8 +74,7 @@ export type Copy = { readonly folder: string; readonly remove: () => void }
 
 /** Copies the source, and the build with its tests if that is wanted. */
 export function openCopy(root: string, withBuild: boolean): Copy {
-  const folder = mkdtempSync(join(tmpdir(), 'skein-mutants-'))
-  const remove = (): void => rmSync(folder, { recursive: true, force: true })
+  const { path: folder, remove } = temporaryDirectory('skein-mutants-')
   try {
     const isProduct = (path: string): boolean => !/\.(test|testkit)\.ts$/.test(path)
     cpSync(join(root, 'src'), join(folder, 'src'), { recursive: true, filter: isProduct })

@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import type { Done, Result } from '../../base/index.ts'
 import { SkeinError, toHex, utf8, quote } from '../../base/index.ts'
 import type { World } from '../../world/index.ts'
+import { LOST_AND_FOUND } from '../../world/index.ts'
 import { isLockFile } from '../../world/node/index.ts'
 import { refuse } from '../exit.ts'
 
@@ -44,8 +45,8 @@ export type ClusterDirectory = ClusterFile & {
 const FILE = 'cluster.json'
 const KEY_FILE = 'cluster-key'
 const FORMAT = 1
-/** Files that an interrupted first start may have left. A new cluster can begin in a directory that has only these. */
-const OWN_NAMES: readonly string[] = [KEY_FILE, 'control.sock']
+/** What an interrupted first start or the file system may have left. A new cluster can begin in a directory that has only these. */
+const OWN_NAMES: readonly string[] = [KEY_FILE, 'control.sock', LOST_AND_FOUND]
 
 export function serverName(index: number): string {
   return `S${index + 1}`

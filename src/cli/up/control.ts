@@ -3,13 +3,13 @@
  * Unix socket in the data directory, which only its owner can open. Each request and each answer is a JSON object on
  * one line.
  */
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { rmSync, symlinkSync } from 'node:fs'
 import { createConnection, createServer } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { FailureCode } from '../../base/index.ts'
 import { failure, FAILURES, SkeinError } from '../../base/index.ts'
 import { refuse } from '../exit.ts'
+import { withTemporaryDirectory } from '../temporary.ts'
 import { commandLine } from '../name.ts'
 import type { ServerView } from './supervisor.ts'
 
@@ -144,12 +144,9 @@ function eachLine(socket: NodeJS.ReadableStream & { destroy(): void }, take: (li
 async function withShortPath<T>(directory: string, use: (path: string) => Promise<T>): Promise<T> {
   const path = join(directory, SOCKET)
   if (Buffer.byteLength(path) <= MAX_PATH_BYTES) return use(path)
-  const temporary = mkdtempSync(join(tmpdir(), 'skein-'))
-  try {
+  return withTemporaryDirectory('skein-', async (temporary) => {
     const link = join(temporary, 'd')
     symlinkSync(resolve(directory), link)
-    return await use(join(link, SOCKET))
-  } finally {
-    rmSync(temporary, { recursive: true, force: true })
-  }
+    return use(join(link, SOCKET))
+  })
 }

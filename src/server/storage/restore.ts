@@ -17,6 +17,7 @@ import { clusterLevelIn, createRestored, restoredInterval } from '../../replica/
 import type { BackupEnd, BackupHeader, BackupPair } from '../../wire/index.ts'
 import { createBackupDecoder } from '../../wire/index.ts'
 import type { DirectoryLock, Timer, World } from '../../world/index.ts'
+import { LOST_AND_FOUND } from '../../world/index.ts'
 import { HOME_GROUP, HOME_SPACE } from '../groups/home-group.ts'
 import type { BootstrapMember, Identity } from '../members/identity.ts'
 import { clusterIdOf, memberIdOf, reserveIdentity, saveIdentity } from '../members/identity.ts'
@@ -141,7 +142,7 @@ export function restoreServer(
 function refuseUsed(world: World, directory: string, done: (result: Result<void>) => void): void {
   world.disk.list(directory, (names) => {
     if (!names.ok) return done(names.error.code === 'not-found' ? ok() : names)
-    const [first] = names.value
+    const first = names.value.find((name) => name !== LOST_AND_FOUND)
     if (first === undefined) return done(ok())
     return done(err(failure('already-exists', `${directory} is not empty: it has ${first}`)))
   })
