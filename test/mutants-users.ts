@@ -146,4 +146,19 @@ export const USERS_MUTANTS: readonly Mutant[] = [
     ],
     ...found('caller', 5),
   },
+  {
+    name: 'takeover-ignores-permissions',
+    mistake: 'a cluster takes the place of an etcd although the permissions of a role have changed there',
+    edits: [
+      {
+        file: 'src/cli/follow/comparison.ts',
+        text: 'map(({ key, value }) => [toHex(key), toHex(value)])',
+        replacement: 'map(({ key }) => [toHex(key)])',
+      },
+    ],
+    test: {
+      file: 'src/cli/follow/take-over.test.ts',
+      name: 'a cluster does not take over if the permissions of a role have changed at the etcd',
+    },
+  },
 ]

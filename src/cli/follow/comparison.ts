@@ -5,9 +5,10 @@
 import { closeSync, openSync, readSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Client } from '../../client/index.ts'
+import type { HashKvResponse } from '../../messages/index.ts'
 import type { BoltFile } from '../../wire/index.ts'
 import { decodeEtcdUser, openBolt } from '../../wire/index.ts'
-import { toHex } from '../../base/index.ts'
+import { SkeinError, toHex } from '../../base/index.ts'
 import type { FollowState } from '../../wire/index.ts'
 import { refuse } from '../exit.ts'
 import { temporaryDirectory } from '../temporary.ts'
@@ -18,21 +19,37 @@ export type Side = { readonly client: Client; readonly endpoint: string }
 const DIGEST_BYTES = 32
 const SNAPSHOT_HINT = 'Begin again with a new snapshot of the etcd. Until then nothing has changed for its clients.'
 
-/** Compares the keys at a revision that both have, and returns the checksum. */
+/**
+ * Compares the keys at a revision that both have, and returns the checksum. Returns undefined if a side has moved on
+ * and compacted that revision.
+ */
 export async function compareKeys(
   etcd: Side,
   skein: Side,
   revision: number,
   { compactedRevision }: Pick<FollowState, 'compactedRevision'>,
-): Promise<number> {
-  const theirs = await etcd.client.maintenance.hashKv(etcd.endpoint, revision)
+): Promise<number | undefined> {
+  const theirs = await hashAt(etcd, revision)
+  if (theirs === undefined) return undefined
   // The checksum depends on how much history was cleared.
   if (theirs.compactRevision > compactedRevision)
     await skein.client.maintenance.follow({ type: 'compact', revision: theirs.compactRevision })
-  const ours = await skein.client.maintenance.hashKv(skein.endpoint, revision)
+  const ours = await hashAt(skein, revision)
+  if (ours === undefined) return undefined
   if (ours.hash === theirs.hash && ours.compactRevision === theirs.compactRevision) return ours.hash
   const numbers = `${theirs.hash} there and ${ours.hash} here at revision ${revision}`
   return refuse('data-corrupt', `the keys are not equal: their checksum is ${numbers}`, SNAPSHOT_HINT)
+}
+
+/** HashKV refuses the compacted revision by its number, even if it is the newest. Revision 0 means the newest. */
+async function hashAt({ client, endpoint }: Side, revision: number): Promise<HashKvResponse | undefined> {
+  try {
+    return await client.maintenance.hashKv(endpoint, revision)
+  } catch (error) {
+    if (!(error instanceof SkeinError) || error.code !== 'compacted') throw error
+    const newest = await client.maintenance.hashKv(endpoint, 0)
+    return newest.header?.revision === revision ? newest : undefined
+  }
 }
 
 /** Returns the number of leases, or undefined if they differ. One may have ended since the last look. */
@@ -42,10 +59,11 @@ export async function compareLeases(etcd: Client, { leases }: FollowState): Prom
   return theirs.join() === leases.map(nameOf).toSorted().join() ? theirs.length : undefined
 }
 
-/** Returns the number of users. Their passwords are only in snapshots, so these are compared if there are users. */
+/** Returns the number of users. Their passwords are only in snapshots, so these are compared if there are users or roles. */
 export async function compareUsers(etcd: Side, skein: Side): Promise<number> {
   const names = await Promise.all([etcd, skein].map(async ({ client }) => client.users.list()))
-  if (names.every(({ length }) => length === 0)) return 0
+  const roles = await Promise.all([etcd, skein].map(async ({ client }) => client.users.roles.list()))
+  if ([...names, ...roles].every(({ length }) => length === 0)) return 0
   const [theirs, ours] = await Promise.all([usersOf(etcd), usersOf(skein)])
   if (theirs === ours) return names[0]?.length ?? 0
   return refuse(

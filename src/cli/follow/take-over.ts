@@ -39,7 +39,7 @@ export async function takeOver(sides: Sides, etcd: Side, skein: Side, known: Fol
     // From here on the cluster takes nothing more, and it opens only if the etcd has not gone on since.
     last = await step(sides, { ...last, revision }, { phase: 'equal' })
     const { header } = await insist(sides, async () => sides.etcd.range({ key: 'x', countOnly: true }))
-    if (leases !== undefined && header?.revision === revision) {
+    if (hash !== undefined && leases !== undefined && header?.revision === revision) {
       await step(sides, last, { phase: 'open' })
       return { revision, hash, leases, users }
     }
