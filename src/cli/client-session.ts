@@ -56,7 +56,15 @@ export type CommandSession = {
   readonly options: Omit<ClientOptions, 'endpoints'>
 }
 
-export async function withSession(parsed: Parsed, use: (session: CommandSession) => Promise<number>): Promise<number> {
+/** Runs around the work of a command, once its session is open. */
+export type SessionGuard = (session: CommandSession, run: () => Promise<number>) => Promise<number>
+/** The dispatcher adds the guard, so that no command has to remember it. */
+export type GuardedParsed = Parsed & { readonly guard?: SessionGuard }
+
+export async function withSession(
+  parsed: GuardedParsed,
+  use: (session: CommandSession) => Promise<number>,
+): Promise<number> {
   const endpoints = findEndpoints(parsed)
   const timeoutMs = parsed.number('timeout-ms', 1, 3_600_000)
   const given = {
@@ -69,7 +77,7 @@ export async function withSession(parsed: Parsed, use: (session: CommandSession)
     const session = { connect, world, endpoints, options }
     await refuseOtherCluster(endpoints, () => connect({ ...options, endpoints: endpoints.addresses }))
     try {
-      return await use(session)
+      return await (parsed.guard?.(session, () => use(session)) ?? use(session))
     } catch (error) {
       if (error instanceof SkeinError && error.code === 'unreachable') return await nobodyAnswers(session, error)
       throw error

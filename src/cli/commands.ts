@@ -19,6 +19,7 @@ import { explain } from './explain.ts'
 import { FILES_COMMANDS } from './data/files-commands.ts'
 import { keygen } from './server/keygen.ts'
 import { del, DEL_OPTIONS, get, GET_OPTIONS, put, PUT_OPTIONS, txn } from './data/kv.ts'
+import { withYesOption } from './level-needs.ts'
 import { log, LOG_OPTIONS } from './data/log.ts'
 import { member, MEMBER_OPTIONS } from './cluster/member.ts'
 import { lease, LEASE_OPTIONS } from './data/lease.ts'
@@ -51,7 +52,7 @@ async function labCommands(): Promise<readonly Subcommand[]> {
   return LAB_COMMANDS
 }
 
-export const COMMANDS: readonly Command[] = [
+const TABLE: readonly Command[] = [
   {
     name: 'up',
     group: 'cluster',
@@ -585,3 +586,5 @@ export const COMMANDS: readonly Command[] = [
     },
   },
 ]
+
+export const COMMANDS: readonly Command[] = TABLE.map(withYesOption)

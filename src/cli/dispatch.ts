@@ -1,9 +1,12 @@
 /** Finds the command that a command line names, runs it, and turns errors into messages and exit codes. */
 import { nearest } from '../base/index.ts'
+import type { GuardedParsed } from './client-session.ts'
 import type { Command } from './command.ts'
 import { COMMANDS, withSubcommands } from './commands.ts'
 import { describe, describeForPrograms, EXIT, exitCodeOf, usage } from './exit.ts'
 import { helpFor, overview } from './help.ts'
+import { levelGuard, terminalConfirm } from './level-guard.ts'
+import { levelNeedOf } from './level-needs.ts'
 import { parseOptions } from './options.ts'
 import type { Output } from './output.ts'
 import { createOutput, toJson } from './output.ts'
@@ -50,7 +53,11 @@ async function run(args: readonly string[], output: Output): Promise<number> {
     print(output, helpFor(command, output))
     return EXIT.ok
   }
-  return command.run(parsed, output)
+  const need = levelNeedOf(command.name, parsed)
+  if (need === undefined) return command.run(parsed, output)
+  const confirm = parsed.flag('yes') ? undefined : terminalConfirm(output)
+  const guarded: GuardedParsed = { ...parsed, guard: levelGuard(need, output, confirm) }
+  return command.run(guarded, output)
 }
 
 /**

@@ -34,7 +34,7 @@ export function overview(output: Output): string[] {
     `Start with: ${skein} up      More: ${skein} help COMMAND`,
     `Exit codes: ${EXIT.ok} done, ${EXIT.refused} refused, ${EXIT.notFound} no such key, ${EXIT.usage} wrong usage, ${EXIT.unreachable} no server or no leader,`,
     `            ${EXIT.unknown} outcome unknown, ${EXIT.removed} removed from its cluster (server),`,
-    `            ${EXIT.withoutFiles} files not saved (backup), ${EXIT.withoutSome} not all of their content (backup), ${EXIT.internal} a bug`,
+    `            ${EXIT.withoutFiles} without files (backup, restore), ${EXIT.withoutSome} not all of their content (backup), ${EXIT.internal} a bug`,
   ]
 }
 

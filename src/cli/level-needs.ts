@@ -1,0 +1,69 @@
+/**
+ * Which command lines make a server raise the cluster feature level (`Levels.need`). level-guard.test.ts holds this
+ * table and the manual to the callers of `need`.
+ */
+import type { LeveledFunction } from '../base/index.ts'
+import { NEWEST_FUNCTION } from '../base/index.ts'
+import type { Command } from './command.ts'
+import type { Parsed } from './options.ts'
+import { flag } from './options.ts'
+
+export type LevelNeed = {
+  readonly feature: LeveledFunction
+  /** True if it depends on the data whether the level rises, and `feature` is only the highest that it may need. */
+  readonly isUncertain?: true
+}
+
+type Rule = (parsed: Parsed) => LevelNeed | undefined
+
+const byForm =
+  (features: Readonly<Record<string, LeveledFunction>>): Rule =>
+  ({ positionals: [form = ''] }) => {
+    const feature = Object.hasOwn(features, form) ? features[form] : undefined
+    return feature && { feature }
+  }
+
+const changesAuth: Rule = ({ positionals: [form = 'list'] }) =>
+  ['list', 'show', 'status'].includes(form) ? undefined : { feature: 'auth' }
+
+const RULES: Readonly<Record<string, Rule>> = {
+  space: (parsed) =>
+    byForm({
+      create: parsed.flag('wide') ? 'wide' : parsed.flag('available') ? 'available' : 'spaces',
+      delete: 'spaces',
+      resize: 'spaces',
+      move: 'spaces',
+      cut: 'cuts',
+      lead: 'zones',
+      allow: 'rights',
+      disallow: 'rights',
+    })(parsed),
+  drain: ({ positionals }) => (positionals.length > 0 ? { feature: 'spaces' } : undefined),
+  auth: changesAuth,
+  user: changesAuth,
+  role: changesAuth,
+  // `put` and `copy` need a bucket, which has ended the way back to all releases that lack their levels.
+  bucket: (parsed) =>
+    byForm({
+      create: 'files',
+      open: 'files',
+      allow: 'grants',
+      disallow: 'grants',
+      ...(parsed.positionals.length > 2 && { versions: 'kept' }),
+    })(parsed),
+  'access-key': byForm({ create: 'files' }),
+  restore: () => ({ feature: 'kept', isUncertain: true }),
+  upgrade: () => ({ feature: NEWEST_FUNCTION }),
+}
+
+export function levelNeedOf(command: string, parsed: Parsed): LevelNeed | undefined {
+  return Object.hasOwn(RULES, command) ? RULES[command]?.(parsed) : undefined
+}
+
+/** Adds `--yes` to a command that can raise the level. */
+export function withYesOption(command: Command): Command {
+  if (!Object.hasOwn(RULES, command.name)) return command
+  const help = 'do not ask before ending the way back to an older version'
+  const own = command.options['yes']?.help
+  return { ...command, options: { ...command.options, yes: flag(own === undefined ? help : `${help}; ${own}`) } }
+}
