@@ -36,6 +36,7 @@ const START: OptionNames<StartOptions> = {
   machine: true,
   cors: true,
   httpHosts: true,
+  access: true,
   console: true,
   tuning: true,
   dialOverrides: true,

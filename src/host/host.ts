@@ -103,7 +103,7 @@ export function startServer(
         return [...server.requests.metrics(), ...server.spaces.metrics(), ...metrics.list]
       },
     })
-    const http = { ...home, cors: options.cors ?? [], hosts: knownHosts(options, server.requests) }
+    const http = withHttpRules(home, options, server.requests)
     const available = createAvailableServices(world)
     // Calls that change nothing never raise the level, so this waits until the cluster has it.
     const knowsSums = (): boolean => server.requests.status().level >= LEVELS.sums
@@ -123,6 +123,7 @@ export function startServer(
     const files = hostFiles(world, options, server, { routes: services, knowsSums })
     const portOptions = {
       tls: clientTlsOf(options),
+      ignoresCommonNames: options.access?.ignoresCommonNames === true,
       grpc: LIMITS.grpc,
       maxConnections: LIMITS.maxConnections,
       maxUnreadBytes: LIMITS.maxUnreadBytes,
@@ -187,6 +188,22 @@ export function startServer(
     )
   }
   openServer(world, options, hear, opened, join)
+}
+
+function withHttpRules<Home extends Pick<Services, 'gateway'>>(
+  home: Home,
+  options: ServerOptions,
+  requests: Requests,
+): Home & Pick<Services, 'cors' | 'hosts' | 'hostWhitelist'> {
+  const { hostWhitelist, disablesGateway } = options.access ?? {}
+  const notFound: Services['gateway'] = (path) => home.gateway?.(path, undefined) && 'unknown'
+  return {
+    ...home,
+    cors: options.cors ?? [],
+    hosts: knownHosts(options, requests),
+    ...(hostWhitelist !== undefined && { hostWhitelist }),
+    ...(disablesGateway === true && { gateway: notFound }),
+  }
 }
 
 const isCutOff = ({ requests }: Server): boolean => requests.status().leader === undefined

@@ -29,7 +29,7 @@ export type SpacePortsContext = {
   readonly port: Omit<PortOptions, 'listen'>
   /** Passes each call to the space that it names. */
   readonly routes: Pick<SpaceServices, 'unary' | 'streaming'>
-  readonly http: Pick<Services, 'http' | 'isProbe' | 'gateway' | 'cors' | 'hosts'>
+  readonly http: Pick<Services, 'http' | 'isProbe' | 'gateway' | 'cors' | 'hosts' | 'hostWhitelist'>
 }
 
 export type SpacePorts = {

@@ -18,6 +18,13 @@ export function isOwnHost(host: string | undefined, hosts: () => readonly string
   return hosts().some((own) => plain(own) === asked)
 }
 
+/** etcd's `--host-whitelist`: the host, without its port, must be listed exactly. Without a list all are allowed. */
+export function isWhitelisted(host: string | undefined, whitelist: readonly string[] | undefined): boolean {
+  if (whitelist === undefined) return true
+  const [, address, name] = /^(?:\[(.*)\]|([^:]*)):\d*$/.exec(host ?? '') ?? []
+  return whitelist.includes(address ?? name ?? host ?? '')
+}
+
 /** Upper case and the dot at the end of a full name do not matter. */
 function plain(name: string): string {
   return name.toLowerCase().replace(/\.$/, '')

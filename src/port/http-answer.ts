@@ -6,7 +6,7 @@ import { answerConsole, foreignPage, refuseHost } from './console.ts'
 import { encodedFor } from './encoding.ts'
 import type { HttpOutput } from './types.ts'
 import { openGatewayCall } from './gateway-call.ts'
-import { isOwnHost } from './host-rule.ts'
+import { isOwnHost, isWhitelisted } from './host-rule.ts'
 import type { SessionContext } from './session.ts'
 import type { Services } from './types.ts'
 
@@ -28,6 +28,11 @@ const WRONG_TYPE: HttpReply = {
   status: 415,
   contentType: 'text/plain',
   body: utf8('gRPC calls have a content-type that begins with application/grpc\n'),
+}
+const NOT_WHITELISTED: HttpReply = {
+  status: 421,
+  contentType: 'text/plain; charset=utf-8',
+  body: utf8('The host of this request is not in the --host-whitelist of this server.\n'),
 }
 const ONLY_POST: HttpReply = {
   status: 405,
@@ -76,6 +81,7 @@ export function answerHttp(context: HttpContext, version: 1 | 2, request: HttpRe
 
 function findReply(context: HttpContext, version: 1 | 2, request: HttpRequest): HttpReply {
   const { services, checksHost, connection, tellRefusal } = context
+  if (!isWhitelisted(request.fields.get('host'), services.hostWhitelist)) return NOT_WHITELISTED
   const page = answerConsole(context, version, request)
   if (page !== undefined) return page
   const reply = (): HttpReply => {
@@ -98,6 +104,7 @@ function findAnswer(services: Services, version: 1 | 2, { method, path: target }
 /** Accepts requests for S3 and to the JSON gateway, and returns undefined for all others. */
 export function takeRequest(context: SessionContext, request: HttpRequest, out: HttpOutput): HttpExchange | undefined {
   const { services, commonName } = context
+  if (!isWhitelisted(request.fields.get('host'), services.hostWhitelist)) return answerAtEnd(out, NOT_WHITELISTED)
   // A signature shows that no web page has made the request by itself, so neither its host nor its origin is checked.
   if (services.objects?.isFor(request) === true) return services.objects.open(request, out)
   // A client whose certificate was refused learns the reason from the call itself, so its name is not checked here.

@@ -239,11 +239,12 @@ function begin(
   kind: Kind,
 ): ConnectionHandlers {
   const { world, shared, counters } = port
+  const namesUser = shared.demandsCertificates && port.options.ignoresCommonNames !== true
   const session: PortSession = new SESSIONS[protocol]({
     ...shared,
     connection,
     // Only a certificate that was demanded has been checked.
-    commonName: shared.demandsCertificates ? connection.tlsIdentity?.commonName : undefined,
+    commonName: namesUser ? connection.tlsIdentity?.commonName : undefined,
     services: kind.served,
     counters: counters[protocol],
     openSocket(rest) {

@@ -160,6 +160,8 @@ export type Services = {
    * plain HTTP is answered for these only, and for addresses and names that no web page can have.
    */
   readonly hosts?: () => readonly string[]
+  /** If it is given, plain HTTP is answered for these hosts only, on any address. */
+  readonly hostWhitelist?: readonly string[]
   /**
    * Returns the call that a path of the JSON gateway stands for, `unknown` if there is none, or an answer that refuses
    * a client with this common name. Returns undefined for all other paths.
@@ -185,6 +187,8 @@ export type Services = {
 export type PortOptions = {
   readonly listen: Address
   readonly tls: TlsOptions | undefined
+  /** If true, the common name of a client's certificate is not passed on as its user. */
+  readonly ignoresCommonNames?: boolean
   readonly grpc: GrpcLimits
   /**
    * The most connections of clients. As many again may be waiting to be recognised. Members' connections do not count.

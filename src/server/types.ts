@@ -118,6 +118,8 @@ export type ServerOptions = {
    * bucket before each of these names.
    */
   readonly httpHosts?: readonly string[]
+  /** Restrictions that etcd's flags can ask for. `skein etcd` sets them. */
+  readonly access?: AccessRules
   /**
    * Serves the console to everybody who reaches this server. Without it, a server that other machines reach serves the
    * console only if calls need a user or clients need certificates.
@@ -135,6 +137,15 @@ export type ServerOptions = {
   readonly witnessOf?: (space: GroupId, self: MemberId) => ReplicaObserver
   /** Replaces the connections between members. The lab loses and changes messages that way. */
   readonly createLinks?: CreateLinks
+}
+
+export type AccessRules = {
+  /** A client certificate only admits its client: its common name is not taken as a user. */
+  readonly ignoresCommonNames?: boolean
+  /** Turns the JSON gateway off. */
+  readonly disablesGateway?: boolean
+  /** HTTP requests other than gRPC are answered only if their Host header, without the port, is one of these. */
+  readonly hostWhitelist?: readonly string[]
 }
 
 /** The options of a member that runs. Its key is the one that was given or kept. */

@@ -1,95 +1,13 @@
 /**
- * Translates what etcd's server is told into options of `skein server`. Whoever replaces an etcd by Skein in a compose
- * file keeps its command and its variables. What would do harm if it were overlooked is refused, and what only tunes an
- * etcd is named in a warning.
+ * Translates etcd's flags into options of `skein server`, by their effect. A flag that controls access or data has
+ * etcd's effect or is refused. etcd-flags.long.test.ts compares that with a real etcd.
  */
-import { isLoopback, parseAddress } from '../../world/index.ts'
+import type { AccessRules } from '../../server/index.ts'
+import { isHostName, isLoopback, parseAddress } from '../../world/index.ts'
 import { usage } from '../exit.ts'
-import type { OptionSpecs } from '../options.ts'
-import { flag, option } from '../options.ts'
-
-/** Flags that are translated. */
-export const ETCD_OPTIONS: OptionSpecs = {
-  name: option('NAME', 'name of this server (default: default)'),
-  'data-dir': option('DIR', 'directory for its files (default: NAME.etcd)'),
-  'listen-client-urls': option('URL', 'address on which it listens (default http://127.0.0.1:2379)'),
-  'advertise-client-urls': option('URL,…', 'addresses at which clients reach it; the first one counts'),
-  'cert-file': option('FILE', 'use TLS, with this certificate'),
-  'key-file': option('FILE', 'private key of --cert-file'),
-  'trusted-ca-file': option('FILE', 'authority of the clients’ certificates'),
-  'client-cert-auth': flag('refuse clients without a certificate'),
-  'client-crl-file': option('FILE', 'revocation lists of the authority'),
-  'client-cert-allowed-hostname': option('HOST,…', 'accept only clients whose certificate is for one of these hosts'),
-  'client-cert-allowed-cn': option('NAME,…', 'the same for common names'),
-  'tls-min-version': option('VERSION', 'oldest version of TLS to accept: TLS1.2 or TLS1.3'),
-  'cipher-suites': option('NAME,…', 'cipher suites to allow in TLS 1.2'),
-  'quota-backend-bytes': option('N', 'largest size of the database'),
-  'auto-compaction-mode': option('MODE', 'periodic or revision'),
-  'auto-compaction-retention': option('N', 'how much history to keep'),
-  'auth-token': option('KIND', 'tokens for logins: simple or jwt,…'),
-  'auth-token-ttl': option('N', 'seconds after which an unused login ends'),
-  'bcrypt-cost': option('N', 'cost of hashing a password'),
-  cors: option('ORIGIN,…', 'web pages of these origins may call this server'),
-  'host-whitelist': option('NAME,…', 'further names by which it may be asked'),
-  'log-level': option('LEVEL', 'debug, info, warn or error'),
-  'initial-cluster': option('NAME=URL', 'may name this server only'),
-  'initial-cluster-token': option('TEXT', 'tells this cluster from others'),
-}
-
-/** These go on under another name, and all that are not named here under their own. */
-const NAMES: Readonly<Record<string, string>> = {
-  'cert-file': 'tls-cert',
-  'key-file': 'tls-key',
-  'trusted-ca-file': 'tls-ca',
-  'client-crl-file': 'tls-crl',
-  'quota-backend-bytes': 'quota-bytes',
-  'host-whitelist': 'http-host',
-  'initial-cluster-token': 'cluster-token',
-}
-/** These are looked at one by one. */
-const APART: readonly string[] = [
-  'name',
-  'data-dir',
-  'listen-client-urls',
-  'advertise-client-urls',
-  'log-level',
-  'initial-cluster',
-]
-
-/** Flags that say what a server alone need not know, or that tune parts which only an etcd has. */
-const WITHOUT_MEANING: ReadonlySet<string> = new Set(
-  `listen-peer-urls initial-advertise-peer-urls initial-cluster-state initial-election-tick-advance heartbeat-interval election-timeout
-  snapshot-count max-snapshots max-wals wal-dir backend-batch-interval backend-batch-limit backend-bbolt-freelist-type max-txn-ops
-  max-request-bytes max-concurrent-streams grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout socket-reuse-port
-  socket-reuse-address raft-read-timeout raft-write-timeout strict-reconfig-check pre-vote enable-v2 v2-deprecation enable-grpc-gateway
-  enable-pprof metrics listen-metrics-urls listen-client-http-urls logger log-outputs log-format log-package-levels log-rotation-config-json
-  enable-log-rotation debug feature-gates bootstrap-defrag-threshold-megabytes compaction-batch-limit compaction-sleep-interval
-  corrupt-check-time compact-hash-check-time watch-progress-notify-interval warning-apply-duration warning-unary-request-duration
-  downgrade-check-time max-learners memory-mlock snapshot-catchup-entries peer-cert-file peer-key-file peer-client-cert-auth
-  peer-trusted-ca-file peer-cert-allowed-cn peer-cert-allowed-hostname peer-crl-file peer-auto-tls self-signed-cert-validity`.split(
-    /\s+/,
-  ),
-)
-/** An etcd with one of these would do something else than a server alone. Left at `usual` they say nothing. */
-const REFUSED: Readonly<Record<string, { readonly usual: string; readonly why: string }>> = {
-  'config-file': { usual: '', why: 'give its settings as flags or variables' },
-  discovery: { usual: '', why: 'a server alone looks for no others' },
-  'discovery-srv': { usual: '', why: 'a server alone looks for no others' },
-  'discovery-endpoints': { usual: '', why: 'a server alone looks for no others' },
-  proxy: { usual: 'off', why: 'name the servers to the clients' },
-  'force-new-cluster': { usual: 'false', why: 'skein restore makes a new cluster from a backup' },
-  'auto-tls': { usual: 'false', why: 'give a certificate: --cert-file and --key-file' },
-  // Bitnami's image makes a user of this. Without it everybody could read and write.
-  'root-password': { usual: '', why: 'begin without it, then: skein user add root, skein auth enable' },
-}
-const BOOLEAN: ReadonlySet<string> = new Set(
-  `client-cert-auth initial-election-tick-advance socket-reuse-port socket-reuse-address strict-reconfig-check pre-vote enable-v2
-  enable-grpc-gateway enable-pprof enable-log-rotation debug memory-mlock peer-client-cert-auth peer-auto-tls force-new-cluster auto-tls`.split(
-    /\s+/,
-  ),
-)
-const isBoolean = (name: string): boolean =>
-  BOOLEAN.has(name) || /^experimental-(?:enable|initial|peer|txn|memory|stop)-/.test(name)
+import type { Settings, Variables } from './etcd-settings.ts'
+import { readSettings } from './etcd-settings.ts'
+import { goDurationMs, goInt } from './go-syntax.ts'
 
 export type Translated = {
   readonly name: string
@@ -98,58 +16,32 @@ export type Translated = {
   readonly address: string
   /** The words after `skein server`. */
   readonly words: readonly string[]
+  /** What `skein server` has no options for. */
+  readonly access: AccessRules
+  readonly settings: Settings
   readonly warnings: readonly string[]
 }
 
-/** Reads etcd's flags, which may begin with one dash or two. A flag counts more than its variable, as in etcd. */
-function settingsOf(
-  words: readonly string[],
-  variables: Readonly<Record<string, string | undefined>>,
-): { readonly settings: ReadonlyMap<string, string>; readonly unknown: readonly string[] } {
-  const settings = new Map<string, string>()
-  const unknown: string[] = []
-  for (const [variable, value] of Object.entries(variables)) {
-    if (!variable.startsWith('ETCD_') || value === undefined || value === '') continue
-    const name = variable.slice('ETCD_'.length).toLowerCase().replaceAll('_', '-')
-    // etcd goes on as well if it does not know a variable, because others may have set it for a program of their own.
-    if (isKnown(name)) settings.set(name, value)
-    else unknown.push(variable)
-  }
-  for (let i = 0; i < words.length; i++) {
-    const [, name, inline] = /^--?([a-z][a-z0-9-]*)(?:=([^]*))?$/.exec(words[i] as string) ?? []
-    if (name === undefined) usage(`skein etcd takes the flags of etcd, not ${JSON.stringify(words[i])}`)
-    if (!isKnown(name)) usage(`etcd has no flag --${name} that skein etcd knows`)
-    const value = inline ?? (isBoolean(name) ? 'true' : words[++i])
-    if (value === undefined) usage(`--${name} needs a value`)
-    settings.set(name, value)
-  }
-  return { settings, unknown }
-}
+type Values = Settings['values']
 
-const isKnown = (name: string): boolean =>
-  name in ETCD_OPTIONS || name in REFUSED || WITHOUT_MEANING.has(name) || name.startsWith('experimental-')
+/** To etcd an empty string means that the flag is not set. */
+const textOf = (values: Values, flag: string): string | undefined => values.get(flag) || undefined
+const word = (option: string, value: string | bigint | undefined): readonly string[] =>
+  value === undefined ? [] : [`--${option}=${value}`]
+const invalid = (values: Values, flag: string, expected: string): never =>
+  usage(`--${flag} must be ${expected}, not ${JSON.stringify(values.get(flag))}`)
 
-export function translate(
-  words: readonly string[],
-  variables: Readonly<Record<string, string | undefined>>,
-): Translated {
-  const { settings, unknown } = settingsOf(words, variables)
-  for (const [name, { usual, why }] of Object.entries(REFUSED)) {
-    const value = settings.get(name)
-    if (value !== undefined && value !== usual) usage(`skein etcd cannot do what --${name} asks for: ${why}`)
-  }
-  const name = settings.get('name') ?? 'default'
-  const members = settings.get('initial-cluster')?.split(',') ?? []
-  if (members.length > 1)
-    usage('skein etcd runs one server alone, but --initial-cluster names several: see skein help server')
-  const { listen, address } = addressesOf(settings)
-  const level = settings.get('log-level') ?? 'info'
-  const dataDirectory = settings.get('data-dir') ?? `${name}.etcd`
-  const options = [...settings]
-    .filter(([flag]) => flag in ETCD_OPTIONS && !APART.includes(flag))
-    .flatMap(([flag, value]) => translateOne(flag, value))
-  const idle = [...settings.keys()].filter((flag) => !(flag in ETCD_OPTIONS) && !(flag in REFUSED))
-  const isOpen = !isLoopback(listen) && !settings.has('cert-file')
+export function translate(words: readonly string[], variables: Variables): Translated {
+  const settings = readSettings(words, variables)
+  const { values } = settings
+  checkCluster(values)
+  const name = values.get('name') ?? 'default'
+  const dataDirectory = textOf(values, 'data-dir') ?? `${name}.etcd`
+  const hasTls = textOf(values, 'cert-file') !== undefined
+  const { listen, address } = addressesOf(values, hasTls)
+  const level = values.get('log-level') ?? 'info'
+  const isOpen = !isLoopback(listen) && !hasTls
+  const hosts = hostWhitelistOf(values)
   return {
     name,
     dataDirectory,
@@ -162,38 +54,141 @@ export function translate(
       '--log-to=stderr',
       `--log-level=${/panic|fatal/.test(level) ? 'error' : level}`,
       ...(isOpen ? ['--insecure'] : []),
-      ...options,
+      ...word('cluster-token', textOf(values, 'initial-cluster-token')),
+      ...tlsWords(values, hasTls),
+      ...word('cors', corsOf(values)),
+      ...word('http-host', hosts?.filter(isHostName).join(',') || undefined),
+      ...authWords(values),
+      ...word('auto-compaction-mode', values.get('auto-compaction-mode')),
+      ...word('auto-compaction-retention', retentionOf(values)),
+      ...quotaWords(values),
     ],
+    access: {
+      ignoresCommonNames: values.get('client-cert-auth') !== 'true',
+      disablesGateway: values.get('enable-grpc-gateway') === 'false',
+      ...(hosts !== undefined && !hasTls && { hostWhitelist: hosts }),
+    },
+    settings,
     warnings: [
-      ...(idle.length > 0 ? [`without a meaning here: ${idle.map((flag) => `--${flag}`).join(', ')}`] : []),
-      ...(unknown.length > 0 ? [`etcd knows no such variable: ${unknown.join(', ')}`] : []),
+      ...settings.warnings,
+      ...(!hasTls && textOf(values, 'trusted-ca-file') !== undefined
+        ? ['--trusted-ca-file has no effect without --cert-file: clients need no certificate']
+        : []),
       ...(isOpen ? [`${listen} has no TLS, and other machines may reach it`] : []),
     ],
   }
 }
 
-function translateOne(flag: string, value: string): readonly string[] {
-  const to = `--${NAMES[flag] ?? flag}`
-  if (isBoolean(flag)) return value === 'true' || value === '1' ? [to] : []
-  // etcd's words for its own default.
-  if ((flag === 'quota-backend-bytes' && value === '0') || (flag === 'host-whitelist' && value === '*')) return []
-  if (flag === 'quota-backend-bytes' && value.startsWith('-')) return [to, '-1']
-  return [`${to}=${value}`]
+function checkCluster(values: Values): void {
+  // A member with several peer URLs is listed once for each.
+  const names = new Set(
+    values
+      .get('initial-cluster')
+      ?.split(',')
+      .map((entry) => entry.split('=', 1)[0]),
+  )
+  if (names.size > 1)
+    usage('skein etcd runs one server alone, but --initial-cluster names several: see skein help server')
+  if (!['new', 'existing'].includes(values.get('initial-cluster-state') ?? 'new'))
+    invalid(values, 'initial-cluster-state', 'new or existing')
 }
 
-function addressesOf(settings: ReadonlyMap<string, string>): { readonly listen: string; readonly address: string } {
-  const hasTls = settings.has('cert-file')
+/** A CA alone makes etcd require client certificates. Source: `ServerConfig` in etcd's `transport/listener.go`. */
+function tlsWords(values: Values, hasTls: boolean): readonly string[] {
+  const ca = hasTls ? textOf(values, 'trusted-ca-file') : undefined
+  const [hosts, commonNames] = ['client-cert-allowed-hostname', 'client-cert-allowed-cn'].map((flag) => {
+    const names = textOf(values, flag)
+    // etcd compares each name as it is. Skein would trim it, and OpenSSL takes a leading dot for any subdomain.
+    const isWidened = names?.split(',').some((one) => one !== one.trim() || one.startsWith('.'))
+    return isWidened === true ? invalid(values, flag, 'whole names with only commas between them') : names
+  })
+  if (hosts !== undefined && commonNames !== undefined)
+    usage('give either --client-cert-allowed-hostname or --client-cert-allowed-cn, not both')
+  const crl = textOf(values, 'client-crl-file')
+  const needsCa = [
+    ...(values.get('client-cert-auth') === 'true' ? ['--client-cert-auth'] : []),
+    ...word('client-crl-file', crl),
+    ...word('client-cert-allowed-hostname', hosts),
+    ...word('client-cert-allowed-cn', commonNames),
+  ]
+  if (ca === undefined && needsCa.length > 0) usage(`${needsCa[0]} needs --cert-file, --key-file and --trusted-ca-file`)
+  return [
+    ...word('tls-cert', textOf(values, 'cert-file')),
+    ...word('tls-key', textOf(values, 'key-file')),
+    ...(ca === undefined ? [] : [`--tls-ca=${ca}`, '--client-cert-auth']),
+    ...word('tls-crl', crl),
+    ...word('client-cert-allowed-hostname', hosts),
+    ...word('client-cert-allowed-cn', commonNames),
+    ...word('tls-min-version', textOf(values, 'tls-min-version')),
+    ...word('cipher-suites', values.get('cipher-suites')),
+  ]
+}
+
+function corsOf(values: Values): string | undefined {
+  const origins = values.get('cors')
+  if (origins === undefined) return undefined
+  if (origins === '' || origins === '*') return '*'
+  const isWildcard = origins.split(',').some((origin) => origin.trim() === '*')
+  return isWildcard ? invalid(values, 'cors', 'a list of origins, or * alone') : origins
+}
+
+/** Undefined if all hosts are allowed. */
+function hostWhitelistOf(values: Values): readonly string[] | undefined {
+  const hosts = textOf(values, 'host-whitelist')?.split(',')
+  if (hosts === undefined || hosts.includes('*')) return undefined
+  const isValid = hosts.every((host) => isHostName(host) || /^[\da-f]*:[\da-f.]*:[\da-f:.]*$/i.test(host))
+  return isValid ? hosts : invalid(values, 'host-whitelist', 'hosts without scheme and port, with only commas between')
+}
+
+function integerOf(values: Values, flag: string): bigint | undefined {
+  const text = values.get(flag)
+  return text === undefined ? undefined : (goInt(text) ?? invalid(values, flag, 'a whole number'))
+}
+
+function authWords(values: Values): readonly string[] {
+  const ttl = integerOf(values, 'auth-token-ttl')
+  return [
+    ...word('auth-token', values.get('auth-token')),
+    // 0 selects etcd's default, which is also Skein's.
+    ...word('auth-token-ttl', ttl === 0n ? undefined : ttl),
+    ...word('bcrypt-cost', integerOf(values, 'bcrypt-cost')),
+  ]
+}
+
+/** etcd's default keeps all history, unlike that of `skein server`. Plain numbers are always decimal here. */
+function retentionOf(values: Values): string {
+  const flag = 'auto-compaction-retention'
+  const text = textOf(values, flag) ?? '0'
+  if (/^\+?\d+$/.test(text)) return BigInt(text).toString()
+  const retentionMs = goDurationMs(text)
+  if (retentionMs === 0) return '0'
+  if (values.get('auto-compaction-mode') === 'revision') return invalid(values, flag, 'a number of revisions')
+  if (retentionMs === undefined || retentionMs < 1) return invalid(values, flag, 'a time like 10m or 1h30m, or hours')
+  return `${Math.ceil(retentionMs)}ms`
+}
+
+/** 0 selects the default, and a negative quota is none. */
+function quotaWords(values: Values): readonly string[] {
+  const bytes = integerOf(values, 'quota-backend-bytes') ?? 0n
+  if (bytes === 0n) return []
+  return bytes < 0n || bytes > Number.MAX_SAFE_INTEGER ? ['--quota-bytes', '-1'] : word('quota-bytes', bytes)
+}
+
+function addressesOf(values: Values, hasTls: boolean): { readonly listen: string; readonly address: string } {
   const read = (flag: string): readonly string[] =>
-    (settings.get(flag) ?? '')
+    (values.get(flag) ?? '')
       .split(',')
       .flatMap((url) => (url.trim() === '' ? [] : [addressOf(flag, url.trim(), hasTls)]))
-  const [listen = '127.0.0.1:2379', ...more] = read('listen-client-urls')
+  const listens = read('listen-client-urls')
+  if (listens.length === 0 && values.has('listen-client-urls'))
+    invalid(values, 'listen-client-urls', 'like http://127.0.0.1:2379')
+  const [listen = '127.0.0.1:2379', ...more] = listens
   if (more.length > 0)
     usage(
       `skein etcd listens at one address, but --listen-client-urls has several: name one, such as http://0.0.0.0:2379`,
     )
   const [address] = read('advertise-client-urls')
-  if (address === undefined && settings.has('listen-client-urls'))
+  if (address === undefined && values.has('listen-client-urls'))
     usage('--listen-client-urls needs --advertise-client-urls, as in etcd')
   return { listen, address: reachable(address ?? listen) }
 }

@@ -50,7 +50,7 @@ test('what APISIX gives to its etcd', () => {
   assert.equal(warnings[0], 'without a meaning here: --enable-v2')
 })
 
-test('flags count more than variables, and booleans take no word', () => {
+test('a flag that controls neither access nor data overrides its variable, and booleans take no word', () => {
   const variables = { ETCD_NAME: 'a', ETCD_DATA_DIR: 'x', ETCD_NONSENSE: '1', ETCD_CERT_FILE: '' }
   const { name, dataDirectory, warnings, words } = translate(
     ['-name=b', '-enable-v2', '--quota-backend-bytes=-1'],
@@ -81,6 +81,64 @@ test('what would do harm if it were overlooked is refused', () => {
   for (const [words, message] of cases) assert.throws(() => translate(words, {}), { message })
   assert.throws(() => translate([], { ETCD_ROOT_PASSWORD: 'x' }), { message: /skein auth enable/ })
   assert.equal(translate(['--force-new-cluster=false', '--proxy', 'off'], {}).warnings.length, 0)
+})
+
+test('values have Go’s syntax', () => {
+  const cases: [flag: string, word: string | RegExp][] = [
+    ['--quota-backend-bytes=0x100000', '--quota-bytes=1048576'],
+    ['--quota-backend-bytes=010000000', '--quota-bytes=2097152'],
+    ['--quota-backend-bytes=+1_000_000', '--quota-bytes=1000000'],
+    ['--quota-backend-bytes=-8GB', /must be a whole number/],
+    ['--quota-backend-bytes=08', /must be a whole number/],
+    ['--quota-backend-bytes=9223372036854775808', /must be a whole number/],
+    ['--auth-token-ttl=0300', '--auth-token-ttl=192'],
+    ['--bcrypt-cost=010', '--bcrypt-cost=8'],
+    ['--auto-compaction-retention=010', '--auto-compaction-retention=10'],
+    ['--auto-compaction-retention=', '--auto-compaction-retention=0'],
+    ['--auto-compaction-mode=revision', '--auto-compaction-retention=0'],
+    ['--auto-compaction-retention=.5h30m', '--auto-compaction-retention=3600000ms'],
+    ['--auto-compaction-retention=2000us', '--auto-compaction-retention=2ms'],
+    ['--auto-compaction-retention=1d', /must be a time/],
+    ['--auto-compaction-retention=1.5', /must be a time/],
+    ['--auto-compaction-retention=-1h', /must be a time/],
+    ['--cors=', '--cors=*'],
+    ['--cors=http://a:1,*', /or \* alone/],
+    ['--data-dir=', '--data=default.etcd'],
+    ['--client-cert-auth=', /must be true or false/],
+    ['--force-new-cluster=T', /cannot do what --force-new-cluster/],
+    ['--force-new-cluster=F', '--name=default'],
+    ['--listen-client-urls=', /must be like http:/],
+    ['--host-whitelist=a:2379', /without scheme and port/],
+    ['--initial-cluster=a=http://a:1,a=http://b:1', '--name=default'],
+    ['--constructor=1', /has no flag/],
+  ]
+  for (const [flag, expected] of cases) {
+    if (typeof expected === 'string') assert.ok(translate([flag], {}).words.includes(expected), flag)
+    else assert.throws(() => translate([flag], {}), { message: expected }, flag)
+  }
+})
+
+test('no spelling of the flags opens a door that they close', () => {
+  const tls = ['--cert-file=c', '--key-file=k']
+  const demands = (words: readonly string[], variables = {}): boolean =>
+    translate([...tls, ...words], variables).words.includes('--client-cert-auth')
+  assert.equal(demands([]), false)
+  assert.equal(demands(['--trusted-ca-file=ca', '--client-cert-auth=false']), true)
+  assert.equal(demands([], { ETCD_TRUSTED_CA_FILE: 'ca' }), true)
+  assert.equal(demands(['--experimental-compact-hash-check-enabled', '--trusted-ca-file=ca']), true)
+  assert.equal(demands(['--trusted-ca-file=ca'], { ETCD_TRUSTED_CA_FILE: 'ca' }), true)
+  const refused: [words: string[], variables: Record<string, string>, message: RegExp][] = [
+    [[], { ETCD_CLIENT_CERT_AUTH: 'True' }, /needs --cert-file, --key-file and --trusted-ca-file/],
+    [[], { ETCD_CLIENT_CERT_AUTH: 'yes' }, /ETCD_CLIENT_CERT_AUTH must be true or false/],
+    [['--trusted-ca-file='], { ETCD_TRUSTED_CA_FILE: 'ca' }, /and ETCD_TRUSTED_CA_FILE differ/],
+    [['--data-dir=a'], { ETCD_DATA_DIR: 'b' }, /and ETCD_DATA_DIR differ/],
+    [[], { ETCD_client_cert_auth: 'false' }, /write ETCD_CLIENT_CERT_AUTH/],
+    [[], { ETCD_TLS_MAX_VERSION: 'TLS1.2' }, /cannot do what --tls-max-version/],
+    [[], { ETCD_ROOT_PASSWORD_FILE: 'secret' }, /skein auth enable/],
+    [['--trusted-ca-file=ca', '--client-cert-allowed-hostname=.example.com'], {}, /whole names/],
+    [['--trusted-ca-file=ca', '--client-cert-allowed-hostname=a', '--client-cert-allowed-cn=b'], {}, /not both/],
+  ]
+  for (const [words, variables, message] of refused) assert.throws(() => demands(words, variables), { message })
 })
 
 test('it serves, keeps its data, and leaves the data of an etcd alone', async () => {

@@ -2,8 +2,8 @@
  * `skein etcd` runs one server with the flags and variables of an etcd, so that it can take the place of one in a
  * compose file.
  */
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, readdirSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { quote } from '../../base/index.ts'
 import { refuse } from '../exit.ts'
 import { commandLine } from '../name.ts'
@@ -13,25 +13,59 @@ import type { Output } from '../output.ts'
 import { translate } from './etcd-flags.ts'
 import type { Translated } from './etcd-flags.ts'
 import { runServer, SERVER_OPTIONS } from './server.ts'
+import { storedIdentity } from './stored-identity.ts'
 
 export async function runEtcd(parsed: Parsed, output: Output): Promise<number> {
   const translated = translate(parsed.positionals, process.env)
-  refuseEtcdsData(translated)
-  for (const warning of translated.warnings) output.progress(`skein etcd: ${warning}`)
-  return runServer(parseOptions('server', translated.words, SERVER_OPTIONS), output, { isAlone: true })
+  const { dataDirectory, words, access, warnings } = translated
+  if (existsSync(join(dataDirectory, 'member'))) await refuseEtcdsData(translated)
+  const identity = await storedIdentity(dataDirectory)
+  if (identity === undefined) refuseNewCluster(translated)
+  for (const warning of warnings) output.progress(`skein etcd: ${warning}`)
+  // etcd ignores --initial-cluster-token once it has data.
+  const token = identity?.token === undefined ? [] : [`--cluster-token=${identity.token}`]
+  return runServer(parseOptions('server', [...words, ...token], SERVER_OPTIONS), output, { isAlone: true, access })
 }
 
 /** The data of an etcd is never converted in its place, because then there would be no way back. */
-function refuseEtcdsData({ name, dataDirectory, address }: Translated): void {
-  if (!existsSync(join(dataDirectory, 'member'))) return
+async function refuseEtcdsData({ name, dataDirectory, address, settings }: Translated): Promise<never> {
+  const { values, fromVariables } = settings
+  // A path that begins with a dash would be taken for an option.
+  const source = dataDirectory.startsWith('-') ? resolve(dataDirectory) : dataDirectory
   // It is inside, because in a container only this directory may outlive a restart.
-  const target = join(dataDirectory, 'skein')
-  const restore = commandLine(
-    `restore ${quote(dataDirectory)} --data ${quote(target)} --name ${quote(name)} --cluster ${quote(`${name}=${address}`)}`,
-  )
-  refuse(
-    'data-mismatch',
-    `${dataDirectory} has the data of an etcd, which stays as it is`,
-    `Stop that etcd, take its data over, and start this again with --data-dir ${quote(target)}: ${restore}`,
-  )
+  const target = join(source, 'skein')
+  // A flag that differs from its variable is refused.
+  const restart = `start this again with ${fromVariables.has('data-dir') ? 'ETCD_DATA_DIR=' : '--data-dir '}${quote(target)}`
+  const message = `${dataDirectory} has the data of an etcd, which stays as it is`
+  if ((await storedIdentity(target)) !== undefined)
+    refuse('data-mismatch', message, `Its data was taken over already: ${restart}`)
+  const token = values.get('initial-cluster-token') ?? ''
+  const options = [
+    `--data ${quote(target)} --name ${quote(name)} --cluster ${quote(`${name}=${address}`)}`,
+    ...(token === '' ? [] : [`--cluster-token=${quote(token)}`]),
+  ].join(' ')
+  // Without the WAL in its usual place, a restore cannot check that the database has every write.
+  const snapshot = join(source, 'snapshot.db')
+  const hint = values.get('wal-dir')
+    ? `Save a snapshot of that etcd (etcdctl snapshot save ${quote(snapshot)}), stop it, restore the snapshot, and ${restart}: ${commandLine(`restore ${quote(snapshot)} ${options}`)}`
+    : `Stop that etcd, take its data over, and ${restart}: ${commandLine(`restore ${quote(source)} ${options}`)}`
+  return refuse('data-mismatch', message, hint)
+}
+
+/** With these flags etcd does not begin an empty cluster. A volume that is not mounted would look like lost data. */
+function refuseNewCluster({ dataDirectory, settings: { values } }: Translated): void {
+  const empty = `${dataDirectory} has no data`
+  if (values.get('initial-cluster-state') === 'existing')
+    refuse(
+      'data-mismatch',
+      `${empty}, but --initial-cluster-state is existing`,
+      'Name the directory with the data in --data-dir, or begin an empty cluster with --initial-cluster-state new.',
+    )
+  const wal = values.get('wal-dir') ?? ''
+  if (existsSync(wal) && readdirSync(wal).some((file) => file.endsWith('.wal')))
+    refuse(
+      'data-mismatch',
+      `${empty}, but --wal-dir ${wal} has the write-ahead log of an etcd`,
+      'Name the directory of that etcd in --data-dir, or leave out --wal-dir to begin an empty cluster.',
+    )
 }

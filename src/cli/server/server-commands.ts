@@ -1,7 +1,7 @@
 /** The commands that run one server in the foreground, and the one that takes the place of an etcd. */
 import type { Command } from '../command.ts'
 import { FOLLOW_OPTIONS } from '../follow/options.ts'
-import { ETCD_OPTIONS } from './etcd-flags.ts'
+import { ETCD_OPTIONS } from './etcd-settings.ts'
 import { runServer, SERVER_OPTIONS } from './server.ts'
 
 export const SERVER_COMMANDS: readonly Command[] = [
@@ -14,7 +14,7 @@ export const SERVER_COMMANDS: readonly Command[] = [
     options: SERVER_OPTIONS,
     details: [
       '--cluster begins a new cluster together with the other servers of the list. --join makes this server a member of a running cluster, in which it votes once it has caught up.',
-      'Both options only matter at the first start: afterwards, the server learns from the cluster who its members are.',
+      'Both options only matter at the first start: afterwards the data directory knows the members and the server’s own address, and they can be left out.',
       'Exits with 6 if the cluster has removed this server.',
     ],
     examples: [
@@ -31,7 +31,7 @@ export const SERVER_COMMANDS: readonly Command[] = [
     options: ETCD_OPTIONS,
     isForeign: true,
     details: [
-      'Flags begin with one dash or two, and each may also be a variable: ETCD_DATA_DIR for --data-dir. Flags that only tune an etcd are named in a warning, and unknown ones end the program.',
+      'Flags begin with one dash or two, and each may also be a variable: ETCD_DATA_DIR for --data-dir. A flag that controls access or data has etcd’s effect, or is refused. Flags that only tune an etcd are named in a warning, and unknown ones end the program.',
       'The data directory of an etcd is refused and stays as it is. The message has the command that takes its data over.',
       'For several servers, use skein server.',
     ],

@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
 import { fromHex, SkeinError, quote } from '../../base/index.ts'
-import type { BootstrapMember, ServerOptions } from '../../server/index.ts'
+import type { AccessRules, BootstrapMember, Identity, ServerOptions } from '../../server/index.ts'
 import type { Diagnostics, LogLevel } from '../../world/index.ts'
 import { isLoopback } from '../../world/index.ts'
 import { fileDiagnostics, openNodeWorld, streamDiagnostics } from '../../world/node/index.ts'
@@ -77,13 +77,17 @@ export const SERVER_OPTIONS: OptionSpecs = {
   },
 }
 
-/** A server that is known to stay `isAlone` keeps its own cluster key, also if other machines reach it. */
-type Company = { readonly isAlone?: boolean }
+/** What `skein etcd` sets besides options. */
+type Company = {
+  /** A server that is known to stay alone keeps its own cluster key, also if other machines reach it. */
+  readonly isAlone?: boolean
+  readonly access?: AccessRules
+}
 
 export async function runServer(parsed: Parsed, output: Output, company: Company = {}): Promise<number> {
   if (parsed.positionals.length > 0)
     usage(`skein server takes options only, not ${JSON.stringify(parsed.positionals[0])}`)
-  const options = serverOptions(parsed, company)
+  const options = serverOptions(await withStoredCluster(parsed), company)
   const level = parsed.text('log-level') ?? 'info'
   if (!LOG_LEVELS.includes(level))
     usage(`--log-level must be one of ${LOG_LEVELS.join(', ')}, not ${JSON.stringify(level)}`)
@@ -134,7 +138,32 @@ export function parseCluster(option: string, text: string): BootstrapMember[] {
   })
 }
 
-function serverOptions(parsed: Parsed, { isAlone = false }: Company): ServerOptions {
+/** On a restart without `--cluster` and `--join`, takes what they said from the data directory. */
+async function withStoredCluster(parsed: Parsed): Promise<Parsed> {
+  const name = parsed.text('name')
+  if (name === undefined || parsed.text('cluster') !== undefined || parsed.text('join') !== undefined) return parsed
+  const { storedIdentity } = await import('./stored-identity.ts')
+  const identity = await storedIdentity(dataDirectory(parsed, `./skein-data/${name}`))
+  if (identity === undefined) return parsed
+  const stored = restartOptions(identity, name, parsed.text('listen'))
+  return { ...parsed, text: (option) => parsed.text(option) ?? stored[option] }
+}
+
+function restartOptions(identity: Identity, name: string, listen?: string): Record<string, string | undefined> {
+  const { bootstrap, joined, peers, token } = identity
+  const address = identity.address || bootstrap.find(({ id }) => id === identity.member)?.address
+  // A server that has never had a peer may still have to draw its cluster key, which only --cluster allows.
+  if (!joined && bootstrap.length === 1 && peers.size === 0)
+    return { cluster: `${name}=${address}`, 'cluster-token': token }
+  // The addresses of --join are not contacted once the directory has an identity. As at its first start, a server that
+  // has joined advertises its --listen.
+  const join = bootstrap.map((member) => member.address).join(',') || address
+  return { join, advertise: joined && listen !== undefined && !isWildcard(listen) ? undefined : address }
+}
+
+const isWildcard = (address: string): boolean => /^(?:0\.0\.0\.0|\[::\]):/.test(address)
+
+function serverOptions(parsed: Parsed, { isAlone = false, access }: Company): ServerOptions {
   const need = (name: string, example: string): string =>
     parsed.text(name) ?? usage(`skein server needs --${name}, for instance --${name} ${example}`)
   const name = need('name', 'S1')
@@ -175,6 +204,7 @@ function serverOptions(parsed: Parsed, { isAlone = false }: Company): ServerOpti
     insecure: parsed.flag('insecure'),
     ...(cors !== undefined && { cors: cors.split(',').map((origin) => origin.trim()) }),
     ...httpHostsOf(parsed),
+    ...(access !== undefined && { access }),
     ...(parsed.flag('console') && { console: true }),
     ...(advertise !== undefined && { advertise }),
     ...(zone !== undefined && { zone }),

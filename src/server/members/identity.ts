@@ -103,6 +103,19 @@ export function lifeIdOf(cluster: ClusterId, space: GroupId): ClusterId {
   return clusterId(idOf(['skein space', cluster.toString(16), `${space}`]))
 }
 
+/** Reads the identity without changing it. The result is undefined if the directory has none. */
+export function readIdentity(
+  world: World,
+  directory: string,
+  done: (result: Result<Identity | undefined>) => void,
+): void {
+  const path = `${directory}/${FILE}`
+  world.disk.readWhole(path, MAX_FILE_BYTES, (read) => {
+    if (read.ok) return done(parse(world, read.value, path))
+    return done(read.error.code === 'not-found' ? ok(undefined) : read)
+  })
+}
+
 /**
  * Reads the identity, or makes it as `begin` says, raises the incarnation, and has it durable before `done`. Failures:
  * those of the disk and of `begin`, identity-damaged, data-newer, data-mismatch (another server, or a cluster of
@@ -115,12 +128,12 @@ export function openIdentity(
   begin: (done: (result: Result<Beginning>) => void) => void,
   done: (result: Result<Identity>) => void,
 ): void {
-  const path = `${directory}/${FILE}`
   const save = (identity: Identity): void =>
     saveIdentity(world, directory, identity, (saved) => done(saved.ok ? ok(identity) : saved))
-  world.disk.readWhole(path, MAX_FILE_BYTES, (read) => {
-    if (!read.ok && read.error.code !== 'not-found') return done(read)
-    if (!read.ok) {
+  readIdentity(world, directory, (read) => {
+    if (!read.ok) return done(read)
+    const found = read.value
+    if (found === undefined) {
       begin((begun) => {
         if (!begun.ok) return done(begun)
         const { members, ...rest } = begun.value
@@ -132,9 +145,6 @@ export function openIdentity(
       })
       return
     }
-    const parsed = parse(world, read.value, path)
-    if (!parsed.ok) return done(parsed)
-    const found = parsed.value
     const refused = refusalOf(found, wanted, directory)
     if (refused !== undefined) return done(err(refused))
     const { address } = wanted

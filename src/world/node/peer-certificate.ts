@@ -57,6 +57,9 @@ function commonNameOf(certificate: X509Certificate): string {
  * may issue certificates whose common name looks like a host.
  */
 function isFor(certificate: X509Certificate, name: string): boolean {
-  const found = isIP(name) === 0 ? certificate.checkHost(name, { subject: 'never' }) : certificate.checkIP(name)
+  const found =
+    isIP(name) === 0
+      ? certificate.checkHost(name, { subject: 'never', partialWildcards: false })
+      : certificate.checkIP(name)
   return found !== undefined
 }

@@ -1,0 +1,15 @@
+/** Reads which server a data directory belongs to, before that server starts. */
+import { SkeinError } from '../../base/index.ts'
+import type { Result } from '../../base/index.ts'
+import type { Identity } from '../../server/index.ts'
+import { readIdentity } from '../../server/index.ts'
+import { withWorld } from '../client-session.ts'
+
+/** Resolves with undefined if no server has started on the directory, and nothing was restored into it. */
+export function storedIdentity(directory: string): Promise<Identity | undefined> {
+  return withWorld(async (_connect, world) => {
+    const read = await new Promise<Result<Identity | undefined>>((done) => readIdentity(world, directory, done))
+    if (!read.ok) throw new SkeinError(read.error)
+    return read.value
+  })
+}
