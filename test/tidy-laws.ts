@@ -464,9 +464,10 @@ export const LAWS: readonly Law[] = [
         const opening = face === undefined ? undefined : /^\/\*\*[\s\S]*?\*\//.exec(face.text)?.[0]
         if (opening === undefined)
           found.push({ path, line: 1, what: face === undefined ? 'missing' : 'no doc comment' })
-        else if (!/Promises:\s[\s\S]*\(1\)/.test(opening)) found.push({ path, line: 1, what: 'no numbered Promises' })
+        else if (!/(?:Promises|Guarantees):\s[\s\S]*\(1\)/.test(opening))
+          found.push({ path, line: 1, what: 'no numbered Promises' })
         else if (!opening.includes('Never:')) found.push({ path, line: 1, what: 'no Never' })
-        else if (!/\bBegin with\b/.test(opening)) found.push({ path, line: 1, what: 'no file to begin with' })
+        else if (!/\b(?:Begin|Start) with\b/.test(opening)) found.push({ path, line: 1, what: 'no file to begin with' })
       }
       return found
     },
