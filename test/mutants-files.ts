@@ -231,6 +231,38 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     seeds: 2,
   },
   {
+    name: 'prune-lists-before-lock',
+    mistake:
+      'pruning lists the backups before it has the lock, and deletes the content of one that completes meanwhile',
+    edits: [
+      { file: 'src/backup/forget.ts', text: 'const all = await readMoments(context)', replacement: '' },
+      {
+        file: 'src/backup/forget.ts',
+        text: 'const lock = await takeLock(',
+        replacement: 'const all = await readMoments(context); const lock = await takeLock(',
+      },
+    ],
+    test: {
+      file: 'src/backup/forget.test.ts',
+      name: 'a backup that completes while pruning waits for the lock keeps its content',
+    },
+  },
+  {
+    name: 'restore-overwrites-new-object',
+    mistake: 'a restore replaces an object that was written after the restore had found its key free',
+    edits: [
+      {
+        file: 'src/s3/saving/restored-file.ts',
+        text: 'if (there !== undefined && !replaces)',
+        replacement: 'if (there !== undefined && !replaces && there.modRevision < heldSince)',
+      },
+    ],
+    test: {
+      file: 'src/backup/restore.test.ts',
+      name: 'an object that is written while it is being restored stays, with or without versioning',
+    },
+  },
+  {
     name: 'backup-reads-names-once',
     mistake: 'a backup lacks the files that were deleted while it was made',
     edits: [

@@ -8,7 +8,6 @@ import { checked, CHECK_BYTES, directoryOf, SIZES, withChecks } from '../chunks/
 import { concatBytes } from '../base/index.ts'
 import type { StoredBlob } from '../files/index.ts'
 import type { BackupContext } from './context.ts'
-import { DAMAGED, listWhole } from './damaged.ts'
 
 const CHUNKS = 'chunks'
 export type SavedChunk = {
@@ -33,22 +32,16 @@ export function chunksOf(blob: StoredBlob): readonly SavedChunk[] {
   return chunks
 }
 
-/** The chunks that are there, with their lengths. Those that a check has found damaged do not count. */
-export const wholeChunks = (context: BackupContext): Promise<Map<string, number>> => listWhole(context, `${CHUNKS}/`)
-
 const checking = ({ world: { checksum } }: Pick<BackupContext, 'world'>): Parameters<typeof checked>[0] => ({
   checksum,
   sizes: SIZES,
 })
 
-export async function putChunk(
+export const encodeChunk = (
   context: BackupContext,
-  { name, chunk }: SavedChunk,
+  { chunk }: SavedChunk,
   content: readonly Uint8Array[],
-): Promise<void> {
-  await context.target.put(name, concatBytes(withChecks(checking(context), chunk, 0, content)))
-  await context.target.delete(DAMAGED + name)
-}
+): Uint8Array => concatBytes(withChecks(checking(context), chunk, 0, content))
 
 /** Rejects with `backup-damaged` if the chunk is missing, too short, or has another checksum. */
 export async function getChunk(context: BackupContext, { name, chunk, sizeBytes }: SavedChunk): Promise<Uint8Array> {

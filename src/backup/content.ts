@@ -59,9 +59,13 @@ export function sizeIn({ name, value }: Saved): number | undefined {
 }
 
 /** Returns all blobs that have content of files. */
-export async function* blobsIn(context: BackupContext, listing: Listing): AsyncGenerator<StoredBlob> {
+export async function* blobsIn(
+  context: BackupContext,
+  listing: Listing,
+  onDamage?: OnDamage,
+): AsyncGenerator<StoredBlob> {
   for (const lists of [LISTS, NAMED_LISTS])
-    for await (const { value } of readListing(context, listing, lists)) yield* blobsOf(value)
+    for await (const { value } of readListing(context, listing, lists, onDamage)) yield* blobsOf(value)
 }
 
 export function blobsOf(list: Uint8Array): readonly StoredBlob[] {

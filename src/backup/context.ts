@@ -26,6 +26,9 @@ export const passes = (error: unknown): boolean =>
   error instanceof SkeinError &&
   (error.retryable || ['outcome-unknown', 'timed-out', 'connection-lost', 'unreachable'].includes(error.code))
 
+export const isDamage = (error: unknown): error is SkeinError =>
+  error instanceof SkeinError && error.code === 'backup-damaged'
+
 export function digestOf(world: Pick<World, 'hasher'>, bytes: Uint8Array): string {
   const hash = beginSha256(world)
   hash.update(bytes)

@@ -1,19 +1,23 @@
-/** Removes old moments, and then everything that no moment names any more. */
-import { SkeinError } from '../base/index.ts'
-import type { SavedChunk } from './chunks.ts'
-import { chunksOf, wholeChunks } from './chunks.ts'
+/** Prunes a target: deletes old backups (`retention.ts`), and then the content that no backup needs any more. */
+import { failure, SkeinError } from '../base/index.ts'
+import { chunksOf } from './chunks.ts'
 import { blobsIn } from './content.ts'
 import type { BackupContext } from './context.ts'
-import { DAMAGED } from './damaged.ts'
-import { takeLock } from './lock.ts'
-import { deleteMoment, listMoments, momentName, readMoment } from './moment.ts'
-import type { Moment } from './moment.ts'
-import { listPieces, pieceName } from './pieces.ts'
+import type { Inventory } from './inventory.ts'
+import { DAMAGED, takeInventory } from './inventory.ts'
+import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
+import type { ListedMoment } from './moment.ts'
+import { deleteMoment, noSuchMoment, readMoments } from './moment.ts'
+import { pieceName } from './pieces.ts'
+import type { FindDamage } from './retention.ts'
+import { damageFinder, expired, irreplaceable, mayDelete } from './retention.ts'
 
 export type ForgetReport = {
   readonly forgotten: readonly string[]
   readonly kept: readonly string[]
   readonly removedBytes: number
+  /** Kept backups that are too damaged to tell which content they need. No content is deleted while there are any. */
+  readonly unreadable: readonly string[]
 }
 
 export type ForgetWish = {
@@ -25,88 +29,93 @@ export type ForgetWish = {
   readonly onWait?: () => void
 }
 
-/** The newest moment that is whole always stays, however old it is, and so does the newest one with files. */
+/** Rejects if the backup that `wish.moment` names does not exist, or must stay. */
 export async function forget(context: BackupContext, wish: ForgetWish): Promise<ForgetReport> {
-  const { target } = context
   const lock = await takeLock(context, wish.owner, wish.onWait)
   try {
-    const names = await listMoments(context)
-    const stored = new Map([...(await listPieces(context)), ...(await wholeChunks(context))])
-    const old = await oldOf(context, names, wish)
-    const last = old.length > 0 ? await newestWhole(context, names, stored) : []
-    const forgotten = old.filter((name) => !last.includes(name))
-    const kept = names.filter((name) => !forgotten.includes(name))
-    // What a moment names is read before anything is removed, so a moment that cannot be read ends this without harm.
-    const needed = new Set<string>()
-    for (const name of kept)
-      for await (const one of namedBy(context, await readMoment(context, name))) needed.add(nameOf(one))
+    // Only under the lock: a backup that completes during the wait needs its content too.
+    const all = await readMoments(context)
+    const newer = all.find(({ problem }) => problem?.code === 'data-newer')
+    if (newer?.problem !== undefined) throw newer.problem
+    await removeUnfinished(context)
+    const chunks = await takeInventory(context, 'chunks/')
+    const pieces = await takeInventory(context, 'pieces/')
+    const forgotten = await choose(context, all, wish, damageFinder(context, chunks))
+    const kept = all.filter(({ name }) => !forgotten.has(name))
+    const { needed, unreadable } = await neededBy(context, kept)
     for (const name of forgotten) {
       await lock.check()
       await deleteMoment(context, name)
     }
     let removedBytes = 0
-    for (const [name, sizeBytes] of stored) {
-      if (needed.has(name)) continue
-      await lock.check()
-      await target.delete(name)
-      removedBytes += sizeBytes
-    }
-    for (const { name } of await target.list(DAMAGED))
-      if (!needed.has(name.slice(DAMAGED.length))) {
-        await lock.check()
-        await target.delete(name.slice(DAMAGED.length))
-        await target.delete(name)
-      }
-    return { forgotten, kept, removedBytes }
+    // Without any backup all content looks unused, although the manifests may just be missing from a copy of the target.
+    if (kept.length > 0 && unreadable.length === 0)
+      for (const inventory of [pieces, chunks]) removedBytes += await deleteUnused(context, lock, inventory, needed)
+    return { forgotten: Array.from(forgotten), kept: kept.map(({ name }) => name), removedBytes, unreadable }
   } finally {
     await lock.release()
   }
 }
 
-/** Returns the moments that the wish is about. */
-async function oldOf(
-  context: BackupContext,
-  names: readonly string[],
+async function choose(
+  { world }: BackupContext,
+  all: readonly ListedMoment[],
   { beforeMs = 0, moment }: ForgetWish,
-): Promise<readonly string[]> {
-  const before = momentName(beforeMs)
-  const old: string[] = []
-  for (const name of names)
-    // A name may be some seconds later than the beginning, because no two moments have the same.
-    if (name < before || name === moment || (await readMoment(context, name)).beganMs < beforeMs) old.push(name)
-  return old
+  findDamage: FindDamage,
+): Promise<ReadonlySet<string>> {
+  if (moment !== undefined) {
+    const named = all.find(({ name }) => name === moment)
+    if (named === undefined) throw noSuchMoment(moment)
+    if (await mayDelete(all, named, findDamage)) return new Set([moment])
+    throw new SkeinError({
+      ...failure(
+        'invalid-request',
+        `${moment} stays: it is the newest intact backup, or the last one that can be restored`,
+      ),
+      hint: 'Make a new backup first.',
+    })
+  }
+  const old = expired(all, beforeMs, world.clock.wallMs()).map(({ name }) => name)
+  if (old.length === 0) return new Set()
+  const staying = await irreplaceable(all, findDamage)
+  return new Set(old.filter((name) => !staying.has(name)))
 }
 
-const nameOf = (one: string | SavedChunk): string => (typeof one === 'string' ? pieceName(one) : one.name)
+type Needed = { readonly needed: ReadonlySet<string>; readonly unreadable: readonly string[] }
 
-/** Returns the newest whole moment. If it has no files, the newest one that has them follows. */
-async function newestWhole(
-  context: BackupContext,
-  names: readonly string[],
-  stored: ReadonlyMap<string, number>,
-): Promise<readonly string[]> {
-  const found: string[] = []
-  for (const name of names.toReversed()) {
-    try {
-      const moment = await readMoment(context, name)
-      if (found.length > 0 && moment.files === undefined) continue
-      let isWhole = true
-      for await (const one of namedBy(context, moment))
-        isWhole &&= typeof one === 'string' ? stored.has(nameOf(one)) : stored.get(one.name) === one.sizeBytes
-      if (isWhole) found.push(name)
-      if (isWhole && moment.files !== undefined) return found
-    } catch (error) {
-      if (!(error instanceof SkeinError) || error.code !== 'backup-damaged') throw error
+async function neededBy(context: BackupContext, kept: readonly ListedMoment[]): Promise<Needed> {
+  const needed = new Set<string>()
+  const unreadable = new Set<string>()
+  for (const { name, moment } of kept) {
+    if (moment === undefined) unreadable.add(name)
+    for (const { pieces } of moment?.spaces ?? []) for (const id of pieces) needed.add(pieceName(id))
+    for (const listing of moment?.files?.listings ?? []) {
+      for (const { id } of listing) needed.add(pieceName(id))
+      for await (const blob of blobsIn(context, listing, () => unreadable.add(name)))
+        for (const chunk of chunksOf(blob)) needed.add(chunk.name)
     }
   }
-  return found
+  return { needed, unreadable: Array.from(unreadable) }
 }
 
-/** Everything that a moment needs: the ids of pieces, and the chunks of files. */
-export async function* namedBy(context: BackupContext, { spaces, files }: Moment): AsyncGenerator<string | SavedChunk> {
-  for (const { pieces } of spaces) yield* pieces
-  for (const listing of files?.listings ?? []) {
-    for (const { id } of listing) yield id
-    for await (const blob of blobsIn(context, listing)) yield* chunksOf(blob)
+/** Resolves with the number of deleted bytes. */
+async function deleteUnused(
+  { target }: BackupContext,
+  lock: TargetLock,
+  { sizes, damaged }: Inventory,
+  needed: ReadonlySet<string>,
+): Promise<number> {
+  let removedBytes = 0
+  for (const [name, sizeBytes] of sizes) {
+    if (needed.has(name)) continue
+    await lock.check()
+    await target.delete(name)
+    removedBytes += sizeBytes
   }
+  for (const name of damaged)
+    if (!needed.has(name)) {
+      await lock.check()
+      await target.delete(DAMAGED + name)
+    }
+  return removedBytes
 }

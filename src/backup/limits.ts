@@ -17,7 +17,7 @@ export type Limit = {
 }
 
 /** Does what a `Target` does, as long as its limit lets it. */
-export interface Place {
+export interface Place extends Pick<Target, 'removeUnfinished' | 'processes'> {
   get(name: string, limit: Limit): Promise<Uint8Array | undefined>
   put(name: string, bytes: Uint8Array, only: 'new' | undefined, limit: Limit): Promise<boolean>
   list(prefix: string, limit: Limit): Promise<readonly Stored[]>
@@ -45,6 +45,8 @@ export function withLimits({ clock }: Pick<World, 'clock'>, place: Place): Targe
     })
   }
   return {
+    ...(place.removeUnfinished && { removeUnfinished: place.removeUnfinished }),
+    ...(place.processes && { processes: place.processes }),
     get: (name) => within(LONGEST_MS, (limit) => place.get(name, limit)),
     put: (name, bytes, only) =>
       within(only === 'new' ? LATEST_MS : LONGEST_MS, (limit) => place.put(name, bytes, only, limit)),

@@ -36,3 +36,33 @@ test('a command whose machine has slept learns that another one has taken over, 
     await other.release()
   })
 })
+
+test('a lock is taken over at once only if its process has provably exited', async () => {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  await simulation.runAsync(async () => {
+    for (const hasExited of [true, false]) {
+      const store = new BackupStore(simulation)
+      const local = (name: string, life: CallerLife): BackupContext => {
+        const { world, target } = machine(simulation, store, `${name}-${hasExited}`, life)
+        const processes = { self: () => name, hasExited: (other: string) => hasExited && other === 'killed' }
+        return { world, target: { ...target, processes } }
+      }
+      await takeLock(local('killed', { ...WELL, killedMs: simulation.nowMs + 1_000 }), 'killed')
+      let hasWaited = false
+      await (await takeLock(local('next', WELL), 'next', () => void (hasWaited = true))).release()
+      assert.equal(hasWaited, !hasExited)
+    }
+  })
+})
+
+test('a command that was paused before it created its lock cannot take a number that others have passed', async () => {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  await simulation.runAsync(async () => {
+    const { world, target } = machine(simulation, new BackupStore(simulation), 'server', WELL)
+    const put: typeof target.put = async (...given) => {
+      for (let run = 0; run < 3; run++) await (await takeLock({ world, target }, 'other')).release()
+      return target.put(...given)
+    }
+    await assert.rejects(takeLock({ world, target: { ...target, put } }, 'paused'), { code: 'data-in-use' })
+  })
+})

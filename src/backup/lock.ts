@@ -7,7 +7,9 @@
 import { failure, SkeinError, text, utf8 } from '../base/index.ts'
 import type { Timer } from '../world/index.ts'
 import type { BackupContext } from './context.ts'
-import { sleep, stopwatch } from './context.ts'
+import { drawName, sleep, stopwatch } from './context.ts'
+import { isContentName } from './inventory.ts'
+import { isMomentPath } from './moment.ts'
 import type { Target } from './target.ts'
 
 const LOCKS = 'lock/'
@@ -21,9 +23,19 @@ const OLD_MS = 7_200_000
 /** A look at the lock serves for so long. */
 const FRESH_MS = 5_000
 
-type Record = { readonly owner: string; readonly renewedMs: number; readonly isOver: boolean }
+type Record = {
+  readonly owner: string
+  readonly renewedMs: number
+  readonly isOver: boolean
+  readonly id: string
+  /** From `Processes.self`. */
+  readonly process: string | undefined
+}
 
 export interface TargetLock {
+  /** The name of the lock in the target, and a random text that its content includes. */
+  readonly name: string
+  readonly id: string
   /** Rejects if the lock is not held any more. Call it before each step that removes something. */
   check(): Promise<void>
   /** The same, but always looks. */
@@ -38,18 +50,28 @@ export async function takeLock(
   onWait: () => void = () => {},
 ): Promise<TargetLock> {
   const { clock } = world
+  const id = drawName(world)
   const newest = async (): Promise<number> =>
     Math.max(0, ...(await locksIn(target)).map((name) => Number(name.slice(LOCKS.length))))
   const nameOf = (number: number): string => `${LOCKS}${String(number).padStart(9, '0')}`
   const write = (number: number, isOver: boolean, only?: 'new'): Promise<boolean> => {
-    const record: Record = { owner, renewedMs: Math.floor(clock.wallMs()), isOver }
+    const record: Record = {
+      owner,
+      renewedMs: Math.floor(clock.wallMs()),
+      isOver,
+      id,
+      process: target.processes?.self(),
+    }
     return target.put(nameOf(number), utf8(JSON.stringify(record)), only)
   }
 
   const before = await newest()
   if (before > 0) await waitForEnd({ world, target }, nameOf(before), onWait)
   const number = before + 1
-  if (!(await write(number, false, 'new'))) throw inUse('another command has just begun')
+  // Nobody needs the earlier ones, and the highest number stays. They go first, so that a full disk has room for the lock of a prune.
+  for (const name of await locksIn(target)) if (name < nameOf(before)) await target.delete(name)
+  // A command that was paused since it listed the locks can create a number that others have passed and deleted.
+  if (!(await write(number, false, 'new')) || (await newest()) !== number) throw inUse('another command has just begun')
 
   let sinceRenewal = stopwatch(world)
   let sinceLook = sinceRenewal
@@ -77,9 +99,9 @@ export async function takeLock(
     })
   }
   renewLater()
-  // Nobody needs the earlier ones, and the highest number stays.
-  for (const name of await locksIn(target)) if (name < nameOf(before)) await target.delete(name)
   return {
+    name: nameOf(number),
+    id,
     confirm,
     check: async () => (sinceLook() < FRESH_MS ? undefined : confirm()),
     async release() {
@@ -90,9 +112,14 @@ export async function takeLock(
   }
 }
 
+/** Frees the space of the temporary files that killed commands have left. Call it under the lock. */
+export async function removeUnfinished({ target }: BackupContext): Promise<void> {
+  await target.removeUnfinished?.((name) => isContentName(name) || isMomentPath(name))
+}
+
 /** Leaves out files that other programs put into each directory that they show. */
 async function locksIn(target: Target): Promise<readonly string[]> {
-  return (await target.list(LOCKS)).map(({ name }) => name).filter((name) => /^\d+$/.test(name.slice(LOCKS.length)))
+  return (await target.list(LOCKS)).map(({ name }) => name).filter((name) => /^\d{9}$/.test(name.slice(LOCKS.length)))
 }
 
 /** Resolves once the lock is free, or was abandoned. */
@@ -103,11 +130,13 @@ async function waitForEnd({ world, target }: BackupContext, name: string, onWait
   const seenMs = clock.monotonicMs()
   const record = recordIn(first)
   if (record === undefined || record.isOver || clock.wallMs() - record.renewedMs > OLD_MS) return
+  const hasExited = (): boolean => record.process !== undefined && target.processes?.hasExited(record.process) === true
+  if (hasExited()) return
   onWait()
   while (clock.monotonicMs() - seenMs < ABANDONED_MS) {
     await sleep(world, RENEW_MS / 3)
     const now = await read()
-    if (recordIn(now)?.isOver === true) return
+    if (recordIn(now)?.isOver === true || hasExited()) return
     if (now !== first) throw inUse(`${record.owner} is writing there now`)
   }
 }
@@ -115,7 +144,7 @@ async function waitForEnd({ world, target }: BackupContext, name: string, onWait
 /** Half a record is as good as none: whoever wrote it has ended. */
 function recordIn(json: string): Record | undefined {
   try {
-    return JSON.parse(json) as Record
+    return (JSON.parse(json) as Record | null) ?? undefined
   } catch {
     return undefined
   }

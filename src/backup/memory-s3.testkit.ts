@@ -3,7 +3,8 @@ import { concatBytes, EMPTY, failure, SkeinError, text, utf8 } from '../base/ind
 import { percentDecoded, percentEncoded } from '../s3/index.ts'
 import { xmlOf } from '../s3/xml.ts'
 import { latin1 } from '../base/index.ts'
-import type { S3Answer, S3Bucket, S3Request } from './s3-place.ts'
+import type { S3Answer } from './s3-errors.ts'
+import type { S3Bucket, S3Request } from './s3-place.ts'
 
 export type Habits = {
   /** What the server does with `If-None-Match: *`. */

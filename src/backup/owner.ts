@@ -1,6 +1,7 @@
 /** A target belongs to one cluster. The commands of another one would remove what this one needs. */
 import { failure, SkeinError, text, utf8 } from '../base/index.ts'
 import type { BackupContext } from './context.ts'
+import { listMoments } from './moment.ts'
 
 const NAME = 'cluster'
 
@@ -18,10 +19,9 @@ export async function claimTarget({ target }: Pick<BackupContext, 'target'>, clu
   })
 }
 
-/** Rejects if there are no backups. */
-export async function ownerOfTarget({ target }: Pick<BackupContext, 'target'>): Promise<string> {
-  const bytes = await target.get(NAME)
-  if (bytes !== undefined) return text(bytes).trim()
+/** Rejects if Skein has never written there. Backups count even if the file with the cluster's id is lost. */
+export async function requireTarget(context: BackupContext): Promise<void> {
+  if ((await context.target.get(NAME)) !== undefined || (await listMoments(context)).length > 0) return
   throw new SkeinError({
     ...failure('not-found', 'there are no backups of this kind'),
     hint: 'skein backup TARGET --all-spaces --files makes them.',

@@ -5,7 +5,7 @@
 import { concatBytes, failure, SkeinError } from '../base/index.ts'
 import type { BackupContext } from './context.ts'
 import { digestOf } from './context.ts'
-import { DAMAGED, listWhole } from './damaged.ts'
+import { takeInventory } from './inventory.ts'
 
 const PIECES = 'pieces/'
 export const PIECE_BYTES = 8_388_608
@@ -18,23 +18,17 @@ export interface Pieces {
   readonly sentBytes: number
 }
 
-/** The pieces that are there. Those that a check has found damaged do not count. */
-export const listPieces = (context: BackupContext): Promise<Map<string, number>> => listWhole(context, PIECES)
-
 /** Knows which pieces are there, so it must be made under the lock. */
 export async function openPieces(context: BackupContext): Promise<Pieces> {
-  const { world, target } = context
-  const sizes = await listPieces(context)
+  const { world } = context
+  const inventory = await takeInventory(context, PIECES)
   let sentBytes = 0
   return {
     async put(bytes) {
       const id = digestOf(world, bytes)
       const name = pieceName(id)
-      // One of another length was damaged.
-      if (sizes.get(name) === bytes.length) return id
-      await target.put(name, bytes)
-      await target.delete(DAMAGED + name)
-      sizes.set(name, bytes.length)
+      if (inventory.has(name, bytes.length)) return id
+      await inventory.put(name, bytes)
       sentBytes += bytes.length
       return id
     },

@@ -1,5 +1,6 @@
 /** A bucket is as good a place for backups as a directory, whatever the habits of its server. */
 import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
 import { test } from 'node:test'
 import { utf8 } from '../base/index.ts'
 import type { Simulation } from '../lab/index.ts'
@@ -94,7 +95,8 @@ test(
 test(
   'a server that knows conditions counts as one, although it was busy or an answer was lost when that was tried',
   withBucket({}, async ({ s3, open, isWeak }) => {
-    const isTried = ({ path, fields }: S3Request): boolean => path.endsWith('/probe') && fields.has('if-none-match')
+    const isTried = ({ path, fields }: S3Request): boolean =>
+      path.endsWith('/skein-probe') && fields.has('if-none-match')
     const habits: readonly Habits[] = [
       { before: (request, count) => (isTried(request) && count % 2 === 0 ? errorOf(503, 'SlowDown') : undefined) },
       { losesAnswer: (request, count) => isTried(request) && count % 2 === 0 },
@@ -160,5 +162,57 @@ test(
     await simulation.sleep(300_000)
     assert.ok(s3.requests.length <= length + 1, 'the request that waited for its turn is the last one')
     assert.deepEqual(s3.files.get('a'), ONE)
+  }),
+)
+
+test(
+  'requests sign no content-length, and every upload has its MD5',
+  withBucket({}, async ({ s3, open }) => {
+    const target = open()
+    await target.put('a', ONE, 'new')
+    await target.put('a', ONE)
+    await Promise.all([target.get('a'), target.list(''), target.delete('a')])
+    for (const { method, fields, body } of s3.requests) {
+      assert.doesNotMatch(fields.get('authorization') ?? '', /content-length/)
+      assert.equal(fields.get('content-length'), method === 'PUT' ? String(body.length) : undefined)
+      assert.equal(
+        fields.get('content-md5'),
+        method === 'PUT' ? createHash('md5').update(body).digest('base64') : undefined,
+      )
+    }
+  }),
+)
+
+test(
+  'transient errors are retried whatever their status, and are not taken for a server without conditions',
+  withBucket({}, async ({ s3, open, isWeak }) => {
+    const statuses = { RequestTimeout: 400, BadDigest: 400, ConditionalRequestConflict: 409, InternalError: 500 }
+    for (const [code, status] of Object.entries(statuses)) {
+      const start = s3.requests.length
+      s3.habits = { before: (_, count) => ((count - start) % 2 === 1 ? errorOf(status, code) : undefined) }
+      assert.equal(await open().put(code, ONE, 'new'), true)
+    }
+    const invalid = s3.requests.length + 1
+    s3.habits = { before: (_, count) => (count === invalid ? { status: 200, body: utf8('<ListBucketR') } : undefined) }
+    assert.equal((await open().list('Bad')).length, 1)
+    s3.habits = { before: () => errorOf(400, 'ExpiredToken') }
+    await assert.rejects(open().put('a', ONE, 'new'), { code: 'permission-denied' })
+    assert.equal(isWeak(), false)
+  }),
+)
+
+test(
+  'a skewed clock is corrected, and the 404 page of a proxy is not a missing key',
+  withBucket({}, async ({ s3, open }) => {
+    const skewed = {
+      ...errorOf(403, 'RequestTimeTooSkewed'),
+      fields: new Map([['date', 'Tue, 01 Jan 2041 12:00:00 GMT']]),
+    }
+    s3.habits = {
+      before: ({ fields }) => (fields.get('x-amz-date')?.startsWith('20410101T12') === true ? undefined : skewed),
+    }
+    assert.equal(await open().put('a', ONE), true)
+    s3.habits = { before: () => ({ status: 404, body: utf8('404 page not found') }) }
+    await assert.rejects(open().get('a'), { code: 'invalid-request' })
   }),
 )

@@ -5,11 +5,21 @@
  * "Only if it is new" is the condition `If-None-Match: *`. Some servers ignore or refuse it (`untaken.ts`).
  * Source: AWS, "Amazon S3 API Reference".
  */
-import { EMPTY, equalBytes, failure, SkeinError, utf8 } from '../base/index.ts'
-import { percentEncoded, readListPage, readXml, signedFields, type Signer } from '../s3/index.ts'
+import { EMPTY, equalBytes, failure, SkeinError, toBase64, utf8 } from '../base/index.ts'
+import {
+  digestsOf,
+  type ListPage,
+  parseHttpDate,
+  percentEncoded,
+  readListPage,
+  signedFields,
+  type Signer,
+} from '../s3/index.ts'
 import type { World } from '../world/index.ts'
 import { digestOf, passes, sleep } from './context.ts'
 import type { Limit, Place } from './limits.ts'
+import type { S3Answer } from './s3-errors.ts'
+import { isNoSuchKey, isRetryable, problemIn, refusal, rejectsConditions } from './s3-errors.ts'
 import type { Stored } from './target.ts'
 import { claimSlowly } from './untaken.ts'
 
@@ -20,10 +30,9 @@ export type S3Request = {
   readonly fields: ReadonlyMap<string, string>
   readonly body: Uint8Array
 }
-export type S3Answer = { readonly status: number; readonly body: Uint8Array }
 
 export type S3Bucket = {
-  readonly world: Pick<World, 'clock' | 'hasher' | 'random'>
+  readonly world: Pick<World, 'clock' | 'checksum' | 'hasher' | 'random'>
   /** Sends a request once. Rejects with `unreachable` or `connection-lost` if no whole answer comes. */
   readonly send: (request: S3Request, signal: AbortSignal) => Promise<S3Answer>
   /** The host and port, as the requests name them. */
@@ -34,14 +43,17 @@ export type S3Bucket = {
   readonly signer: Signer
   /** Called once if the server cannot store something only if it is new. */
   readonly onWeak?: () => void
+  /** Called when a delete has only added a delete marker, because the bucket keeps versions. */
+  readonly onDeleteMarker?: (name: string) => void
 }
 
 const ATTEMPTS = 7
 /** A wrong address is told soon. */
 const FIRST_ATTEMPTS = 3
 const PAUSE_MS = 250
+const MAX_RETRY_AFTER_MS = 20_000
 /** The command puts something under this name to find out whether the server knows conditions. */
-const PROBE = 'probe'
+const PROBE = 'skein-probe'
 const ONLY_NEW: ReadonlyMap<string, string> = new Map([['if-none-match', '*']])
 
 type RequestDraft = Pick<S3Request, 'method' | 'path'> & Partial<S3Request>
@@ -52,17 +64,12 @@ export function openBucket(given: S3Bucket): Place {
   const { world, bucket, prefix } = given
   const root = `/${percentEncoded(utf8(bucket))}`
   const pathOf = (name: string): string => `${root}/${percentEncoded(utf8(prefix + name), true)}`
-  let attempts = FIRST_ATTEMPTS
-  const ask = async (asked: RequestDraft, limit: Limit): Promise<Answered> => {
-    const answer = await askOften(given, asked, attempts, limit)
-    attempts = ATTEMPTS
-    return answer
-  }
+  const ask = retrying(given)
 
   const get: Place['get'] = async (name, limit) => {
     const answer = await ask({ method: 'GET', path: pathOf(name) }, limit)
     if (answer.status === 200) return answer.body
-    if (answer.status === 404 && problemIn(answer).code !== 'NoSuchBucket') return undefined
+    if (isNoSuchKey(answer)) return undefined
     throw refusal(given, answer)
   }
   const replace = async (name: string, body: Uint8Array, limit: Limit): Promise<void> => {
@@ -73,7 +80,7 @@ export function openBucket(given: S3Bucket): Place {
   const claim = async (name: string, body: Uint8Array, limit: Limit): Promise<boolean | undefined> => {
     const answer = await ask({ method: 'PUT', path: pathOf(name), body, fields: ONLY_NEW }, limit)
     if (answer.status === 200) return true
-    if (answer.status === 501 || answer.status === 400) return undefined
+    if (rejectsConditions(answer)) return undefined
     if (answer.status !== 412) throw refusal(given, answer)
     // It may be there because of an earlier attempt whose answer was lost.
     return answer.isRepeated && equalBytes((await get(name, limit)) ?? EMPTY, body)
@@ -83,12 +90,25 @@ export function openBucket(given: S3Bucket): Place {
    * answer was lost. They are drawn, because another command may store its probe at the same time.
    */
   const knowsConditions = async (limit: Limit): Promise<boolean> => {
-    await replace(PROBE, EMPTY, limit)
-    const isKnown = (await claim(PROBE, world.random.bytes(16), limit)) === false
+    const probe = (): Promise<boolean | undefined> => claim(PROBE, world.random.bytes(16), limit)
+    // The probe of an earlier command is reused, so a versioned bucket does not collect versions of it.
+    const first = await probe()
+    const isKnown = (first === true ? await probe() : first) === false
     if (!isKnown) given.onWeak?.()
     return isKnown
   }
   let known: Promise<boolean> | undefined
+  /** ListObjectsV2 can answer 200 with invalid XML, if the server fails after it has sent the status. */
+  const listPage = async (path: string, limit: Limit): Promise<ListPage> => {
+    for (let attempt = 1; ; attempt++) {
+      const answer = await ask({ method: 'GET', path }, limit)
+      if (answer.status !== 200) throw refusal(given, answer)
+      const page = readListPage(answer.body)
+      if (page.ok) return page.value
+      if (attempt >= FIRST_ATTEMPTS) throw new SkeinError(page.error)
+      await sleep(world, PAUSE_MS * 2 ** attempt)
+    }
+  }
 
   return {
     get,
@@ -116,78 +136,66 @@ export function openBucket(given: S3Bucket): Place {
           ['prefix', prefix + start],
         ])
         const parameters = Array.from(query, ([name, value]) => `${name}=${percentEncoded(utf8(value))}`).join('&')
-        const answer = await ask({ method: 'GET', path: `${root}?${parameters}` }, limit)
-        if (answer.status !== 200) throw refusal(given, answer)
-        const page = readListPage(answer.body)
-        if (!page.ok) throw new SkeinError(page.error)
-        for (const { key, sizeBytes } of page.value.files)
+        const page = await listPage(`${root}?${parameters}`, limit)
+        if (page.next !== undefined && page.next === token)
+          throw new SkeinError(failure('protocol-error', 'the server repeats a page of its listing'))
+        for (const { key, sizeBytes } of page.files)
           if (key.startsWith(prefix + start)) found.push({ name: key.slice(prefix.length), sizeBytes })
-        token = page.value.next
+        token = page.next
       } while (token !== undefined)
       return found
     },
     async delete(name, limit) {
       const answer = await ask({ method: 'DELETE', path: pathOf(name) }, limit)
-      if (answer.status >= 300 && problemIn(answer).code !== 'NoSuchKey') throw refusal(given, answer)
+      if (answer.status >= 300 && !isNoSuchKey(answer)) throw refusal(given, answer)
+      if (answer.fields?.get('x-amz-delete-marker') === 'true') given.onDeleteMarker?.(name)
     },
   }
 }
 
-/** Sends a request again if the server is busy or cannot be reached, but never too late. */
-async function askOften(
-  { world, send, host, signer }: S3Bucket,
-  asked: RequestDraft,
-  attempts: number,
-  limit: Limit,
-): Promise<Answered> {
-  const { method, path, body = EMPTY, fields = [] } = asked
-  const payload = digestOf(world, body)
-  let isRepeated = false
-  for (let attempt = 1; ; attempt++) {
-    limit.check()
-    const given = new Map([['host', host], ['content-length', String(body.length)], ...fields])
-    const signed = signedFields({ method, path, fields: given }, signer, world.clock.wallMs(), payload)
-    try {
-      const answer = await send({ method, path, fields: signed, body }, limit.signal)
-      if (attempt >= attempts || !isBusy(answer)) return { ...answer, isRepeated }
-    } catch (error) {
-      if (attempt >= attempts || !passes(error)) throw error
+/** Returns a function that signs and sends a request, and retries it with exponential backoff, but never too late. */
+function retrying({ world, send, host, signer }: S3Bucket): (asked: RequestDraft, limit: Limit) => Promise<Answered> {
+  let attempts = FIRST_ATTEMPTS
+  /** How far the server's clock is ahead, once it has rejected a signature for that reason. */
+  let skewMs = 0
+  return async ({ method, path, body = EMPTY, fields = [] }, limit) => {
+    const payload = digestOf(world, body)
+    const toSign = new Map([['host', host], ...fields])
+    // A bucket with Object Lock requires it. Unlike the newer checksums, every server knows it.
+    if (method === 'PUT') toSign.set('content-md5', md5Of(world, body))
+    for (let attempt = 1; ; attempt++) {
+      limit.check()
+      const signed = new Map(
+        signedFields({ method, path, fields: toSign }, signer, world.clock.wallMs() + skewMs, payload),
+      )
+      // Not signed, because proxies drop or rewrite it.
+      if (method === 'PUT') signed.set('content-length', String(body.length))
+      let pauseMs = PAUSE_MS * 2 ** attempt
+      try {
+        const answer = await send({ method, path, fields: signed, body }, limit.signal)
+        const serverMs = serverTimeIfSkewed(answer)
+        if (serverMs !== undefined) skewMs = serverMs - world.clock.wallMs()
+        if (attempt >= attempts || (serverMs === undefined && !isRetryable(answer))) {
+          attempts = ATTEMPTS
+          return { ...answer, isRepeated: attempt > 1 }
+        }
+        const retryAfterMs = Number(answer.fields?.get('retry-after')) * 1_000
+        if (retryAfterMs > pauseMs) pauseMs = Math.min(retryAfterMs, MAX_RETRY_AFTER_MS)
+      } catch (error) {
+        if (attempt >= attempts || !passes(error)) throw error
+      }
+      await sleep(world, pauseMs)
     }
-    isRepeated = true
-    await sleep(world, PAUSE_MS * 2 ** attempt)
   }
 }
 
-/**
- * 409 is the answer to one of two simultaneous writes under a condition. A full disk does not get empty within seconds.
- */
-const isBusy = ({ status }: S3Answer): boolean =>
-  status === 429 || status === 409 || (status >= 500 && status !== 501 && status !== 507)
-
-type Problem = { readonly code: string; readonly message: string }
-
-function problemIn({ status, body }: S3Answer): Problem {
-  const read = readXml(body)
-  const found = (name: string): string =>
-    (read.ok ? read.value.children.find((one) => one.name === name)?.text : undefined) ?? ''
-  return { code: found('Code'), message: found('Message') || `it has answered ${status}` }
+function md5Of(world: S3Bucket['world'], body: Uint8Array): string {
+  const hash = digestsOf(world).md5()
+  hash.update(body)
+  return toBase64(hash.digest())
 }
 
-const FULL = /Quota|StorageFull|InsufficientStorage|NotEnoughSpace/
-
-/** Says what a person can do about an answer that is no success. */
-function refusal({ bucket, host }: S3Bucket, answer: S3Answer): SkeinError {
-  const { status } = answer
-  const { code, message } = problemIn(answer)
-  const where = `the bucket ${bucket} at ${host}`
-  const told = (kind: Parameters<typeof failure>[0], what: string, hint: string): SkeinError =>
-    new SkeinError({ ...failure(kind, `${what}: ${message}`), hint, retryable: false })
-  if (status === 507 || FULL.test(code))
-    return told('disk-full', `${where} is full`, 'Remove old moments with skein backup forget, or make room there.')
-  if (status === 404) return told('not-found', `there is no ${where.slice(4)}`, 'Make the bucket first.')
-  if (status === 401 || status === 403)
-    return told('permission-denied', `${where} refuses the access key`, 'See which key is used: skein help backup.')
-  if (status === 429 || status >= 500)
-    return told('unreachable', `${where} cannot do it now`, 'Begin again later: what was sent is not sent again.')
-  return told('invalid-request', `${where} refuses the request`, 'See whether bucket, region and address are right.')
+function serverTimeIfSkewed(answer: S3Answer): number | undefined {
+  if (answer.status !== 403 || problemIn(answer).code !== 'RequestTimeTooSkewed') return undefined
+  return parseHttpDate(answer.fields?.get('date') ?? '')
 }

@@ -8,22 +8,23 @@
  * newer content.
  */
 import type { Failure } from '../base/index.ts'
-import { failure, latin1, SkeinError } from '../base/index.ts'
+import { failure, latin1, SkeinError, text } from '../base/index.ts'
 import type { SavingCalls } from '../client/index.ts'
 import { newestOf } from '../mvcc/index.ts'
 import { numberedUserIn } from '../replica/index.ts'
 import type { BackupPair } from '../wire/index.ts'
 import type { SavedChunk } from './chunks.ts'
-import { chunksOf, putChunk, wholeChunks } from './chunks.ts'
-import { isSaved, blobsIn, sizeIn } from './content.ts'
+import { chunksOf, encodeChunk } from './chunks.ts'
+import { isSaved, blobsIn, filesOf, sizeIn } from './content.ts'
 import type { BackupContext } from './context.ts'
 import { forEach, passes, sleep } from './context.ts'
 import { holdFiles, type Hold } from './hold.ts'
+import { takeInventory } from './inventory.ts'
 import type { Listing, Saved } from './listing.ts'
 import { writeListing } from './listing.ts'
-import { takeLock } from './lock.ts'
+import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
 import type { Moment, SavedFiles } from './moment.ts'
-import { deleteMoment, writeMoment } from './moment.ts'
+import { deleteMoment, nextSequence, writeMoment } from './moment.ts'
 import { openPieces, type Pieces } from './pieces.ts'
 import type { SpaceSource } from './spaces.ts'
 import { checkedParts, saveSpace } from './spaces.ts'
@@ -39,6 +40,8 @@ export type Backed = {
   /** Tells others who is writing to the target. */
   readonly owner: string
   readonly onWait?: () => void
+  /** `BUCKET/PREFIX` of a target in S3, with one character for each byte. */
+  readonly s3Prefix?: string
 }
 
 export type SaveReport = {
@@ -52,6 +55,8 @@ export type SaveReport = {
   readonly lostChunks: number
   /** Why the files were not saved, although they should have been. */
   readonly lacksFiles?: Failure
+  /** The target is a bucket of the cluster that was backed up. */
+  readonly isInsideCluster: boolean
 }
 
 export async function saveCluster(context: BackupContext, backed: Backed): Promise<SaveReport> {
@@ -60,6 +65,8 @@ export async function saveCluster(context: BackupContext, backed: Backed): Promi
   const lock = await takeLock(context, backed.owner, backed.onWait)
   let hold: Hold | undefined
   try {
+    await removeUnfinished(context)
+    const sequence = await nextSequence(context)
     const pieces = await openPieces(context)
     const { files } = backed
     let lacksFiles: Failure | undefined
@@ -71,6 +78,7 @@ export async function saveCluster(context: BackupContext, backed: Backed): Promi
     })
     const servers = async (): Promise<readonly string[]> => (await backed.spaces.get('default')?.servers()) ?? []
     const first = hold === undefined ? undefined : await saveNames(context, pieces, { hold, servers })
+    const isInsideCluster = await holdsLock(context, first?.listing ?? [], backed.s3Prefix, lock)
     const beganMs = Math.floor(clock.wallMs())
     const users: Record<string, string> = {}
     const noteUsers = (pairs: readonly BackupPair[]): void => {
@@ -93,6 +101,7 @@ export async function saveCluster(context: BackupContext, backed: Backed): Promi
       await hold.confirm()
     } else if (files !== undefined && lacksFiles === undefined) saved = { listings: [], users, count: 0, bytes: 0 }
     const moment = {
+      sequence,
       cluster: backed.cluster,
       owner: backed.owner,
       beganMs,
@@ -108,7 +117,7 @@ export async function saveCluster(context: BackupContext, backed: Backed): Promi
       throw error
     })
     const sentBytes = sent.sentBytes + pieces.sentBytes
-    return { name, moment, ...sent, sentBytes, ...(lacksFiles !== undefined && { lacksFiles }) }
+    return { name, moment, ...sent, sentBytes, isInsideCluster, ...(lacksFiles !== undefined && { lacksFiles }) }
   } catch (error) {
     // What is missing now may be missing because another command has taken over.
     await lock.confirm()
@@ -117,6 +126,19 @@ export async function saveCluster(context: BackupContext, backed: Backed): Promi
     await hold?.end()
     await lock.release()
   }
+}
+
+/** Whether the cluster stores the lock of this very backup. Unlike comparing addresses, this sees through proxies and aliases. */
+async function holdsLock(
+  context: BackupContext,
+  listing: Listing,
+  s3Prefix: string | undefined,
+  lock: TargetLock,
+): Promise<boolean> {
+  if (s3Prefix === undefined) return false
+  for await (const { content } of filesOf(context, [listing], s3Prefix + lock.name))
+    if (content !== undefined && 'value' in content && text(content.value).includes(lock.id)) return true
+  return false
 }
 
 const PAUSE_MS = 500
@@ -194,14 +216,15 @@ async function saveContent(
   listings: readonly Listing[],
   sent: Sent,
 ): Promise<void> {
-  const there = await wholeChunks(context)
+  const inventory = await takeInventory(context, 'chunks/')
+  const queued = new Set<string>()
   const missing = async function* (): AsyncGenerator<SavedChunk> {
     for (const [at, listing] of listings.entries())
       for await (const blob of blobsIn(context, listing))
         for (const chunk of chunksOf(blob)) {
           if (at === 0) sent.chunks++
-          if (there.get(chunk.name) === chunk.sizeBytes) continue
-          there.set(chunk.name, chunk.sizeBytes)
+          if (inventory.has(chunk.name, chunk.sizeBytes) || queued.has(chunk.name)) continue
+          queued.add(chunk.name)
           yield chunk
         }
   }
@@ -212,7 +235,7 @@ async function saveContent(
       sent.lostChunks++
       return
     }
-    await putChunk(context, chunk, content)
+    await inventory.put(chunk.name, encodeChunk(context, chunk, content))
     sent.sentChunks++
     sent.sentBytes += chunk.sizeBytes
   })

@@ -19,6 +19,17 @@ export interface Target {
   list(prefix: string): Promise<readonly Stored[]>
   /** It is no error if there is nothing of this name. */
   delete(name: string): Promise<void>
+  /** Deletes the temporary files of interrupted puts of such names. Only the holder of the lock may call it. */
+  readonly removeUnfinished?: (isOwn: (name: string) => boolean) => Promise<void>
+  readonly processes?: Processes
+}
+
+/** Lets a target on a local file system prove that the holder of its lock has exited. */
+export interface Processes {
+  /** Identifies this process, or returns undefined if other machines may write to the target too. */
+  self(): string | undefined
+  /** True only if the process that `self` identified has certainly exited. */
+  hasExited(process: string): boolean
 }
 
 export const LATEST_MS = 60_000

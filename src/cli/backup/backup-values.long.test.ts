@@ -43,7 +43,11 @@ test('an available space is backed up and made again, alone and with all others'
     const file = join(directory.path, 'carts.one')
     assert.match(await run(`backup ${file} --space carts`), /values of an available space/)
     await run(`backup ${join(directory.path, 'all')} --all-spaces`)
-    assert.deepEqual(readdirSync(join(directory.path, 'all')).toSorted(), ['carts.skein', 'default.skein'])
+    assert.deepEqual(readdirSync(join(directory.path, 'all')).toSorted(), [
+      '.skein-spaces.json',
+      'carts.skein',
+      'default.skein',
+    ])
     assert.match(await run(`restore ${file} --space carts`, 1), /has values already/)
     assert.match(await run(`restore ${file} --up-data ${join(directory.path, 'up')}`, 1), /of one space of a cluster/)
 

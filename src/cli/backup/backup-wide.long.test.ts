@@ -48,7 +48,11 @@ test('a wide space is backed up as one file, and made again with its parts', asy
     const file = join(directory.path, 'users.one')
     assert.match(await run(`backup ${file} --space users`), /keys of a wide space/)
     await run(`backup ${join(directory.path, 'all')} --all-spaces`)
-    assert.deepEqual(readdirSync(join(directory.path, 'all')).toSorted(), ['default.skein', 'users.skein'])
+    assert.deepEqual(readdirSync(join(directory.path, 'all')).toSorted(), [
+      '.skein-spaces.json',
+      'default.skein',
+      'users.skein',
+    ])
     assert.match(await run(`restore ${file} --space users`, 1), /has keys already/)
 
     const saved = (await users.scan().all()).map(({ key, bytes }) => [key, bytes])

@@ -5,9 +5,11 @@ import type { SpaceSource } from '../../backup/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { BackupSummary } from '../../server/index.ts'
 import { refuseMissing, SUFFIX, summaryOf, tell, tellEtcd } from './backup-file.ts'
+import { warnInsideDataDirectory } from './data-directory-warning.ts'
 import type { FromEtcd } from './etcd-source.ts'
 import { isBucket, S3_OPTIONS } from './s3-settings.ts'
 import { isForEtcd, sourcesOf, stateOf, WHERE_LOST } from './sources.ts'
+import { writeManifest } from './space-files.ts'
 import { DATA_OPTIONS, spaceName } from '../client-session.ts'
 import { EXIT, exitCodeOf, refuse, usage } from '../exit.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
@@ -20,7 +22,7 @@ export const BACKUP_OPTIONS: OptionSpecs = {
   ...DATA_OPTIONS,
   'all-spaces': flag('save all spaces in the directory DIR, each in a file of its own'),
   files: flag('with --all-spaces: save all files, buckets, rights and access keys as well, and send only what is new'),
-  at: option('MOMENT', 'forget: this moment alone, as backup list shows it'),
+  at: option('MOMENT', 'forget, check: this moment alone, as backup list shows it'),
   'keep-days': option('N', 'forget: everything that is older, but never the newest moment'),
   as: option('etcd', 'save a snapshot that etcd takes, with everything that an etcd can keep'),
   ...S3_OPTIONS,
@@ -51,6 +53,7 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
   }
   if (isAll && parsed.text('space') !== undefined) usage('give either --space or --all-spaces, not both')
   if (isForEtcd(parsed) && isAll) usage('--as etcd saves one space: name it with --space')
+  if (!isBucket(first)) warnInsideDataDirectory(first, output)
   if (parsed.flag('files')) {
     if (!isAll) usage('--files goes with --all-spaces, because files and what names them belong together')
     const { saveWithFiles } = await import('./save-files.ts')
@@ -68,6 +71,7 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
     const sources = sourcesOf(client, await client.spaces.list(), parsed)
     const files = Array.from(sources, ([name, source]) => [source, join(first, `${name}${SUFFIX}`)] as const)
     for (const [, file] of files) refuseToReplace(file, parsed)
+    writeManifest(first, Array.from(sources.keys()))
     for (const [source, file] of files) await save(source, file, parsed, output)
     return EXIT.ok
   })

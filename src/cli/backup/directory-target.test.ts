@@ -1,7 +1,9 @@
 /** Directories keep backups whole on disks that are full, and on file systems without hard links. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import type { link } from 'node:fs/promises'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Target } from '../../backup/index.ts'
 import { withLimits } from '../../backup/index.ts'
@@ -42,6 +44,18 @@ test('without hard links exactly one of many commands gets a name, and its conte
       assert.equal(await target.put(`lock/${round}`, bytesOf(9), 'new'), false)
     }
     assert.equal((await target.list('lock/')).length, 20)
+  })
+})
+
+test('the temporary files of killed commands are removed, and a directory in the place of a file is damage', async () => {
+  await withDirectory(undefined, async (target, path) => {
+    const chunks = join(path, 'chunks', '0a')
+    mkdirSync(join(chunks, 'directory'), { recursive: true })
+    const suffix = `.${'0'.repeat(16)}.new`
+    for (const name of ['own', `own${suffix}`, `foreign${suffix}`]) writeFileSync(join(chunks, name), 'x')
+    await target.removeUnfinished?.((name) => name === 'chunks/0a/own')
+    assert.deepEqual(readdirSync(chunks).toSorted(), ['directory', `foreign${suffix}`, 'own'])
+    await assert.rejects(target.get('chunks/0a/directory'), { code: 'backup-damaged' })
   })
 })
 

@@ -4,8 +4,10 @@ import type { Dirent } from 'node:fs'
 import { link, mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Place, Stored } from '../../backup/index.ts'
+import { refuse } from '../exit.ts'
 import { temporaryAt } from '../temporary.ts'
 import { unwritable } from '../unwritable.ts'
+import { processesAt } from './local-processes.ts'
 
 /** Matches files that are being written, or that a crash has left. */
 const UNFINISHED = /\.[0-9a-f]{16}\.new$/
@@ -14,7 +16,8 @@ const UNFINISHED = /\.[0-9a-f]{16}\.new$/
 export function openDirectory(root: string, give: typeof link = link): Place {
   const pathOf = (name: string): string => join(root, ...name.split('/'))
   return {
-    get: (name) => readFile(pathOf(name)).catch(unlessMissing),
+    processes: processesAt(root),
+    get: (name) => readFile(pathOf(name)).catch((error: unknown) => unreadable(pathOf(name), error)),
     async put(name, bytes, only, limit) {
       const path = pathOf(name)
       const { path: unfinished, remove } = temporaryAt(`${path}.${randomBytes(8).toString('hex')}.new`)
@@ -32,7 +35,20 @@ export function openDirectory(root: string, give: typeof link = link): Place {
         remove()
       }
     },
-    list: (prefix) => filesBelow(root, prefix.replace(/\/$/, '')),
+    async list(prefix) {
+      const found: Stored[] = []
+      for await (const name of namesBelow(root, prefix.replace(/\/$/, ''))) {
+        // Another command may just have removed it.
+        const stats = UNFINISHED.test(name) ? undefined : await stat(pathOf(name)).catch(unlessMissing)
+        if (stats !== undefined) found.push({ name, sizeBytes: stats.size })
+      }
+      return found
+    },
+    async removeUnfinished(isOwn) {
+      for (const directory of ['chunks', 'pieces', 'moments'])
+        for await (const name of namesBelow(root, directory))
+          if (UNFINISHED.test(name) && isOwn(name.replace(UNFINISHED, ''))) await rm(pathOf(name), { force: true })
+    },
     async delete(name, limit) {
       limit.check()
       await rm(pathOf(name), { force: true })
@@ -43,6 +59,16 @@ export function openDirectory(root: string, give: typeof link = link): Place {
 function unlessMissing(error: unknown): undefined {
   const { code } = error as NodeJS.ErrnoException
   if (code !== 'ENOENT' && code !== 'ENOTDIR') throw error
+}
+
+/** A bad sector is damage to one file, and must not end a check or a restore of the others. */
+function unreadable(path: string, error: unknown): undefined {
+  const { code = '', message } = error as NodeJS.ErrnoException
+  if (['EIO', 'EBADMSG', 'EUCLEAN', 'EISDIR'].includes(code))
+    refuse('backup-damaged', `${path} cannot be read: ${message}`)
+  if (code === 'EACCES')
+    refuse('permission-denied', `${path} cannot be read: ${message}`, 'See its owner and its mode.')
+  return unlessMissing(error)
 }
 
 async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
@@ -91,18 +117,14 @@ async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-async function filesBelow(root: string, name: string): Promise<readonly Stored[]> {
+/** Skein's subdirectories. Others, such as `lost+found`, may be unreadable or huge. */
+const SUBDIRECTORY = /^[0-9a-f]{2}$/
+
+async function* namesBelow(root: string, name: string): AsyncGenerator<string> {
   const entries: readonly Dirent[] =
     (await readdir(join(root, name), { withFileTypes: true }).catch(unlessMissing)) ?? []
-  const found: Stored[] = []
   for (const entry of entries) {
-    const own = `${name}/${entry.name}`
-    if (entry.isDirectory()) found.push(...(await filesBelow(root, own)))
-    else if (!UNFINISHED.test(entry.name)) {
-      // Another command may just have removed it.
-      const stats = await stat(join(root, own)).catch(unlessMissing)
-      if (stats !== undefined) found.push({ name: own, sizeBytes: stats.size })
-    }
+    if (!entry.isDirectory()) yield `${name}/${entry.name}`
+    else if (SUBDIRECTORY.test(entry.name)) yield* namesBelow(root, `${name}/${entry.name}`)
   }
-  return found
 }

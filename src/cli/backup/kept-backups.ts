@@ -3,7 +3,7 @@
  */
 import { hostname } from 'node:os'
 import type { BackupContext } from '../../backup/index.ts'
-import { checkTarget, forget, listMoments, ownerOfTarget, readMoment } from '../../backup/index.ts'
+import { checkTarget, forget, readMoments, requireTarget } from '../../backup/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -24,9 +24,9 @@ export function useTarget(
   const open = targetAt(place, parsed, output)
   return withDisk(async (world) => {
     const context = { world, target: open(world) }
-    await ownerOfTarget(context)
+    await requireTarget(context)
     if (what === 'list') return list(context, output)
-    return what === 'check' ? check(context, output) : forgetSome(context, parsed, output)
+    return what === 'check' ? check(context, parsed, output) : forgetSome(context, parsed, output)
   })
 }
 
@@ -36,22 +36,31 @@ type Shown = {
   /** Undefined if the files were not saved. */
   readonly files: number | undefined
   readonly bytes: number | undefined
+  /** Why the manifest cannot be read. */
+  readonly problem: string | undefined
 }
 
 async function list(context: BackupContext, output: Output): Promise<number> {
-  const shown: Shown[] = []
-  for (const moment of await listMoments(context)) {
-    const { spaces, files } = await readMoment(context, moment)
-    shown.push({ moment, spaces: spaces.map(({ name }) => name), files: files?.count, bytes: files?.bytes })
-  }
+  const shown = (await readMoments(context)).map(({ name, moment, problem }): Shown => ({
+    moment: name,
+    spaces: moment?.spaces.map((space) => space.name) ?? [],
+    files: moment?.files?.count,
+    bytes: moment?.files?.bytes,
+    problem: problem?.message,
+  }))
+  for (const { problem } of shown) if (problem !== undefined) output.progress(inOneLine(problem))
+  const code = shown.some(({ problem }) => problem !== undefined) ? EXIT.refused : EXIT.ok
   if (output.json) {
     output.object({ moments: shown })
-    return EXIT.ok
+    return code
   }
-  const rows = shown.map(({ moment, spaces, files, bytes = 0 }) => ({
+  const rows = shown.map(({ moment, spaces, files, bytes = 0, problem }) => ({
     cells: [
       { text: moment },
-      { text: files === undefined ? 'not saved' : `${files} (${sizeText(bytes)})` },
+      {
+        text:
+          problem !== undefined ? 'unreadable' : files === undefined ? 'not saved' : `${files} (${sizeText(bytes)})`,
+      },
       { text: spaces.join(', ') },
     ],
   }))
@@ -61,18 +70,22 @@ async function list(context: BackupContext, output: Output): Promise<number> {
     { title: 'SPACES', leaveOut: 1 },
   ]
   for (const line of table(output, columns, rows)) output.print(line)
-  return EXIT.ok
+  return code
 }
 
-async function check(context: BackupContext, output: Output): Promise<number> {
-  const report = await checkTarget(context)
-  const { moments, chunks, damage } = report
+async function check(context: BackupContext, parsed: Parsed, output: Output): Promise<number> {
+  const report = await checkTarget(context, parsed.text('at'))
+  const { moments, chunks, damage, notRecorded } = report
   if (output.json) output.object(report)
   else if (damage.length === 0)
     output.print(`${count(moments.length, 'moment')} and ${count(chunks, 'chunk')} are whole`)
   else {
     for (const { moment, what, reason } of damage) output.print(`${moment} ${inOneLine(what)}: ${inOneLine(reason)}`)
-    output.print('The next backup sends it again if the cluster still has it.')
+    output.print(
+      notRecorded === undefined
+        ? 'The next backup sends it again if the cluster still has it.'
+        : `The damage could not be recorded, so the next backup sends again only what is missing or truncated: ${inOneLine(notRecorded)}`,
+    )
   }
   return damage.length === 0 ? EXIT.ok : EXIT.refused
 }
@@ -92,5 +105,9 @@ async function forgetSome(context: BackupContext, parsed: Parsed, output: Output
     const { forgotten, kept, removedBytes } = report
     output.print(`${count(forgotten.length, 'moment')} forgotten, ${kept.length} kept, ${sizeText(removedBytes)} freed`)
   }
-  return EXIT.ok
+  if (report.unreadable.length === 0) return EXIT.ok
+  output.progress(
+    `No content was deleted, because it is not known which content these damaged backups need: ${report.unreadable.join(', ')}. Forget each of them with --at.`,
+  )
+  return EXIT.refused
 }

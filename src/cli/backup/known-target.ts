@@ -7,5 +7,6 @@ import { isBucket } from './s3-settings.ts'
  * Whether `skein backup --files` has written there. Other backups are files, or directories with a file for each space.
  */
 export function isTarget(place: string): boolean {
-  return isBucket(place) || (existsSync(join(place, 'cluster')) && existsSync(join(place, 'moments')))
+  const has = (name: string): boolean => existsSync(join(place, name))
+  return isBucket(place) || (has('moments') && (has('cluster') || has('pieces')))
 }

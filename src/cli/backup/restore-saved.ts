@@ -1,10 +1,10 @@
 /** `skein restore` from what `skein backup TARGET --all-spaces --files` has saved. */
-import { createWriteStream } from 'node:fs'
+import { createWriteStream, openSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { Moment, RestoreReport, RestoreWish, SavedFiles } from '../../backup/index.ts'
-import { listMoments, readMoment, readSpace, restoreFiles, storedName, takesAccessKeys } from '../../backup/index.ts'
+import { isDamage, readMoments, readSpace, restoreFiles, storedName, takesAccessKeys } from '../../backup/index.ts'
 import { connectSaving } from '../../client/index.ts'
 import { withClient } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
@@ -18,31 +18,41 @@ import { count, SUFFIX, withDisk } from './backup-file.ts'
 import type { OpenTarget } from './targets.ts'
 
 export type Chosen = { readonly name: string; readonly moment: Moment }
-type From = { readonly open: OpenTarget; readonly chosen: Chosen }
+type From = { readonly open: OpenTarget; readonly chosen: Chosen; readonly output: Output }
 
 /**
  * Finds the moment that `--at` names, or the newest. Refuses the newest if files are wanted, and only an earlier one
  * has them.
  */
-export function chooseMoment(parsed: Parsed, open: OpenTarget): Promise<Chosen> {
+export function chooseMoment(parsed: Parsed, output: Output, open: OpenTarget): Promise<Chosen> {
   return withDisk(async (world) => {
     const context = { world, target: open(world) }
-    const names = await listMoments(context)
+    const all = await readMoments(context)
     const wanted = parsed.text('at')
-    const name = wanted === undefined ? names.at(-1) : names.findLast((one) => one.startsWith(wanted))
-    if (name === undefined) {
+    const found = all.findLast(({ name }) => name.startsWith(wanted ?? ''))
+    if (found === undefined) {
       if (wanted === undefined) return refuse('not-found', 'there is no backup yet')
       return refuse('not-found', `there is no moment ${wanted}`, 'See all: skein backup list TARGET')
     }
-    const moment = await readMoment(context, name)
+    const { name, moment, problem } = found
+    if (problem !== undefined) {
+      const other = all.findLast((one) => one.moment !== undefined)
+      if (other === undefined || !isDamage(problem)) throw problem
+      refuse(problem.code, problem.message, `The newest that can be read: --at ${other.name}`)
+    }
+    const laterDated = wanted === undefined ? all.findLast((one) => one.name > name) : undefined
+    if (laterDated !== undefined)
+      output.progress(
+        `warning: ${name} was made last, although ${laterDated.name} has a later date: a clock was wrong, or a version before 0.5.0 made that one. --at chooses it.`,
+      )
     const wantsFiles = parsed.flag('all-spaces') || ['bucket', 'up-data'].some((one) => parsed.text(one) !== undefined)
     if (wanted === undefined && wantsFiles && moment.files === undefined)
-      for (const earlier of names.toReversed())
-        if ((await readMoment(context, earlier)).files !== undefined)
+      for (const earlier of all.toReversed())
+        if (earlier.moment?.files !== undefined)
           refuse(
             'not-found',
             `the newest moment, ${name}, has no files`,
-            `The newest with files: --at ${earlier}. To do without files: --at ${name}.`,
+            `The newest with files: --at ${earlier.name}. To do without files: --at ${name}.`,
           )
     return { name, moment }
   })
@@ -50,25 +60,40 @@ export function chooseMoment(parsed: Parsed, open: OpenTarget): Promise<Chosen> 
 
 /**
  * Calls `use` with a directory that has the files of these spaces, as `skein backup --all-spaces` writes them, or with
- * that of `default` alone.
+ * that of `default` alone. One damaged space among several is reported and left out.
  */
 export async function withSavedSpaces(
-  { open, chosen }: From,
+  { open, chosen, output }: From,
   which: (name: string) => boolean,
   use: (directory: string) => Promise<number>,
 ): Promise<number> {
+  const spaces = chosen.moment.spaces.filter(({ name }) => which(name))
+  if (spaces.length === 0)
+    refuse(
+      'not-found',
+      `the backup ${chosen.name} has no such space`,
+      `It has: ${chosen.moment.spaces.map(({ name }) => name).join(', ')}`,
+    )
   const { path: directory, remove } = temporaryDirectory('skein-restore-')
   try {
+    const damaged: string[] = []
     await withDisk(async (world) => {
       const context = { world, target: open(world) }
-      for (const space of chosen.moment.spaces)
-        if (which(space.name))
-          await pipeline(
-            Readable.from(readSpace(context, space)),
-            createWriteStream(join(directory, `${space.name}${SUFFIX}`), { mode: 0o600 }),
-          )
+      for (const space of spaces) {
+        const file = join(directory, `${space.name}${SUFFIX}`)
+        await pipeline(
+          Readable.from(readSpace(context, space)),
+          createWriteStream(file, { fd: openSync(file, 'w', 0o600) }),
+        ).catch((error: unknown) => {
+          if (spaces.length === 1 || !isDamage(error)) throw error
+          rmSync(file)
+          damaged.push(space.name)
+          output.progress(`${space.name} was not restored: ${error.message}`)
+        })
+      }
     })
-    return await use(directory)
+    const code = damaged.length < spaces.length ? await use(directory) : EXIT.ok
+    return code === EXIT.ok && damaged.length > 0 ? EXIT.refused : code
   } finally {
     remove()
   }

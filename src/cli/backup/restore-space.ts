@@ -2,8 +2,9 @@
  * `skein restore FILE --space NAME` fills an empty space of a running cluster from a backup of any space. The space gets the newest
  * value of each key, the leases, and the users and roles. Its revisions and history begin anew.
  */
-import { readdirSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { existsSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { isDamage } from '../../backup/index.ts'
 import type { Result } from '../../base/index.ts'
 import { SkeinError, toHex } from '../../base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
@@ -17,7 +18,7 @@ import { readBackup } from '../../server/index.ts'
 import type { BackupPair } from '../../wire/index.ts'
 import { MAX_SPACE_COPIES } from '../../wire/index.ts'
 import type { World } from '../../world/index.ts'
-import { count, SUFFIX, withDisk } from './backup-file.ts'
+import { count, withDisk } from './backup-file.ts'
 import { isOfValues, loadValues } from './backup-values.ts'
 import { isOfWide, restoreWide } from './backup-wide.ts'
 import { withBackup } from './etcd-source.ts'
@@ -30,6 +31,7 @@ import { putMissing } from './missing-keys.ts'
 import { missingValuesOf } from './missing-values.ts'
 import { asksForLogins, isInUse, markOf } from './restore-mark.ts'
 import { hasLogins, restoreUsers } from './restore-users.ts'
+import { spaceFilesIn } from './space-files.ts'
 
 export async function restoreSpaces(parsed: Parsed, output: Output, path: string): Promise<number> {
   const misplaced = ['up-data', 'name', 'cluster', 'cluster-token', 'servers', 'port', 'bump-revision'].find(
@@ -41,20 +43,27 @@ export async function restoreSpaces(parsed: Parsed, output: Output, path: string
   const isAll = parsed.flag('all-spaces')
   if (isAll && name !== undefined) usage('give either --space or --all-spaces, not both')
   const copies = parsed.number('copies', 1, MAX_SPACE_COPIES)
-  const sources = isAll ? filesIn(path) : [{ name: name ?? '', file: path }]
+  const sources = isAll ? spaceFilesIn(path, output) : [{ name: name ?? '', file: path }]
   return withDisk((world) =>
     withClient(parsed, async (client) => {
+      let code: number = EXIT.ok
       for (const source of sources) {
         await withBackup(resolve(source.file), async (file) =>
           restoreOne(world, client, { ...source, copies }, file, output),
         ).catch((error: unknown) => {
+          if (isAll && (isDamage(error) || !existsSync(source.file))) {
+            code = EXIT.refused
+            return output.progress(
+              `${source.name} was not restored: ${isDamage(error) ? error.message : `${source.file} is missing`}`,
+            )
+          }
           // An earlier attempt may have restored this one whole, and people use it.
           if (!isAll || !isInUse(error)) throw error
           if (output.json) output.object({ space: source.name, file: source.file, kept: error.message })
           else output.print(`${source.name} stays as it is: ${error.message}`)
         })
       }
-      return EXIT.ok
+      return code
     }),
   )
 }
@@ -137,18 +146,6 @@ async function refuseWithoutLogins(world: World, space: Client, name: string, fi
 function tellStrangers(strangers: readonly string[], output: Output): void {
   if (strangers.length > 0 && !output.json)
     output.print(`  These users of the backup do not exist in this cluster: ${strangers.join(', ')}`)
-}
-
-/**
- * Lists the files of a backup. That of the space `default` is left out, because the new cluster was created from it.
- */
-function filesIn(directory: string): readonly { readonly name: string; readonly file: string }[] {
-  const names = readdirSync(directory).filter((name) => name.endsWith(SUFFIX))
-  if (names.length === 0)
-    refuse('not-found', `${directory} has no backups`, 'Name a directory that skein backup --all-spaces has written.')
-  return names
-    .map((name) => ({ name: name.slice(0, -SUFFIX.length), file: join(directory, name) }))
-    .filter(({ name }) => name !== 'default')
 }
 
 type Wanted = { readonly copies?: number; readonly kind?: 'available' }

@@ -62,8 +62,8 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
   const { targetAt } = await import('./targets.ts')
   const open = targetAt(file, parsed, output)
   // The old cluster may go on making backups, so that the newest one is soon another.
-  const chosen = await chooseMoment(parsed, open)
-  const from = { open, chosen }
+  const chosen = await chooseMoment(parsed, output, open)
+  const from = { open, chosen, output }
   if (!output.json) output.print(`from the moment ${chosen.name}:`)
   if (parsed.text('bucket') !== undefined) return restoreSavedFiles(parsed, output, from)
   if (!parsed.flag('all-spaces')) {
@@ -83,7 +83,9 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
     () => true,
     async (directory) => restoreFrom(parsed, output, directory),
   )
-  return spaces === EXIT.ok ? restoreSavedFiles(parsed, output, from) : spaces
+  // A damaged space does not keep the objects from being restored.
+  const files = await restoreSavedFiles(parsed, output, from)
+  return spaces === EXIT.ok ? files : spaces
 }
 
 async function restoreFrom(parsed: Parsed, output: Output, file: string): Promise<number> {

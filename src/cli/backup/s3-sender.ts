@@ -23,7 +23,9 @@ export function s3Sender(url: URL, ca: string | undefined): S3Bucket['send'] {
         response.on('data', (part: Buffer) => void parts.push(part))
         response.on('error', fail)
         response.on('end', () => {
-          if (response.complete) resolve({ status: response.statusCode ?? 0, body: Buffer.concat(parts) })
+          const headers = new Map(Object.entries(response.headers).map(([name, value]) => [name, String(value)]))
+          if (response.complete)
+            resolve({ status: response.statusCode ?? 0, body: Buffer.concat(parts), fields: headers })
           else fail(new Error('the answer is not whole'))
         })
       })

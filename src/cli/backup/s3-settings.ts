@@ -56,7 +56,7 @@ export function settingsOf(
     usage('where is the bucket? Give --endpoint-url URL or AWS_ENDPOINT_URL, or for AWS --region or AWS_REGION')
   const bundle = named('AWS_CA_BUNDLE')
   return {
-    url: urlOf(address ?? `https://s3.${region}.amazonaws.com`),
+    url: urlOf(address ?? `https://s3.${region}.amazonaws.com${region?.startsWith('cn-') === true ? '.cn' : ''}`),
     bucket,
     prefix: prefix === '' ? '' : `${prefix}/`,
     signer: { ...keyOf(parsed.text('access-key-file'), named), region: region ?? 'us-east-1' },

@@ -1,7 +1,7 @@
 /** `skein backup TARGET --all-spaces --files`: saves the whole cluster with its files, and sends only what is new. */
 import { hostname } from 'node:os'
 import type { SaveReport } from '../../backup/index.ts'
-import { saveCluster } from '../../backup/index.ts'
+import { saveCluster, storedName } from '../../backup/index.ts'
 import { connectSaving } from '../../client/index.ts'
 import { withClient } from '../client-session.ts'
 import { EXIT } from '../exit.ts'
@@ -9,11 +9,14 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { sizeText } from '../size.ts'
 import { count } from './backup-file.ts'
+import { isBucket, settingsOf } from './s3-settings.ts'
 import { sourcesOf } from './sources.ts'
 import { targetAt } from './targets.ts'
 
 export async function saveWithFiles(parsed: Parsed, output: Output, place: string): Promise<number> {
   const open = targetAt(place, parsed, output)
+  const s3 = isBucket(place) ? settingsOf(place, parsed) : undefined
+  const inS3 = s3 && { s3Prefix: storedName(`${s3.bucket}/${s3.prefix}`) }
   return withClient(parsed, async (client, { world, endpoints, options }) => {
     const target = open(world)
     const found = await client.spaces.list()
@@ -23,8 +26,12 @@ export async function saveWithFiles(parsed: Parsed, output: Output, place: strin
       const spaces = sourcesOf(client, found, parsed)
       const owner = `${hostname()} (process ${process.pid})`
       const onWait = (): void => output.progress('another command may be writing there: looking for three minutes')
-      const report = await saveCluster({ world, target }, { cluster, spaces, files, owner, onWait })
+      const report = await saveCluster({ world, target }, { cluster, spaces, files, owner, onWait, ...inS3 })
       tellReport(output, report)
+      if (report.isInsideCluster)
+        output.progress(
+          `warning: ${place} is a bucket of the cluster itself. The backup would be lost with the cluster, and each one also saves the earlier ones. Use a bucket elsewhere.`,
+        )
       if (report.lacksFiles !== undefined) return EXIT.withoutFiles
       // The cluster is told of whole backups only.
       if (report.lostChunks > 0) return EXIT.withoutSome

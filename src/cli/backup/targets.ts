@@ -18,6 +18,17 @@ export function targetAt(place: string, parsed: Parsed, output: Output): OpenTar
     output.progress(
       `${url.host} does not know If-None-Match. So the command waits some seconds to see whether another one writes there as well.`,
     )
+  let hasWarned = false
+  const onDeleteMarker = (name: string): void => {
+    if (hasWarned || !name.startsWith('moments/')) return
+    hasWarned = true
+    output.progress(
+      `warning: the bucket ${settings.bucket} keeps versions, so pruning frees space only when a lifecycle rule expires the noncurrent ones`,
+    )
+  }
   return (world) =>
-    withLimits(world, openBucket({ ...settings, world, host: url.host, send: s3Sender(url, ca), onWeak }))
+    withLimits(
+      world,
+      openBucket({ ...settings, world, host: url.host, send: s3Sender(url, ca), onWeak, onDeleteMarker }),
+    )
 }

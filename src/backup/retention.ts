@@ -1,0 +1,111 @@
+/** Decides which backups a prune may delete. All lists are in the order in which the backups were made. */
+import { chunksOf } from './chunks.ts'
+import { blobsIn } from './content.ts'
+import type { BackupContext } from './context.ts'
+import { isDamage } from './context.ts'
+import type { Inventory } from './inventory.ts'
+import type { ListedMoment, Moment } from './moment.ts'
+import { momentName } from './moment.ts'
+import { getPiece } from './pieces.ts'
+
+/** A backup that is dated further ahead than this was made by a wrong clock. */
+const MAX_CLOCK_SKEW_MS = 86_400_000
+
+/**
+ * Returns the backups that are older than `beforeMs`. Dates count only as far as the order confirms them: whatever
+ * follows a recent backup is recent, and a backup dated in the future is as old as the one that follows it.
+ */
+export function expired(all: readonly ListedMoment[], beforeMs: number, nowMs: number): readonly ListedMoment[] {
+  const isBefore = ({ name, moment }: ListedMoment, ms: number): boolean =>
+    moment === undefined ? name < momentName(ms) : moment.beganMs < ms
+  const firstRecent = all.findIndex((one) => !isBefore(one, beforeMs) && isBefore(one, nowMs + MAX_CLOCK_SKEW_MS))
+  const earlier = firstRecent === -1 ? all : all.slice(0, firstRecent)
+  return earlier.slice(0, earlier.findLastIndex((one) => isBefore(one, beforeMs)) + 1)
+}
+
+/** Names what cannot be restored from a backup: spaces, chunks, and the listing of its objects. */
+export type FindDamage = (moment: Moment) => Promise<ReadonlySet<string>>
+
+const LISTING = 'listing'
+const spaceDamage = (name: string): string => `space ${name}`
+
+/** Pieces are read. Chunks are far more data, so their sizes and the records of the last check stand in for them. */
+export function damageFinder(context: BackupContext, chunks: Inventory): FindDamage {
+  const verified = new Map<string, boolean>()
+  const areIntact = async (ids: readonly string[]): Promise<boolean> => {
+    for (const id of ids) {
+      if (!verified.has(id)) verified.set(id, await succeeds(getPiece(context, id)))
+      if (verified.get(id) === false) return false
+    }
+    return true
+  }
+  return async ({ spaces, files }) => {
+    const damage = new Set<string>()
+    for (const { name, pieces } of spaces) if (!(await areIntact(pieces))) damage.add(spaceDamage(name))
+    for (const listing of files?.listings ?? []) {
+      if (!(await areIntact(listing.map(({ id }) => id)))) damage.add(LISTING)
+      for await (const blob of blobsIn(context, listing, () => damage.add(LISTING)))
+        for (const { name, sizeBytes } of chunksOf(blob)) if (!chunks.has(name, sizeBytes)) damage.add(name)
+    }
+    return damage
+  }
+}
+
+const succeeds = (read: Promise<unknown>): Promise<boolean> =>
+  read.then(
+    () => true,
+    (error: unknown) => {
+      if (!isDamage(error)) throw error
+      return false
+    },
+  )
+
+/**
+ * Returns the backups that no newer one supersedes. A backup supersedes an older one if it has no damage that the older
+ * one is free of, and has objects if that has. So the newest always stays, and so does the newest intact one, while a
+ * chunk that all backups lack does not stop pruning.
+ */
+export async function irreplaceable(
+  all: readonly ListedMoment[],
+  findDamage: FindDamage,
+): Promise<ReadonlySet<string>> {
+  const names = new Set<string>()
+  const newer: { readonly hasFiles: boolean; readonly damage: readonly string[] }[] = []
+  for (const { name, moment } of all.toReversed()) {
+    const rivals = newer.filter(({ hasFiles }) => hasFiles || moment?.files === undefined)
+    if (rivals.some(({ damage }) => damage.length === 0)) continue
+    if (moment === undefined) {
+      if (rivals.length === 0) names.add(name)
+      continue
+    }
+    const own = await findDamage(moment)
+    // Two damaged listings may each have what the other lacks.
+    if (rivals.some(({ damage }) => damage.every((part) => part !== LISTING && own.has(part)))) continue
+    names.add(name)
+    newer.push({ hasFiles: moment.files !== undefined, damage: Array.from(own) })
+  }
+  return names
+}
+
+/** Whether a backup may be deleted by name. A damaged one may, as long as another one can be restored in its place. */
+export async function mayDelete(
+  all: readonly ListedMoment[],
+  { name, moment }: ListedMoment,
+  findDamage: FindDamage,
+): Promise<boolean> {
+  if (moment === undefined || !(await irreplaceable(all, findDamage)).has(name)) return true
+  const own = await findDamage(moment)
+  if (own.size === 0) return false
+  for (const other of all.toReversed()) {
+    if (other.name === name || other.moment === undefined) continue
+    if (moment.files !== undefined && other.moment.files === undefined) continue
+    const damage = await findDamage(other.moment)
+    if (
+      [LISTING, ...moment.spaces.map((space) => spaceDamage(space.name))].every(
+        (part) => own.has(part) || !damage.has(part),
+      )
+    )
+      return true
+  }
+  return false
+}

@@ -1,0 +1,21 @@
+/** Warns of a backup that would be lost together with the data that it saves. */
+import { existsSync, realpathSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import type { Output } from '../output.ts'
+import { inOneLine } from '../printable.ts'
+
+/** A server's data directory, or that of `skein up` with its first server. */
+const isDataDirectory = (path: string): boolean =>
+  existsSync(join(path, 'identity.json')) ||
+  (existsSync(join(path, 'cluster.json')) && existsSync(join(path, 'S1', 'identity.json')))
+
+export function warnInsideDataDirectory(place: string, output: Output): void {
+  let path = resolve(place)
+  while (!existsSync(path) && dirname(path) !== path) path = dirname(path)
+  for (path = realpathSync(path); !isDataDirectory(path); path = dirname(path)) if (dirname(path) === path) return
+  output.progress(
+    inOneLine(
+      `warning: ${place} is inside the data directory ${path}, and would be lost with it. Keep backups on another disk.`,
+    ),
+  )
+}

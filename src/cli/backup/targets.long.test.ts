@@ -1,0 +1,71 @@
+/** The commands on targets that are shared, damaged or in the wrong place, and on MinIO. */
+import assert from 'node:assert/strict'
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import type { Moment } from '../../backup/index.ts'
+import { skein } from '../cli.testkit.ts'
+import { withClient } from './backup-files.testkit.ts'
+import { EVERYTHING, lacks, roundTrip, startMinio, startSource, variablesOf } from './targets.testkit.ts'
+
+test('backup targets', async (t) => {
+  const source = await startSource(t)
+  const { directory, address, at, key, s3 } = source
+  const setSpaces = (names: readonly string[]): Promise<readonly string[]> =>
+    withClient([address], async (client) => {
+      const before = (await client.spaces.list()).map(({ name }) => name).filter((name) => name !== 'default')
+      for (const name of before) if (!names.includes(name)) await client.spaces.delete(name)
+      for (const name of names.filter((one) => !before.includes(one))) {
+        await client.spaces.create(name)
+        await client.space(name).put('key', name)
+      }
+      return before.toSorted()
+    })
+
+  await t.test('a bucket of MinIO with Object Lock works', { skip: lacks('minio') }, async (inner) => {
+    assert.match(await roundTrip(source, await startMinio(inner, directory)), /keeps versions/)
+  })
+
+  await t.test('only the files of the last --all-spaces backup are restored, also beside a damaged one', async () => {
+    const all = join(directory, 'all')
+    await setSpaces(['carts', 'deleted', 'orders'])
+    assert.equal((await skein(['backup', all, '--all-spaces', ...at])).stderr, '')
+    await setSpaces(['carts', 'orders'])
+    assert.equal((await skein(['backup', all, '--all-spaces', '--force', ...at])).code, 0)
+    copyFileSync(join(all, 'orders.skein'), join(all, 'monday.skein'))
+    for (const stray of ['._orders.skein', '.DS_Store', 'carts.skein']) writeFileSync(join(all, stray), 'stray')
+    mkdirSync(join(all, 'lost+found'))
+    await setSpaces([])
+    const { code, stderr } = await skein(['restore', all, '--all-spaces', ...at])
+    assert.equal(code, 1)
+    for (const told of [/deleted\.skein is skipped/, /monday\.skein is skipped/, /carts was not restored/])
+      assert.match(stderr, told)
+    assert.deepEqual(await setSpaces(['carts', 'orders']), ['orders'])
+  })
+
+  await t.test('a damaged space does not keep the other spaces and the objects from being restored', async () => {
+    const target = join(directory, 'everything')
+    assert.equal((await skein(['backup', target, ...EVERYTHING, ...at])).code, 0)
+    const [manifest = ''] = readdirSync(join(target, 'moments'))
+    const { spaces } = JSON.parse(readFileSync(join(target, 'moments', manifest), 'utf8')) as Moment
+    const [id = ''] = spaces.find(({ name }) => name === 'carts')?.pieces ?? []
+    rmSync(join(target, 'pieces', id.slice(0, 2), id))
+    rmSync(join(target, 'cluster'))
+    await setSpaces([])
+    await s3('DELETE', '/photos/cat')
+    const { code, stderr } = await skein(['restore', target, '--all-spaces', ...at])
+    assert.equal(code, 1)
+    assert.match(stderr, /carts was not restored: .* is missing/)
+    assert.deepEqual(await setSpaces([]), ['orders'])
+    assert.equal((await s3('GET', '/photos/cat')).status, 200)
+    assert.match((await skein(['backup', 'check', target])).stdout, /the space carts: .* is missing/)
+  })
+
+  await t.test('a backup into the cluster itself or into its data directory warns', async () => {
+    const env = variablesOf(address, key)
+    assert.match((await skein(['backup', 's3://photos/größe', ...EVERYTHING, ...at], { env })).stderr, /cluster itself/)
+    const inside = await skein(['backup', join(directory, 'data', 'S1', 'monday.skein'), ...at])
+    assert.equal(inside.code, 0)
+    assert.match(inside.stderr, /inside the data directory/)
+  })
+})

@@ -1,0 +1,129 @@
+/** A real server with one bucket, and the S3 servers of others to back it up to. */
+import assert from 'node:assert/strict'
+import { execFile, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { TestContext } from 'node:test'
+import { promisify } from 'node:util'
+import type { S3Client } from '../../../test/s3.testkit.ts'
+import { freeRow, skein, startCluster, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
+import { LARGE, s3Client, withClient } from './backup-files.testkit.ts'
+
+type Source = {
+  readonly directory: string
+  readonly address: string
+  readonly at: readonly string[]
+  readonly key: { readonly id: string; readonly secret: string }
+  readonly s3: S3Client
+}
+
+/** The server's data is in `directory/data`, and its bucket `photos` has the object `cat`. */
+export async function startSource(t: TestContext): Promise<Source> {
+  const directory = temporaryDirectory()
+  t.after(() => directory.remove())
+  const port = await freeRow(1)
+  await startCluster(['--servers', '1', '--port', String(port), '--data', join(directory.path, 'data')])
+  const address = `127.0.0.1:${port}`
+  const key = await withClient([address], async (client) => {
+    await client.buckets.create('photos')
+    return client.accessKeys.create()
+  })
+  const s3 = s3Client(address, key)
+  assert.equal((await s3('PUT', '/photos/cat', { body: LARGE.subarray(0, 200_000) })).status, 200)
+  return { directory: directory.path, address, at: ['--endpoints', address], key, s3 }
+}
+
+export const variablesOf = (address: string, { id, secret }: Source['key']): Readonly<Record<string, string>> => ({
+  AWS_ENDPOINT_URL_S3: `http://${address}`,
+  AWS_ACCESS_KEY_ID: id,
+  AWS_SECRET_ACCESS_KEY: secret,
+  AWS_REGION: 'us-east-1',
+})
+
+export const EVERYTHING = ['--all-spaces', '--files'] as const
+const KEY = { id: `GK${'0'.repeat(24)}`, secret: '1'.repeat(64) }
+
+export const lacks = (program: string): string | false =>
+  process.env['CI'] !== 'true' && spawnSync(program, ['--version']).status !== 0 && `${program} is not installed`
+
+function start(t: TestContext, program: string, words: readonly string[], env: Record<string, string> = {}): void {
+  const child = spawn(program, words, { stdio: 'ignore', env: { PATH: process.env['PATH'], ...env } })
+  const closed = once(child, 'close')
+  t.after(async () => {
+    child.kill('SIGKILL')
+    await closed
+  })
+}
+
+export async function startMinio(t: TestContext, directory: string): Promise<string> {
+  const port = await freeRow(1)
+  const address = `127.0.0.1:${port}`
+  start(t, 'minio', ['server', '--address', address, join(directory, 'minio')], {
+    HOME: directory,
+    MINIO_ROOT_USER: KEY.id,
+    MINIO_ROOT_PASSWORD: KEY.secret,
+    MINIO_CI_CD: '1',
+    MINIO_BROWSER: 'off',
+    MINIO_UPDATE: 'off',
+  })
+  const s3 = s3Client(address, KEY)
+  const fields = { 'x-amz-bucket-object-lock-enabled': 'true' }
+  await untilTrue(
+    'MinIO has a bucket',
+    async () => (await s3('PUT', '/backups', { fields }).catch(() => undefined))?.status === 200,
+  )
+  const body = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>`
+  assert.equal((await s3('PUT', '/backups?object-lock', { body })).status, 200)
+  return address
+}
+
+export async function startGarage(t: TestContext, directory: string): Promise<string> {
+  const port = await freeRow(2)
+  const file = join(directory, 'garage.toml')
+  const settings = [
+    `metadata_dir = "${directory}/garage-meta"`,
+    `data_dir = "${directory}/garage-data"`,
+    'replication_factor = 1',
+    `rpc_bind_addr = "127.0.0.1:${port + 1}"`,
+    `rpc_public_addr = "127.0.0.1:${port + 1}"`,
+    `rpc_secret = "${KEY.secret}"`,
+    '[s3_api]',
+    's3_region = "us-east-1"',
+    `api_bind_addr = "127.0.0.1:${port}"`,
+  ]
+  writeFileSync(file, settings.join('\n'))
+  start(t, 'garage', ['-c', file, 'server'])
+  const garage = async (...words: readonly string[]): Promise<string> =>
+    (await promisify(execFile)('garage', ['-c', file, ...words])).stdout
+  await untilTrue('Garage answers', () => garage('status').then(Boolean, () => false))
+  const [node = ''] = (await garage('node', 'id', '-q')).split('@')
+  await garage('layout', 'assign', '-z', 'one', '-c', '1G', node)
+  await garage('layout', 'apply', '--version', '1')
+  await garage('key', 'import', '--yes', KEY.id, KEY.secret)
+  await garage('bucket', 'create', 'backups')
+  await garage('bucket', 'allow', '--read', '--write', 'backups', '--key', KEY.id)
+  return `127.0.0.1:${port}`
+}
+
+/** Backs up twice, restores from the first backup, and prunes it. Resolves with what the prune wrote to stderr. */
+export async function roundTrip({ at, s3 }: Source, address: string): Promise<string> {
+  const place = 's3://backups/every night+größe'
+  const run = async (...words: readonly string[]): ReturnType<typeof skein> => {
+    const ran = await skein(words, { env: variablesOf(address, KEY) })
+    assert.equal(ran.code, 0, ran.stderr)
+    assert.doesNotMatch(ran.stderr, /cluster itself/)
+    return ran
+  }
+  const { moment } = JSON.parse((await run('backup', place, ...EVERYTHING, '--json', ...at)).stdout) as {
+    moment: string
+  }
+  await s3('DELETE', '/photos/cat')
+  await run('backup', place, ...EVERYTHING, ...at)
+  await run('restore', place, '--bucket', 'photos', '--at', moment, ...at)
+  assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE.subarray(0, 200_000))
+  const pruned = await run('backup', 'forget', place, '--at', moment)
+  assert.match(pruned.stdout, /1 moment forgotten, 1 kept, \d+ KiB freed/)
+  assert.match((await run('backup', 'check', place)).stdout, /1 moment and 0 chunks are whole/)
+  return pruned.stderr
+}
