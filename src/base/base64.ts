@@ -3,7 +3,7 @@ import { base64Slice } from './bytes.ts'
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
 const NONE = 64
-/** The six bits that each character stands for, by its character code. */
+/** Maps a character code to its 6-bit value. */
 const VALUES: Readonly<Uint8Array> = valuesOf(ALPHABET)
 
 function valuesOf(alphabet: string): Uint8Array {
@@ -25,7 +25,7 @@ export function toBase64(bytes: Uint8Array): string {
   return text
 }
 
-/** Returns the bytes, or undefined if the text does not consist of complete groups of four characters with padding. */
+/** Decodes padded base64, or returns undefined if it is malformed. */
 export function fromBase64(text: string): Uint8Array | undefined {
   if (text.length % 4 !== 0) return undefined
   const padding = text.endsWith('==') ? 2 : text.endsWith('=') ? 1 : 0

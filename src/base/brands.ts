@@ -1,7 +1,6 @@
 /**
- * Numbers and ids that must not be mixed up. Only the functions below make them, and each checks its value. Term,
- * LogIndex and Revision are below 2^53 (ARCHITECTURE.md, law 10). Ids of members and clusters have 64 bits and are
- * therefore `bigint`.
+ * Branded numbers and ids, created only by the validating functions below. Terms, log indexes and revisions are below
+ * 2^53 (architecture rule 10). Member and cluster ids have 64 bits, hence `bigint`.
  */
 import { invariant } from './invariant.ts'
 
@@ -12,9 +11,9 @@ type Brand<T, Name extends string> = T & { readonly [brand]: Name }
 export type Term = Brand<number, 'Term'>
 /** A position in a group's replicated log. The first entry has index 1, and 0 means "before the first entry". */
 export type LogIndex = Brand<number, 'LogIndex'>
-/** The number of a Raft group, from 0 to 2^32-1. */
+/** A Raft group id, from 0 to 2^32-1. */
 export type GroupId = Brand<number, 'GroupId'>
-/** The number of a space on disk, from 0 to 65535. */
+/** A space's id on disk, from 0 to 65535. */
 export type SpaceId = Brand<number, 'SpaceId'>
 /** The id of a member: 64 bits, never 0. */
 export type MemberId = Brand<bigint, 'MemberId'>

@@ -1,4 +1,4 @@
-/** Functions for Uint8Array. They use `Buffer` if it exists, because it is faster, and work without it as well. */
+/** `Uint8Array` helpers. They use `Buffer` for speed where it exists. */
 
 type Slice = (this: Uint8Array, start: number, end: number) => string
 type BufferLike = {
@@ -7,30 +7,23 @@ type BufferLike = {
 }
 const native: BufferLike | undefined = (globalThis as { Buffer?: BufferLike }).Buffer
 
-/** Writes bytes as base64, faster than a loop. Undefined if there is no `Buffer`. */
+/** Native base64 encoder. Undefined without `Buffer`. */
 export const base64Slice: Slice | undefined = native?.prototype.base64Slice
 
 const encoder = new TextEncoder()
-/**
- * Without `ignoreBOM` a decoder drops U+FEFF at the beginning, although it belongs to the text: two names could
- * become one.
- */
+/** Without `ignoreBOM` the decoder drops a leading U+FEFF, so two distinct names could decode to the same string. */
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 const strictDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const documentDecoder = new TextDecoder()
 
 export const EMPTY: Uint8Array = new Uint8Array(0)
 
-/**
- * V8 stores the bytes of arrays up to this size in the object itself. An array that TextEncoder makes costs ten times
- * as much.
- */
+/** V8 stores typed arrays up to this size inline. An array from `TextEncoder` costs ten times as much. */
 const FEW = 64
 
 /**
- * Returns `value` as a Uint8Array, or undefined if it is none. Test environments such as jsdom, and `node:vm`, have a
- * class Uint8Array of their own, so `instanceof` would refuse a Buffer from outside. Such a value is returned as one of
- * our own class, over the same memory.
+ * Returns `value` as a `Uint8Array` of this realm over the same memory, or undefined if it is not one. `instanceof`
+ * alone would reject arrays from another realm (jsdom, `node:vm`).
  */
 export function asBytes(value: unknown): Uint8Array | undefined {
   if (value instanceof Uint8Array) return value
@@ -51,7 +44,7 @@ export function utf8(text: string): Uint8Array {
   return bytes
 }
 
-/** Returns whether UTF-8 can hold a text: it has no half of a character that takes two places, as emojis do. */
+/** Whether a string is well-formed: it has no lone surrogate, which UTF-8 cannot encode. */
 export function isWholeText(text: string): boolean {
   return !/\p{Surrogate}/u.test(text)
 }
@@ -61,10 +54,7 @@ export function text(bytes: Uint8Array): string {
   return decoder.decode(bytes)
 }
 
-/**
- * Decodes a document, such as JSON, that somebody may have written with a program which puts a byte-order mark in front
- * of each text. The mark is no part of the document.
- */
+/** Decodes a UTF-8 document such as JSON, stripping a leading byte-order mark. */
 export function documentText(bytes: Uint8Array): string {
   return documentDecoder.decode(bytes)
 }
@@ -78,7 +68,7 @@ export function strictText(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** Returns a text with one character for each byte from `start` up to `end`, for use as the key of a Map. */
+/** Decodes `[start, end)` as Latin-1, one character per byte, for use as a `Map` key. */
 export function latin1(bytes: Uint8Array, end: number = bytes.length, start: number = 0): string {
   const slice = native?.prototype.latin1Slice
   if (slice !== undefined) return slice.call(bytes, start, end)
@@ -87,7 +77,7 @@ export function latin1(bytes: Uint8Array, end: number = bytes.length, start: num
   return name
 }
 
-/** Returns the bytes of a text that has one character for each of them. */
+/** The inverse of `latin1`. */
 export function fromLatin1(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length)
   for (let i = 0; i < bytes.length; i++) bytes[i] = text.charCodeAt(i)
@@ -96,7 +86,7 @@ export function fromLatin1(text: string): Uint8Array {
 
 /** Unsigned lexicographic order: negative, zero or positive. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  // A call of native code costs more than a short loop, and most keys are short or differ in their first bytes.
+  // A native call costs more than a short loop, and most keys are short or differ early.
   const shared = a.length < b.length ? a.length : b.length
   if (native !== undefined && shared > 24) return native.compare(a, b)
   for (let i = 0; i < shared; i++) {
@@ -110,7 +100,6 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && compareBytes(a, b) === 0
 }
 
-/** Copies the parts, one after another, into a new array. */
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   let sizeBytes = 0
   for (const part of parts) sizeBytes += part.length
@@ -137,7 +126,7 @@ export function toHex(bytes: Uint8Array): string {
   return hex
 }
 
-/** Returns the bytes of a text in hex, in lower or upper case, or undefined if the text is not hex. */
+/** Decodes hex in either case, or returns undefined if it is malformed. */
 export function fromHex(hex: string): Uint8Array | undefined {
   if (hex.length % 2 !== 0 || !/^[0-9a-fA-F]*$/.test(hex)) return undefined
   const bytes = new Uint8Array(hex.length / 2)

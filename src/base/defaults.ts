@@ -1,18 +1,14 @@
-/** What applies if nobody has said anything else. These are the numbers that people look for first. */
+/** The defaults that users most often look for. */
 
-/** A call of a client fails after this time. */
+/** Timeout of a client call. */
 export const DEFAULT_TIMEOUT_MS = 10_000
-/**
- * The lease of a holder ends this long after its last renewal. So this is how long the lock, leadership or job of a
- * client that has crashed stays taken.
- */
+/** Lease TTL, and thus how long a crashed client keeps its lock, leadership or job. */
 export const DEFAULT_TTL_SECONDS = 15
-/** A job that has failed this often is dead. */
+/** Failed attempts after which a job moves to the dead-letter queue. */
 export const DEFAULT_ATTEMPTS = 10
 /**
- * On how many servers a new space and each file are kept. With three copies a server and its disk can be lost while
- * another server is away for a moment.
+ * Replication factor of new spaces and of objects. Three tolerates one lost disk while another server is briefly down.
  */
 export const DEFAULT_COPIES = 3
-/** So many copies outlive the loss of any disk. Fewer are left only if the cluster has no more servers. */
+/** Minimum number of replicas that survives the loss of any one disk. Only a smaller cluster keeps fewer. */
 export const SAFE_COPIES = 2

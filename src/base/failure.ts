@@ -1,21 +1,17 @@
 /**
- * The catalogue of operating errors. Every failure that a user can meet has a stable code here. The catalogue says
- * whether a retry can help, what the code means (which `skein explain CODE` prints), and one way out. The `message` of
- * a failure describes the single occurrence: what happened, where, and what was expected.
+ * The table of operational errors. Every error that a user can see has a stable code, a `retryable` flag, a meaning
+ * (printed by `skein explain CODE`) and a hint. A failure's `message` describes the occurrence.
  */
 
 export type FailureKind = { readonly retryable: boolean; readonly meaning: string; readonly hint: string }
 
 const kind = (retryable: boolean, hint: string): Omit<FailureKind, 'meaning'> => ({ retryable, hint })
 
-/**
- * An older copy of the directory is worse than none: with it the server would deny writes and votes that it has
- * acknowledged.
- */
+/** Restoring an older copy of the data directory is unsafe: the server would forget acknowledged writes and votes. */
 const REPLACE =
   'replace the server: skein member replace OLD NEW HOST:PORT, then start the new one on an empty directory with skein server --join. Never use an older copy of the directory.'
 
-/** Codes are never renamed. */
+/** Error codes are stable and never renamed. */
 export type FailureCode =
   | 'not-leader'
   | 'no-leader'
@@ -88,7 +84,7 @@ export type FailureCode =
   | 'usage'
   | 'internal'
 
-/** Whether a retry can help, and one way out. `failures.ts` has the meanings as well. */
+/** The `retryable` flag and hint of each error code. The meanings are in `failures.ts`. */
 export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> = {
   'not-leader': kind(true, 'Retry: servers pass requests on once they know the leader.'),
   'no-leader': kind(true, 'Start enough servers for a majority. `skein status` shows which ones are missing.'),
@@ -225,19 +221,19 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   internal: kind(false, 'Please report it with the log.'),
 }
 
-/** One operating error as a value. `message` says what happened, where, and what was expected. */
+/** An operational error as a value. `message` says what happened, where, and what was expected. */
 export type Failure = {
   readonly code: FailureCode
   readonly message: string
   /** True if the same request may succeed later without any change. */
   readonly retryable: boolean
-  /** One way out, in a sentence. */
+  /** A one-sentence suggestion for fixing the error. */
   readonly hint: string
   /** Structured fields for programs, such as file, offset, leader or limit. */
   readonly details?: Readonly<Record<string, string | number | bigint | boolean>>
 }
 
-/** A failure of this or another catalogue, such as S3's errors. */
+/** A `Failure`, or an error with another set of codes, such as S3's. */
 export type AnyFailure = Pick<Failure, 'message'> & { readonly code: string }
 
 export function failure(code: FailureCode, message: string, details?: Failure['details']): Failure {
@@ -245,7 +241,7 @@ export function failure(code: FailureCode, message: string, details?: Failure['d
   return details === undefined ? { code, message, retryable, hint } : { code, message, retryable, hint, details }
 }
 
-/** A Failure as an exception, for code that uses promises: the client, the command and the library. */
+/** The error thrown by the client and the library, with a stable `code`, `retryable` and a `hint`. */
 export class SkeinError extends Error {
   override readonly name = 'SkeinError'
   readonly code: FailureCode

@@ -1,7 +1,4 @@
-/**
- * What each code means, for people who look it up. Programs that only report failures, such as devices in browsers,
- * load without it.
- */
+/** The meaning of each error code. Separate from `failure.ts` so that browser bundles can leave it out. */
 import type { FailureCode, FailureKind } from './failure.ts'
 import { KINDS } from './failure.ts'
 
@@ -89,7 +86,7 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   internal: 'An invariant was broken; this is a bug in Skein.',
 }
 
-/** The whole catalogue. */
+/** All error codes with their meanings and hints. */
 export const FAILURES: Readonly<Record<FailureCode, FailureKind>> = /* @__PURE__ */ withMeanings()
 
 function withMeanings(): Readonly<Record<FailureCode, FailureKind>> {

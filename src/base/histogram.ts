@@ -1,16 +1,14 @@
 /**
- * Counts how often something took how long, or was how large, in fixed buckets like Prometheus' histograms.
+ * A Prometheus-style histogram with fixed buckets.
  *
- * Promises: (1) an observation allocates no memory and costs one search among the bounds; (2) a value that equals a
- * bound belongs to the bucket below it (`le`); (3) NaN is not counted, and a negative value, which a faulty clock can
- * cause, counts as zero.
- * Source: Prometheus exposition format 0.0.4, "Histograms". `npm run bench -- histogram` measures the cost of an
- * observation.
+ * Guarantees: (1) an observation allocates nothing and costs one binary search; (2) upper bounds are inclusive (`le`);
+ * (3) NaN is ignored, and a negative value (from a faulty clock) counts as zero.
+ * Source: Prometheus exposition format 0.0.4, "Histograms". Benchmark: `npm run bench -- histogram`.
  */
 export interface HistogramReader {
   /** The upper bounds of the buckets, ascending. One more bucket lies above the last bound. */
   readonly bounds: readonly number[]
-  /** The number of observations in bucket `i` alone, without the buckets below it. */
+  /** The non-cumulative count of bucket `i`. */
   bucket(i: number): number
   readonly count: number
   readonly sum: number
@@ -19,10 +17,7 @@ export interface HistogramReader {
 export class Histogram implements HistogramReader {
   readonly bounds: readonly number[]
   private readonly edges: Float64Array
-  /**
-   * The counts of all buckets, then the sum. They share one array, because V8 would allocate memory each time that a
-   * field with a fraction changes.
-   */
+  /** The bucket counts, then the sum. Kept in a typed array because V8 allocates on each update of a float field. */
   private readonly cells: Float64Array
 
   constructor(bounds: readonly number[]) {
@@ -67,10 +62,7 @@ export function exponentialBounds(first: number, factor: number, count: number):
   return bounds
 }
 
-/**
- * Returns the smallest bound that is not exceeded by this part of the observations. Returns undefined if there are
- * none.
- */
+/** Returns the upper bound of the bucket holding the quantile `part`, or undefined without observations. */
 export function quantileBound(histogram: HistogramReader, part: number): number | undefined {
   const { bounds, count } = histogram
   if (count === 0) return undefined

@@ -1,10 +1,10 @@
 /**
- * What every other room may use: branded numbers, failures, invariants and bytes.
- * Begin with `failure.ts`, because every room answers with its failures.
+ * Utilities that every module may use: branded numbers, failures, invariants and bytes.
+ * Start with `failure.ts`: every module reports its errors with it.
  *
- * Promises: (1) the functions are pure, without state or I/O; (2) nothing outside this folder is imported; (3) every
- * failure code that a user can meet is in one catalogue, with one hint.
- * Never: knows what a server, a log or a message is.
+ * Guarantees: (1) functions are pure, without state or I/O; (2) nothing outside this folder is imported; (3) every
+ * error code that a user can see is in one table, with a hint.
+ * Never: knows about servers, logs or messages.
  */
 export { fromBase64, toBase64 } from './base64.ts'
 export type { ClusterId, GroupId, LogIndex, MemberId, SpaceId, Term } from './brands.ts'

@@ -1,6 +1,6 @@
 /**
- * Broken invariants: states that correct code cannot reach. An invariant violation is thrown, ends the turn, and is
- * passed to `World.fail`. Code must never catch one in order to go on (ARCHITECTURE.md, law 8).
+ * Assertions. A violation is thrown, aborts the turn and reaches `World.fail`. Never catch one in order to continue
+ * (architecture rule 8).
  */
 
 import { isError, stackOf } from './thrown.ts'
@@ -9,7 +9,7 @@ import { isError, stackOf } from './thrown.ts'
 export class InvariantViolation extends Error {
   override readonly name = 'InvariantViolation'
   readonly invariant: string
-  /** Says what is wrong, without the invariant's name. */
+  /** The error message without the invariant's name. */
   readonly detail: string
 
   constructor(invariantName: string, detail: string) {
@@ -26,10 +26,7 @@ export function invariant(condition: boolean, name: string, detail: string | (()
   if (!condition) throw new InvariantViolation(name, typeof detail === 'string' ? detail : detail())
 }
 
-/**
- * Converts any exception that ended a turn. A violation stays as it is. Anything else becomes the `cause` of a
- * violation named `uncaught`.
- */
+/** Wraps any other exception as the `cause` of a violation named `uncaught`. */
 export function asViolation(thrown: unknown): InvariantViolation {
   if (isError(thrown) && thrown instanceof InvariantViolation) return thrown
   return Object.assign(new InvariantViolation('uncaught', stackOf(thrown)), { cause: thrown })

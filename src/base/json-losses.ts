@@ -1,6 +1,6 @@
 /**
- * Finds in a value of the application what JSON silently writes as `{}`. A forgotten `await` gives such a value, and so
- * do Maps, Sets, errors and other objects whose content is not in their fields.
+ * Detects application values that `JSON.stringify` silently turns into `{}`: promises (a forgotten `await`), Maps,
+ * Sets, errors and other objects whose content is not in enumerable fields.
  */
 import { failure, SkeinError } from './failure.ts'
 import { handleRejection, isAwaitable } from './promises.ts'
@@ -8,26 +8,26 @@ import { handleRejection, isAwaitable } from './promises.ts'
 export type JsonLoss = {
   /** The kind of the object: `Promise`, `Map`, `Error` and so on. */
   readonly name: string
-  /** The field that has it. Undefined if it is the value itself. */
+  /** The field holding the object, or undefined for the top-level value. */
   readonly field: string | undefined
   readonly found: object
-  /** The fields of the object, which JSON does write. */
+  /** The fields that JSON does serialize. */
   readonly kept: readonly string[]
 }
 
-/** Objects of these kinds are written with their fields, or as what they stand for. */
+/** Object kinds that JSON serializes without loss. */
 const WHOLE: ReadonlySet<string> = new Set(['Object', 'Array', 'Arguments', 'String', 'Number', 'Boolean'])
 
 /**
- * Returns the first promise in the value, or else some other object that would be lost. Call it once JSON has written
- * the value, so that no object contains itself. The fields of objects with a method `toJSON` are their own affair.
+ * Returns the first promise in `value`, or else another object that JSON would lose. Call after a successful
+ * `JSON.stringify`, which rules out cycles. Objects with `toJSON` are not inspected.
  */
 export function jsonLossIn(value: unknown): JsonLoss | undefined {
   const open: object[] = []
   let lost = lossAt(value, undefined, open)
   while (open.length > 0 && lost?.name !== 'Promise') {
     const next = open.pop() as Readonly<Record<string, unknown>>
-    // The names of a long list's places would take longer than the list itself.
+    // Avoid `Object.keys` on arrays: creating the index strings would dominate the cost.
     const fields = Array.isArray(next) ? next.keys() : Object.keys(next)
     for (const field of fields) {
       const found = lossAt(next[field], field, open)
@@ -37,7 +37,7 @@ export function jsonLossIn(value: unknown): JsonLoss | undefined {
   return lost
 }
 
-/** Returns the loss if this object is one. If it is not, its fields are added to those to be looked at. */
+/** Returns the loss if JSON would lose `found`. Otherwise queues it in `open` for traversal. */
 function lossAt(found: unknown, field: string | number | undefined, open: object[]): JsonLoss | undefined {
   if (typeof found !== 'object' || found === null) return undefined
   const at = field === undefined ? undefined : String(field)
@@ -51,7 +51,7 @@ function lossAt(found: unknown, field: string | number | undefined, open: object
   return undefined
 }
 
-/** Says what is stored, and what to store instead. */
+/** Builds the warning: what JSON stores, and what to store instead. */
 export function describeLoss({ name, field, kept }: JsonLoss): string {
   const where = field === undefined ? 'a value is' : `the field ${field} of a value is`
   const stored = kept.length === 0 ? '{}' : `an object with only ${kept.join(', ')}`
@@ -59,10 +59,10 @@ export function describeLoss({ name, field, kept }: JsonLoss): string {
   return `${where} of the type ${name}, which JSON stores as ${stored}: store ${instead} instead`
 }
 
-/** Throws `invalid-request` if this is a promise. `what` names it. */
+/** Throws `invalid-request` if `value` is a promise. `what` names it in the message. */
 export function refusePromise(what: string, value: unknown): void {
   if (!isAwaitable(value)) return
-  // Nobody else may wait for it, and the caller gets an error in any case.
+  // Avoid an unhandled rejection; the caller gets an error anyway.
   handleRejection(value)
   throw new SkeinError(
     failure('invalid-request', `${what} is a promise, whose result is not known yet: await it first`),

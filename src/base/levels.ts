@@ -1,10 +1,9 @@
 /**
- * The functions of this version that older ones do not know. Servers of different versions can work in one cluster,
- * so a new command in the log, frame between members or record on disk may be used only after every member knows it.
- * Each function that needs such a thing has a level here, and `Levels.need` (server/members/levels.ts) asks the
- * cluster for it.
+ * Cluster feature levels. Servers of different versions can share a cluster, so a new log command, peer frame or
+ * on-disk record may be used only once every member supports it. Each such feature has a level here, and `Levels.need`
+ * (server/members/levels.ts) requests it.
  *
- * Levels are permanent: a new function gets the next number, and a number is never changed or used again.
+ * A new feature gets the next number. Numbers are never changed or reused.
  */
 import type { Failure } from './failure.ts'
 import { failure } from './failure.ts'
@@ -36,107 +35,98 @@ export type LeveledFunction =
 
 export const LEVELS: Readonly<Record<LeveledFunction, number>> = {
   spaces: 1,
-  /** Available spaces: their entries in the catalogue, and the frames that their copies exchange. */
+  /** Available spaces: their catalogue entries and replication frames. */
   available: 2,
   auth: 3,
-  /** Users who may read or write an available space, in the catalogue. */
+  /** Per-user permissions on available spaces, in the catalogue. */
   rights: 4,
-  /** Servers tell each other their version once they are connected. The cluster need not have this level for that. */
+  /** Servers exchange their versions after connecting, whatever the cluster's feature level. */
   versions: 5,
   /**
-   * Commands of the kind `do`, by which servers hand out jobs, and the clocks that members tell each other. Everyday
-   * calls never raise the cluster to this level: a new cluster begins there, and `skein upgrade finish` raises others.
+   * `do` commands, which assign jobs, and clock exchange between members. Ordinary calls never raise the cluster to
+   * this feature level: new clusters start with it, others need `skein upgrade finish`.
    */
   commands: 6,
-  /** The zones from which spaces are to be led, in the catalogue. */
+  /** Preferred leader zones of spaces, in the catalogue. */
   zones: 7,
-  /** The space in which files are kept, whose name older versions refuse to read in the catalogue. */
+  /** The object metadata space, whose name older versions reject in the catalogue. */
   files: 8,
-  /**
-   * Commands of the kind `clock`, which note when revisions were made, and the names of clients beside their leases.
-   * New clusters begin with it, as with `commands`.
-   */
+  /** `clock` commands, which timestamp revisions, and client names on leases. New clusters start with it. */
   times: 9,
-  /** Wide spaces: their parts in the catalogue, and the command that gives a part its bounds. */
+  /** Sharded spaces: shards in the catalogue, and the command that sets a shard's key range. */
   wide: 10,
-  /** The records that say which servers have the parts of large objects, and the calls by which these are sent. */
+  /** Blob placement records, and the calls that transfer blobs. */
   chunks: 11,
-  /** Cuts, by which a part of a wide space hands keys to a new part: their entries, and such parts in the catalogue. */
+  /** Shard splits: their log entries, and child shards in the catalogue. */
   cuts: 12,
-  /** Numbers of users in the catalogue, which access keys and the rights to buckets name. */
+  /** User ids in the catalogue, referenced by access keys and bucket permissions. */
   grants: 13,
   /**
-   * Checksums for what servers without TLS send to each other's ports. No call needs this level: servers send them once
-   * the cluster has it.
+   * Checksums on plaintext traffic between servers' client ports. No call requires this feature level; servers use it
+   * once the cluster has it.
    */
   sums: 14,
   /**
-   * The note in the record of a member whose vote another one has. So that other one can itself be replaced before the
-   * first has left. No call needs this level: servers write the note once the cluster has it.
+   * Marks a replaced member in its record, so that its successor can itself be replaced before it has left. No call
+   * requires this feature level; servers use it once the cluster has it.
    */
   leaves: 15,
   /**
-   * Snapshots in etcd's own format for etcd's clients. Older servers give them Skein's. So all servers change over
-   * together, when the upgrade is finished, and not one after the other.
+   * Snapshots in etcd's format for etcd clients (older servers send Skein's). Gated so that all servers switch together
+   * when the upgrade is finished.
    */
   snapshots: 16,
   /**
-   * Holds, by which a backup of files keeps the content of those that are deleted meanwhile. A leader that does
-   * not know them would free it. No call needs this level, because a backup each night would end the way back from
-   * an upgrade.
+   * Backup pins, which keep the blobs of objects deleted during a backup; an older leader would free them. No call
+   * raises the cluster to this feature level, or a nightly backup would rule out a downgrade.
    */
   holds: 17,
-  /** The entries by which a cluster follows an etcd. Only a cluster that was made from a snapshot of one has them. */
+  /** Log entries for replicating from an etcd. Only used by a cluster created from an etcd snapshot. */
   follow: 18,
   /**
-   * The frames by which servers tell each other what they remember of their past. No call needs this level: they are
-   * sent to those members whose handshake names it.
+   * Frames for exchanging event history. Sent to members whose handshake supports them; no call requires this level.
    */
   events: 19,
   /**
-   * Buckets that keep versions. Their records have another key, so older servers would say that there are no such
-   * buckets, and their content is in other places.
+   * Versioned buckets. Older servers would not find them: their records have other keys and their data lies elsewhere.
    */
   kept: 20,
-  /**
-   * Heartbeats that ask for a promise, on which reads by the clock depend. No call needs this level: without it such a
-   * read is an ordinary one.
-   */
+  /** Heartbeats that request a leader lease. Below this feature level a lease read falls back to ReadIndex. */
   promises: 21,
 }
 
-/** The highest level that this version knows. Every version knows level 0. */
+/** The highest feature level that this version supports. Every version supports level 0. */
 export const KNOWN_LEVEL: number = Math.max(...Object.values(LEVELS))
 
-/** The function with the highest level. New clusters begin with it, and `skein upgrade finish` raises others to it. */
+/** The feature with the highest level. New clusters start with it; `skein upgrade finish` raises others to it. */
 export const NEWEST_FUNCTION: LeveledFunction = (Object.keys(LEVELS) as LeveledFunction[]).reduce((newest, name) =>
   LEVELS[name] > LEVELS[newest] ? name : newest,
 )
 
-/** The protocol of level 0 between members. What came before knows no leases, neither in frames nor in the log. */
+/** The peer protocol version of feature level 0. Earlier versions have no leases, in frames or in the log. */
 const FIRST_PROTOCOL = 2
 
-/** Returns the protocol between members that a server speaks if it knows the level. */
+/** The peer protocol version that corresponds to a feature level. */
 export const protocolOf = (level: number): number => FIRST_PROTOCOL + level
 export const levelOf = (protocol: number): number => protocol - FIRST_PROTOCOL
 
-/** Names a level and its functions, as in `level 1 (spaces)`. */
+/** Formats a feature level, as in `level 1 (spaces)`. */
 export function describeLevel(level: number): string {
   const names = Object.entries(LEVELS).flatMap(([name, at]) => (at === level ? [name] : []))
   return names.length === 0 ? `level ${level}` : `level ${level} (${names.join(', ')})`
 }
 
-/** What is known of a server that holds a function up. `level` is undefined if nothing was heard from it. */
+/** A server that blocks a feature level. `level` is undefined if it has not reported one. */
 export type OldServer = {
   readonly name: string
   readonly level: number | undefined
-  /** The version that it has told, if it did. */
+  /** The server's reported version. */
   readonly version?: string | undefined
-  /** Its id in hexadecimal, if it was replaced and leaves. Its successor may have the same name. */
+  /** The member id in hex, if the server was replaced and is leaving. Its successor may have the same name. */
   readonly leavesAs?: string | undefined
 }
 
-/** Makes the failure for a function that some servers of the cluster do not know yet. */
+/** The error for a feature that some servers do not support yet. */
 export function needsUpgrade(level: number, servers: readonly OldServer[]): Failure {
   const list = (names: readonly string[]): string => names.join(', ')
   const staying = servers.filter(({ leavesAs }) => leavesAs === undefined)
@@ -157,7 +147,7 @@ export function needsUpgrade(level: number, servers: readonly OldServer[]): Fail
   return failure('unimplemented', `not every server of this cluster knows ${what} yet: ${ways.join('; ')}`)
 }
 
-/** Makes the failure for data, or a backup, whose cluster uses functions that this version does not know. */
+/** The error for data or a backup from a cluster whose feature level this version does not support. */
 export function levelNewer(level: number, what: string): Failure {
   return failure(
     'data-newer',

@@ -1,6 +1,4 @@
-/**
- * One metric of a server, with Prometheus' names and types. Metrics with the same name must stand together in a list.
- */
+/** Server metrics, with Prometheus names and types. Metrics that share a name must be adjacent in a list. */
 import type { HistogramReader } from './histogram.ts'
 
 export type Labels = Readonly<Record<string, string>>

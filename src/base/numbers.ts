@@ -1,7 +1,4 @@
-/**
- * Reads and writes big-endian numbers. The caller makes sure that the bytes exist. A DataView does the same, but making
- * one costs more than writing a small record.
- */
+/** Big-endian integers, without bounds checks. Creating a `DataView` costs more than writing a small record. */
 
 const TWO_32 = 2 ** 32
 
@@ -13,7 +10,7 @@ export function writeU32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 3] = value
 }
 
-// The casts `as number` are safe, because the caller makes sure that the bytes exist.
+// The caller checks bounds, so the `as number` casts are safe.
 export function readU32(bytes: Uint8Array, at: number): number {
   const top = (bytes[at] as number) * 0x100_0000
   return top + (((bytes[at + 1] as number) << 16) | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number))

@@ -1,10 +1,10 @@
-/** Finds options that a function does not have. TypeScript sees them only if a program is written in it. */
+/** Detects unknown options at run time, for callers without type checking. */
 import { nearest } from './words.ts'
 
-/** Lists all options by name. If one is missing, the code does not compile. */
+/** A record of all option names, so that omitting one is a compile error. */
 export type OptionNames<Options> = { readonly [Name in keyof Required<Options>]: true }
 
-/** What other libraries call the same, in lower case and by the name here. */
+/** Maps our option names to the lower-cased names that other libraries use for them. */
 const ELSEWHERE: Readonly<Record<string, readonly string[]>> = {
   ttlSeconds: ['ex', 'expire', 'expires', 'expiresin', 'expiration', 'expiry', 'lifetime', 'maxage', 'px'],
   timeoutMs: ['deadline', 'maxwait', 'waitms'],
@@ -26,10 +26,7 @@ const ELSEWHERE: Readonly<Record<string, readonly string[]>> = {
   dataDirectory: ['datadir', 'dir', 'directory', 'path'],
 }
 
-/**
- * Returns a sentence about the first option that the function does not have, or undefined if it has all. `whose` is the
- * name of the function.
- */
+/** Returns an error message for the first unknown option, or undefined. `whose` is the function's name. */
 export function unknownOption(whose: string, given: unknown, names: readonly string[]): string | undefined {
   if (typeof given !== 'object' || given === null) return undefined
   const unknown = Object.keys(given).find((name) => !names.includes(name))
@@ -41,7 +38,7 @@ export function unknownOption(whose: string, given: unknown, names: readonly str
 
 function meantBy(unknown: string, names: readonly string[]): string | undefined {
   const word = unknown.toLowerCase()
-  /** Without its unit, as in `ttl`, `ttlMs` and `ttlSeconds`. */
+  /** Strips the unit suffix, so that `ttl`, `ttlMs` and `ttlSeconds` match. */
   const bare = (name: string): string => name.replace(/(Ms|Seconds)$/, '').toLowerCase()
   const isMeant = (name: string): boolean => bare(name) === bare(unknown) || ELSEWHERE[name]?.includes(word) === true
   return names.find(isMeant) ?? nearest(unknown, names)

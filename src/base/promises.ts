@@ -1,9 +1,6 @@
-/** Recognises promises among values of the application. */
+/** Detects promises and thenables among application values. */
 
-/**
- * Returns whether `await` would wait for this value. Queries of many database libraries are such values too, and begin
- * only when somebody waits for them.
- */
+/** Whether `value` is a thenable. That includes the lazy queries of many database libraries. */
 export function isAwaitable(value: unknown): boolean {
   try {
     return typeof (value as { readonly then?: unknown } | undefined | null)?.then === 'function'
@@ -13,8 +10,8 @@ export function isAwaitable(value: unknown): boolean {
 }
 
 /**
- * Passes the rejection of a promise on to `rejected`, because nobody else waits for it, and an unhandled one ends the
- * process. What is no promise is left alone, so that no query begins.
+ * Attaches a rejection handler, since an unhandled rejection kills the process. Other thenables are left alone, because
+ * calling `then` would start a lazy query.
  */
 export function handleRejection(value: unknown, rejected: (why: unknown) => void = () => undefined): void {
   if (!isAwaitable(value) || Object.prototype.toString.call(value) !== '[object Promise]') return

@@ -1,10 +1,7 @@
-/**
- * Names the release that a server runs. From 0.3.0 on servers say it themselves. Those of older releases only say the
- * highest level that they know (levels.ts), which tells it as well.
- */
+/** Maps feature levels (`levels.ts`) to releases. Servers before 0.3.0 report only their level, not their version. */
 import { VERSION } from './version.ts'
 
-/** Every release before this one with the highest level that it knows, the oldest first. */
+/** Earlier releases with their highest feature level, oldest first. */
 export const RELEASED: readonly { readonly version: string; readonly level: number }[] = [
   { version: '0.1.0', level: 0 },
   { version: '0.2.0', level: 4 },
@@ -12,15 +9,13 @@ export const RELEASED: readonly { readonly version: string; readonly level: numb
   { version: '0.4.0', level: 21 },
 ]
 
-/**
- * Returns the release, or the releases, whose highest level this is. A level above all of them belongs to this version.
- */
+/** Returns the releases whose highest feature level is `level`, or this version if it is above all of them. */
 export function versionKnowing(level: number): string {
   const same = RELEASED.filter((release) => release.level === level).map(({ version }) => version)
   return same.length > 0 ? same.join(' or ') : firstWith(level)
 }
 
-/** Returns the first release that knows the level. */
+/** Returns the first release that supports a feature level. */
 export function firstWith(level: number): string {
   return RELEASED.find((release) => release.level >= level)?.version ?? VERSION
 }

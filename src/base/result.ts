@@ -1,10 +1,10 @@
-/** Operating errors are values: a function that can fail for reasons outside the program returns a Result. */
+/** Operational errors are values: a function that can fail for external reasons returns a `Result`. */
 import type { Failure } from './failure.ts'
 
 export type Ok<T> = { readonly ok: true; readonly value: T }
 export type Err<E> = { readonly ok: false; readonly error: E }
 export type Result<T, E = Failure> = Ok<T> | Err<E>
-/** Gets the result of what takes longer than the call that began it. */
+/** Completion callback of an asynchronous operation. */
 export type Done<T, E = Failure> = (result: Result<T, E>) => void
 
 const OK_VOID: Ok<void> = Object.freeze({ ok: true, value: undefined })

@@ -1,14 +1,13 @@
 /**
- * Makes small arrays for short-lived bytes by cutting them from a larger one, like Node.js with `Buffer.poolSize`. V8
- * takes microseconds to make an ArrayBuffer and about as long to collect it. A view of an existing one costs a tenth of
- * that.
+ * A slab allocator for short-lived byte arrays, like `Buffer.poolSize`. V8 takes microseconds to allocate an
+ * `ArrayBuffer` and as long to collect it; a view costs a tenth of that.
  *
- * As long as one of these arrays is in use, the whole slab stays in memory. So do not use them for bytes that are kept.
+ * One live array retains its whole slab, so do not use it for long-lived data.
  */
 
 const SLAB_BYTES = 16_384
 
-/** Returns a function that makes arrays filled with zeros. They may share an ArrayBuffer, but never bytes. */
+/** Returns an allocator of zero-filled arrays. They may share an `ArrayBuffer` but never overlap. */
 export function createSlab(): (sizeBytes: number) => Uint8Array {
   let slab = new Uint8Array(0)
   let used = 0

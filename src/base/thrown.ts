@@ -1,7 +1,6 @@
 /**
- * Reads exceptions. Applications may throw anything, also what cannot be turned into text. Test environments such as
- * jsdom and jest have classes of their own beside those of Node.js, so an error from the other side fails the test
- * `instanceof Error`.
+ * Inspects thrown values. Applications may throw anything, even values that cannot be stringified, and errors from
+ * another realm (jsdom, jest) fail `instanceof Error`.
  */
 
 export function isError(thrown: unknown): thrown is Error {
@@ -12,7 +11,7 @@ export function isError(thrown: unknown): thrown is Error {
   }
 }
 
-/** Returns the place and the message of an error, or else its message. Never throws. */
+/** Returns the stack trace, or else the message. Never throws. */
 export function stackOf(thrown: unknown): string {
   try {
     return (isError(thrown) ? thrown.stack : undefined) ?? messageOf(thrown)
@@ -21,7 +20,7 @@ export function stackOf(thrown: unknown): string {
   }
 }
 
-/** Returns the message of an error, or of what has one, and anything else as text. Never throws. */
+/** Returns the value's `message`, or else the value as a string. Never throws. */
 export function messageOf(thrown: unknown): string {
   try {
     const message = (thrown as { readonly message?: unknown } | undefined | null)?.message

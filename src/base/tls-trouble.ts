@@ -1,10 +1,9 @@
 /**
- * What helps if TLS fails. The causes are told in the same words wherever they are found: by whoever makes a
- * connection, and by a server that refuses a certificate. So the command, the client, members and `skein doctor` all
- * give the same advice.
+ * Hints for TLS errors. Dialers and listeners word each cause identically, so the CLI, the client, members and `skein
+ * doctor` all give the same advice.
  */
 
-/** The ends of sentences about the server that is dialled. The certificate of a client or member is `shown`. */
+/** Message endings that describe the dialled server. Messages about a client or peer certificate say "shows". */
 export const TLS_CAUSES = {
   expired: 'its TLS certificate has expired',
   notYetValid: 'its TLS certificate is not valid yet',
@@ -20,7 +19,7 @@ const SHOW =
   'Show a certificate that the servers accept: --tls-cert FILE --tls-key FILE, or the options `cert` and `key` of `tls`.'
 const CLOCK = 'If it is valid, correct the clock of'
 
-/** The first line whose words are in a message counts. */
+/** The first matching pattern wins. */
 const HINTS: readonly (readonly [words: string | RegExp, hint: string])[] = [
   [
     TLS_CAUSES.expired,
@@ -64,12 +63,12 @@ const HINTS: readonly (readonly [words: string | RegExp, hint: string])[] = [
   ],
 ]
 
-/** Returns what to do if the message names a cause of TLS, or undefined. */
+/** Returns the hint for a TLS error message, or undefined for other messages. */
 export function tlsHintFor(message: string): string | undefined {
   return HINTS.find(([words]) => (typeof words === 'string' ? message.includes(words) : words.test(message)))?.[1]
 }
 
-/** Gives a failure the hint for its cause if that is one of TLS. */
+/** Replaces a failure's hint with a specific one if its cause is TLS. */
 export function withTlsHint<T extends { readonly message: string; readonly hint: string }>(told: T): T {
   const hint = tlsHintFor(told.message)
   return hint === undefined ? told : { ...told, hint }

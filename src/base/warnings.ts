@@ -1,12 +1,12 @@
-/** Warnings to an application about its own code, which it may run thousands of times a second. */
+/** Rate-limited warnings about application code, which may run thousands of times a second. */
 
-/** Tells the application that something went wrong where no call can say so. */
+/** Reports a problem to the application that no call can return. */
 export type Warn = (code: string, message: string) => void
 
-/** The number of different messages that are counted. All further ones count as one. */
+/** Maximum number of distinct messages tracked. Further ones share a counter. */
 const MOST_MESSAGES = 100
 
-/** Passes a message on when it comes the first time, the second, the fourth, the eighth, and so on. */
+/** Emits a warning only on its 1st, 2nd, 4th, 8th, … occurrence. */
 export function sparing(warn: Warn | undefined): Warn {
   const counts = new Map<string, number>()
   return (code, message) => {

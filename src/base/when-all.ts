@@ -1,12 +1,9 @@
-/** Waits for several things that were begun at the same time. */
+/** Joins concurrent callback-style operations. */
 import type { AnyFailure } from './failure.ts'
 import type { Result } from './result.ts'
 import { ok } from './result.ts'
 
-/**
- * Returns the callback for each of `count` things. Once it was called so often, `done` gets the first error, if there
- * was one.
- */
+/** Returns a callback to be called `count` times. After the last call, `done` gets the first error, if any. */
 export function whenAll(
   count: number,
   done: (result: Result<void, AnyFailure>) => void,

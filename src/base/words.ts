@@ -1,14 +1,11 @@
-/** Helps with words that people type: it quotes them for a shell, and guesses what a mistyped one was meant to be. */
+/** Shell quoting, and "did you mean" suggestions for mistyped words. */
 
-/** Returns the word as one argument of a shell command. */
+/** Quotes `word` as one shell argument. */
 export function quote(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`
 }
 
-/**
- * Returns the closest candidate, or undefined if none is close enough. At most two letters may differ, and never all
- * letters of the word.
- */
+/** Returns the closest candidate within an edit distance of 2 (and less than the word's length), if any. */
 export function nearest(word: string, candidates: readonly string[]): string | undefined {
   let best: { readonly candidate: string; readonly distance: number } | undefined
   const limit = Math.min(2, word.length - 1)

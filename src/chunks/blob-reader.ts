@@ -1,4 +1,4 @@
-/** Reads one blob from its chunks. Every block is compared with its checksum before any byte of it leaves. */
+/** Reads a blob from its chunk files, verifying each block's checksum before returning any of it. */
 import type { Done, Result } from '../base/index.ts'
 import { EMPTY, ok } from '../base/index.ts'
 import type { DiskFile } from '../world/index.ts'
@@ -17,7 +17,7 @@ export function readBlob(context: ChunkContext, blob: BlobName, from: number, to
     open?.file.close(() => {})
     open = undefined
   }
-  /** Hands the result over, unless nobody wants it any more. */
+  /** Delivers the result unless the reader was closed. */
   const end = (done: Done<Uint8Array>, result: Result<Uint8Array>): void => {
     isBusy = false
     if (isClosed || !result.ok || at === to) release()
@@ -48,7 +48,7 @@ export function readBlob(context: ChunkContext, blob: BlobName, from: number, to
   return {
     next(done) {
       isBusy = true
-      // Nothing is called back before this function has returned.
+      // Never call back synchronously.
       if (at >= to)
         return turnstile<Uint8Array>(
           (ended) => context.endOfTurn(() => ended(ok(EMPTY))),
@@ -68,7 +68,7 @@ export function readBlob(context: ChunkContext, blob: BlobName, from: number, to
     },
     close() {
       isClosed = true
-      // Whoever is reading gives the file back at the end.
+      // A read in flight closes the file when it completes.
       if (!isBusy) release()
     },
   }

@@ -1,4 +1,4 @@
-/** Writes one blob, chunk after chunk. It holds a few blocks in memory, however long the blob is. */
+/** Writes a blob chunk by chunk, buffering only a few blocks. */
 import type { Done, Failure, Result } from '../base/index.ts'
 import type { ChunkFile } from './chunk-file.ts'
 import { openChunkFile } from './chunk-file.ts'
@@ -6,20 +6,17 @@ import type { ChunkContext } from './layout.ts'
 import { directoryOf, SLICE_BLOCKS } from './layout.ts'
 import type { BlobEvents, BlobName, BlobWriter } from './types.ts'
 
-/** No more bytes are asked for while so many slices wait for the disk. */
+/** Backpressure starts when this many writes of `SLICE_BLOCKS` blocks are buffered. */
 const WAITING_SLICES = 2
 
 type Heard = BlobEvents & {
-  /**
-   * The blob was given up when it had so many chunks, which must be removed. Nothing more is written then, so the same
-   * chunks can be made again once they are gone.
-   */
+  /** The write was aborted, leaving `chunks` files to remove. No further I/O follows, so they can then be rewritten. */
   readonly onEnd: (chunks: number) => void
 }
 
 /**
- * The bytes begin with the chunk `first`. Nothing is written before `begin`, which gets whether the directory of the
- * shard exists. `fail` ends a blob that is not whole yet.
+ * Writes chunks starting at number `first`. Waits for `begin`, which takes the result of creating the placement group's
+ * directory. `fail` aborts an unfinished blob.
  */
 export function createBlobWriter(
   context: ChunkContext,
@@ -32,7 +29,7 @@ export function createBlobWriter(
   const queue = new ByteQueue()
   let file: ChunkFile | undefined
   let [chunks, writtenBytes] = [first, 0]
-  /** One operation runs at a time. */
+  /** Only one disk operation runs at a time. */
   let isBusy = true
   let isOver = false
   let isFull = false
@@ -43,7 +40,7 @@ export function createBlobWriter(
     queue.clear()
     file?.drop()
     file = undefined
-    // An operation that is under way can still give a chunk its name.
+    // An operation in flight may still rename a chunk into place.
     if (!isBusy) onEnd(chunks)
   }
   const fail = (why: Failure): void => {
@@ -51,7 +48,7 @@ export function createBlobWriter(
     end()
     onFailure(why)
   }
-  /** Goes on after an operation, unless it has failed or the blob was dropped meanwhile. */
+  /** Continues after a disk operation, unless it failed or the blob was aborted meanwhile. */
   const then =
     <T>(goOn: (value: T) => void) =>
     (result: Result<T>): void => {
@@ -91,7 +88,7 @@ export function createBlobWriter(
     if (isFull && queue.sizeBytes < sliceBytes * WAITING_SLICES) {
       isFull = false
       onRoom()
-      // The caller may have dropped the blob, or written to it.
+      // The callback may have aborted the blob or written to it.
       if (isBusy || isOver) return
     }
     const isLast = finished !== undefined
@@ -126,8 +123,7 @@ export function createBlobWriter(
       if (isOver) return true
       queue.push(bytes)
       step()
-      // Once it is full it stays so until `onRoom`, because whoever waits for that may still get bytes from the
-      // network.
+      // Stay full until `onRoom`: a paused caller may still receive bytes from the network.
       if (queue.sizeBytes >= sliceBytes * WAITING_SLICES) isFull = true
       return !isFull
     },
@@ -141,7 +137,7 @@ export function createBlobWriter(
   }
 }
 
-/** Bytes that wait, in the arrays in which they came. */
+/** A FIFO of bytes that does not copy the arrays it is given. */
 class ByteQueue {
   #pieces: Uint8Array[] = []
   sizeBytes = 0

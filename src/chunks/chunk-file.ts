@@ -1,6 +1,5 @@
 /**
- * Writes one chunk. It gets its name only when it is whole and durable, so a crash never leaves a part of one under
- * that name.
+ * Writes one chunk file. It is renamed into place only when complete and synced, so a crash leaves no partial chunk.
  */
 import type { Done, Result } from '../base/index.ts'
 import { err, failure, ok } from '../base/index.ts'
@@ -12,7 +11,7 @@ import type { ChunkName } from './types.ts'
 export interface ChunkFile {
   /** Appends whole blocks. Only the last one of the chunk may be shorter. */
   append(pieces: readonly Uint8Array[], done: Done<void>): void
-  /** Makes the content durable, and names the file. The name is durable once the directory was synced. */
+  /** Syncs and renames the file. The rename is durable only after the directory is synced. */
   complete(done: Done<void>): void
   drop(): void
 }
@@ -28,7 +27,7 @@ export function openChunkFile(context: ChunkContext, name: ChunkName, done: Done
     (opened) => {
       if (!opened.ok) return done(opened)
       const file = opened.value
-      // An earlier attempt may have left something longer.
+      // An earlier attempt may have left a longer file.
       return turnstile<void>(
         (ended) => file.truncate(0, ended),
         (emptied) => {
@@ -80,7 +79,7 @@ function chunkFile(context: ChunkContext, name: ChunkName, path: string, file: D
     },
     drop() {
       isDropped = true
-      // A write may still wait for its turn, and needs the open file then.
+      // A queued write still needs the open file.
       if (!isWriting) discard()
     },
   }

@@ -1,9 +1,9 @@
-/** Copies a blob, for example if only some of its bytes are needed, or if it belongs elsewhere. */
+/** Copies a blob, e.g. to keep only a byte range of it or to store it elsewhere. */
 import type { Result } from '../base/index.ts'
 import { err, ok } from '../base/index.ts'
 import type { BlobReading, Blobs, WrittenBlob } from './types.ts'
 
-/** Makes one new blob of what is read. `onBytes` gets the same bytes. */
+/** Streams `reading` into a new blob, also passing the bytes to `onBytes`. */
 export function copyBlob(
   begin: Blobs['begin'],
   reading: BlobReading,

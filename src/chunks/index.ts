@@ -1,11 +1,11 @@
 /**
- * chunks: large content on the disk of one server. Begin with `types.ts`, and with `layout.ts`, which describes the
- * files.
+ * Blob storage on one server's disk.
+ * Start with `types.ts`, then `layout.ts` for the on-disk format.
  *
- * Promises: (1) a blob that `finish` has reported is on the disk, whatever happens then; (2) bytes come back as they
- * were written, or the read fails; (3) a blob takes a few hundred kilobytes of memory, however long it is; (4) the log
- * of the server always finds a thread for its own files.
- * Never: knows which blobs must exist, or which other servers have copies of them.
+ * Guarantees: (1) a blob is durable once `finish` calls back; (2) a read returns the bytes that were written, or fails;
+ * (3) a blob of any length takes a few hundred kilobytes of memory; (4) blob I/O always leaves a file system thread for
+ * the WAL.
+ * Never: knows which blobs must exist, or which servers hold their other replicas.
  * Source: Ghemawat et al., "The Google File System" (SOSP 2003), sections 2.5 and 5.2.
  */
 export { copyBlob } from './copy-blob.ts'

@@ -1,10 +1,9 @@
 /**
- * How chunks are stored. A blob is cut into chunks of up to 8 MiB, one file each, and a chunk into blocks of 64 KiB. A
- * CRC-32 stands before each block. It begins with the names of blob, chunk and block, so it also reveals a block that
- * belongs elsewhere.
+ * On-disk layout of blobs. A blob is split into chunk files of up to 8 MiB, and a chunk into 64 KiB blocks. Each block
+ * is preceded by a CRC-32 seeded with the blob id and the chunk and block numbers, which also detects misplaced blocks.
  *
- *     DIRECTORY/3f/ID-0       the first chunk of a blob in the shard 63
- *     DIRECTORY/3f/ID-0.new   a chunk that is being written, or that a crash has left
+ *     DIRECTORY/3f/ID-0       first chunk of a blob in placement group 63
+ *     DIRECTORY/3f/ID-0.new   a chunk being written, or left by a crash
  */
 import type { Result } from '../base/index.ts'
 import { err, failure, readU32, utf8, writeU32 } from '../base/index.ts'
@@ -17,18 +16,18 @@ export const SHARDS = 256
 export type Sizes = { readonly chunkBytes: number; readonly blockBytes: number }
 export const SIZES: Sizes = { chunkBytes: 8_388_608, blockBytes: 65_536 }
 
-/** Bytes before each block. */
+/** Size of the checksum before each block. */
 export const CHECK_BYTES = 4
-/** So many blocks are read or written at once. */
+/** Blocks per read or write. */
 export const SLICE_BLOCKS = 4
-/** The ending of files that are not whole yet. */
+/** Suffix of incomplete chunk files. */
 export const UNFINISHED = '.new'
 
 export type ChunkContext = Pick<World, 'disk' | 'checksum' | 'endOfTurn'> & {
   readonly sizes: Sizes
   readonly directory: string
   readonly turnstile: Turnstile
-  /** Whether the disk has room for another chunk. */
+  /** Whether the disk has free space for another chunk. */
   readonly hasRoom: () => boolean
 }
 
@@ -40,7 +39,7 @@ export function pathOf(context: Pick<ChunkContext, 'directory'>, { blob, number 
   return `${directoryOf(context, blob.shard)}/${blob.id}-${number}`
 }
 
-/** Returns undefined for the names of other files. */
+/** Parses a chunk's file name. Returns undefined for other files. */
 export function chunkOf(shard: number, file: string): ChunkName | undefined {
   const [, id, number] = /^([0-9a-f]{32})-(\d{1,9})$/.exec(file) ?? []
   return id === undefined ? undefined : { blob: { shard, id }, number: Number(number) }
@@ -48,12 +47,12 @@ export function chunkOf(shard: number, file: string): ChunkName | undefined {
 
 type Checking = Pick<ChunkContext, 'checksum' | 'sizes'>
 
-/** Returns the number with which the checksum of a block begins. */
+/** The CRC seed of a block. */
 function seedOf({ checksum }: Checking, { blob, number }: ChunkName, block: number): number {
   return checksum(utf8(`${blob.id}-${number}-${block}`))
 }
 
-/** Puts its checksum before each block of `pieces`. The first one has the number `block`. */
+/** Prefixes each block of `pieces` with its checksum. `block` is the number of the first. */
 export function withChecks(
   context: Checking,
   name: ChunkName,
@@ -83,10 +82,7 @@ export function withChecks(
   return blobs
 }
 
-/**
- * Returns the content of the blocks without their checksums, or a failure if one of them is damaged. It stays in the
- * same array, because making another one costs more than moving the blocks together.
- */
+/** Verifies and strips the block checksums. Works in place, because allocating costs more than moving the blocks. */
 export function checked(context: Checking, name: ChunkName, block: number, bytes: Uint8Array): Result<Uint8Array> {
   let end = CHECK_BYTES
   const step = CHECK_BYTES + context.sizes.blockBytes

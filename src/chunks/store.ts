@@ -9,16 +9,16 @@ import { createBlobWriter } from './blob-writer.ts'
 import { createTurnstile } from './turnstile.ts'
 import type { ChunkName, ChunkStore, BlobEvents, BlobName, BlobWriter } from './types.ts'
 
-/** How many operations of the disk run at once. */
+/** Maximum number of concurrent disk operations. */
 const PLACES = 2
 const MOST_KNOWN = 100_000
 /**
- * No blob is begun while so many bytes wait for the disk. An upload ends once two servers have it, so the slowest disk
- * of three would otherwise be behind by more and more.
+ * New blobs are rejected above this write backlog. An upload completes once two servers have it, so the slowest of
+ * three disks could otherwise fall behind without bound.
  */
 const MOST_WAITING_BYTES = 268_435_456
 
-/** No chunk is begun while the disk has no room. */
+/** Creates the blob store. It starts no new chunk unless `roomBytes()` is positive. */
 export function createChunkStore(
   world: World,
   directory: string,
@@ -36,16 +36,15 @@ export function createChunkStore(
     turnstile: createTurnstile(PLACES),
     hasRoom,
   }
-  /** The directories of shards that are certain to exist. */
+  /** Placement groups whose directory is known to exist. */
   const made = new Set<number>()
   /**
-   * The blobs that are being written now, and single chunks that are made again. Nobody takes their unfinished files
-   * for what a crash has left.
+   * Active writers of blobs and of chunks under repair. Their temporary files must not be removed as crash leftovers.
    */
   const writing = new Map<string, ReturnType<typeof createBlobWriter>>()
   const writersOf = ({ id }: BlobName): readonly ReturnType<typeof createBlobWriter>[] =>
     Array.from(writing).flatMap(([key, writer]) => (key.startsWith(id) ? [writer] : []))
-  /** The blobs that were finished last. */
+  /** Ids of recently completed blobs. */
   const known = new Set<string>()
 
   const makeDirectory = (shard: number, done: Done<void>): void => {
@@ -56,10 +55,7 @@ export function createChunkStore(
     })
   }
 
-  /**
-   * Removes the files one after another, the last one first, so that a blob that begins has all its chunks but
-   * the last.
-   */
+  /** Removes files last to first, so that an interrupted removal leaves a prefix of the blob's chunks. */
   const removeAll = (paths: readonly string[], done: Done<void>): void => {
     const path = paths.at(-1)
     if (path === undefined) return world.endOfTurn(() => done(ok()))
@@ -87,7 +83,7 @@ export function createChunkStore(
       {
         ...heard,
         onEnd(chunks) {
-          // A blob that lacks a chunk keeps the others.
+          // A failed chunk repair must not remove the blob's other chunks.
           if (chunks === 0 || chunk !== undefined) ended()
           else removeChunks(blob, chunks, ended)
         },
@@ -136,7 +132,7 @@ export function createChunkStore(
     },
     read: (blob, from, to) => readBlob(context, blob, from, to),
     remove(blob, chunks, done) {
-      // Otherwise a writer would report a blob whose first chunks are gone.
+      // Abort active writers, or they would report success for a blob whose first chunks are gone.
       known.delete(blob.id)
       for (const writer of writersOf(blob)) writer.fail(REMOVED)
       removeChunks(blob, chunks, done)

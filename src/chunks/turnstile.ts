@@ -1,10 +1,7 @@
-/**
- * Lets only a few operations of the disk run at once. Node.js has four threads for files, and the log needs one of them
- * at any moment.
- */
+/** A semaphore for disk operations. Node.js has four file system threads, and one must stay free for the WAL. */
 import type { Done } from '../base/index.ts'
 
-/** Runs the operation as soon as there is a place for it. */
+/** Runs an operation as soon as a permit is free. */
 export type Turnstile = <T>(run: (ended: Done<T>) => void, done: Done<T>) => void
 
 export function createTurnstile(places: number): Turnstile {

@@ -1,54 +1,48 @@
 /**
- * The interface to large content. What one request uploads is a blob. Its bytes come in pieces and leave in pieces, so
- * that no blob is ever in memory as a whole.
+ * The blob storage interfaces. A blob is the data of one upload request. It is streamed, never held in memory whole.
  */
 import type { Done, Failure, MemberId } from '../base/index.ts'
 
-/** A blob belongs to one of `SHARDS` shards, whose blobs have their copies on the same servers. */
+/**
+ * Identifies a blob within one of `SHARDS` placement groups. The blobs of a group are replicated to the same servers.
+ */
 export type BlobName = {
-  /** 0 to `SHARDS` - 1. */
+  /** The placement group, from 0 to `SHARDS` - 1. */
   readonly shard: number
-  /** 32 hex digits, drawn at random, so that no other blob ever has them. */
+  /** 32 random hex digits, unique among all blobs. */
   readonly id: string
 }
 
 export type BlobEvents = {
-  /** `write` takes more again after it has returned false. */
+  /** Backpressure has ended: `write` accepts data again. */
   readonly onRoom: () => void
-  /** The blob cannot be stored. Nothing is left of it, and nothing further is called. */
+  /** The blob could not be stored. Its data is removed, and no further callback follows. */
   readonly onFailure: (why: Failure) => void
 }
 
 export interface BlobWriter {
-  /** The bytes that were taken and are still in memory. */
+  /** Bytes accepted but still buffered in memory. */
   readonly waitingBytes: number
-  /** Takes the next bytes, which must not change afterwards. Returns false if no more should come until `onRoom`. */
+  /** Appends `bytes`, which must not be modified afterwards. Returns false if the caller should wait for `onRoom`. */
   write(bytes: Uint8Array): boolean
-  /**
-   * No more bytes come. `done` is called when all of them are durable. If they cannot be, `onFailure` is
-   * called instead.
-   */
+  /** Completes the blob. Calls `done` once it is durable, or else `onFailure`. */
   finish(done: () => void): void
-  /** Removes everything that was written. It does nothing after the end of `finish` or after a failure. */
+  /** Aborts the write and removes its data. A no-op after completion or failure. */
   drop(): void
 }
 
 export interface BlobReading {
-  /**
-   * Reads on. The bytes have been compared with their checksums, and there are none after the last one. Wait for `done`
-   * before the next call. After a failure nothing more can be read.
-   */
+  /** Reads the next checksum-verified bytes; empty means EOF. One call at a time, and none after a failure. */
   next(done: Done<Uint8Array>): void
-  /** Gives the file back. `done` of a call that is under way is not called any more. */
+  /** Closes the file. A pending `next` never calls back. */
   close(): void
 }
 
-/** One file of a blob, by its number. */
+/** Identifies one chunk file of a blob. */
 export type ChunkName = { readonly blob: BlobName; readonly number: number }
 
 /**
- * A blob that is on the disks of `copies`, which is safe as long as its shard is in the state that
- * `shardRevision` names.
+ * A blob stored on the servers in `copies`. Sufficiently replicated while its placement group is at `shardRevision`.
  */
 export type WrittenBlob = BlobName & {
   readonly sizeBytes: number
@@ -56,49 +50,45 @@ export type WrittenBlob = BlobName & {
   readonly copies: readonly MemberId[]
 }
 
-/** A blob on its way to wherever it will be kept. */
+/** A blob being uploaded to its replicas. */
 export type BlobUpload = Omit<BlobWriter, 'finish'> & {
-  /** No more bytes come. `done` is called when the blob is safe. If it cannot be, `onFailure` is called instead. */
+  /** Completes the upload. Calls `done` once the blob is sufficiently replicated, or else `onFailure`. */
   readonly finish: (done: (blob: WrittenBlob) => void) => void
 }
 
-/** Large content, wherever it is kept. */
+/** Blob storage, whichever servers hold the replicas. */
 export interface Blobs {
-  /** Begins a new blob. Once it is finished, a transaction must keep it (`keepingBlob`), or it must be given up. */
+  /**
+   * Starts an upload. A finished blob must be committed by a transaction (`keepingBlob`) or abandoned with `giveUp`.
+   */
   begin(heard: BlobEvents): BlobUpload
   /**
-   * The transaction that should have kept the blob has failed, perhaps because the shard has changed. Calls back with
-   * the same blob if it is safe also now, or with a copy of it that is. Calls back with nothing if the shard has not
-   * changed, or if there can be no copy. Then the blob was given up.
+   * Call after the transaction to commit the blob failed, possibly because its placement group changed. Yields the same
+   * blob if it is still sufficiently replicated, or else a new copy. Yields undefined, and abandons the blob, if the
+   * group is unchanged or no copy can be made.
    */
   secure(blob: WrittenBlob, done: (blob: WrittenBlob | undefined) => void): void
-  /** A blob was finished, and no transaction will keep it. If one has, nothing happens. */
+  /** Abandons a finished blob. A no-op if a transaction has committed it. */
   giveUp(blob: BlobName): void
-  /** Reads the bytes from `from` up to, but not including, `to`. */
+  /** Reads the byte range `[from, to)`. */
   read(blob: BlobName, from: number, to: number): BlobReading
 }
 
-/** The blobs of large files that are on the disk of one server. */
+/** The blobs on one server's disk. */
 export interface ChunkStore {
   begin(blob: BlobName, heard: BlobEvents): BlobWriter
-  /** Reads the bytes from `from` up to, but not including, `to`. */
+  /** Reads the byte range `[from, to)`. */
   read(blob: BlobName, from: number, to: number): BlobReading
-  /**
-   * Whether the blob was finished since this server has started, or is being written. Of others nobody knows
-   * without looking.
-   */
+  /** `here` if completed since startup, `coming` if being written, undefined if only the disk can tell. */
   stateOf(blob: BlobName): 'here' | 'coming' | undefined
-  /**
-   * Writes one chunk that is missing or damaged. It gets the bytes of this chunk alone. This fails while the blob is
-   * being written.
-   */
+  /** Rewrites one missing or corrupt chunk from that chunk's bytes. Fails while the blob is being written. */
   restore(chunk: ChunkName, heard: BlobEvents): BlobWriter
-  /** `chunks` is how many files the blob may have. It is no error if some or all of them are missing. */
+  /** Removes up to `chunks` chunk files. Missing files are not an error. */
   remove(blob: BlobName, chunks: number, done: Done<void>): void
-  /** Whether the disk takes further chunks now. */
+  /** Whether the disk has free space for more chunks. */
   hasRoom(): boolean
-  /** Returns all whole chunks of the shard, and removes what a crash has left of others. */
+  /** Lists the complete chunks of a placement group, and removes temporary files left by a crash. */
   list(shard: number, done: Done<readonly ChunkName[]>): void
-  /** The most bytes that one chunk has. */
+  /** Maximum chunk size. */
   readonly chunkBytes: number
 }

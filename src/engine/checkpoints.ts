@@ -1,7 +1,6 @@
 /**
- * Keeps the batches that are not in the store yet, and moves them there. New batches go to the fresh overlay. A
- * checkpoint freezes it and commits it in segments, each with the applied indexes of its batches, while a new overlay
- * takes its place.
+ * Checkpoints flush in-memory batches to the store. Writes go to the fresh overlay (memtable). A checkpoint freezes it,
+ * starts a new one, and commits the frozen one in segments, each with its applied indexes.
  */
 import type { Done, Failure, GroupId, LogIndex, Writable } from '../base/index.ts'
 import { err, ok } from '../base/index.ts'
@@ -14,24 +13,24 @@ import { type Routes, slotOf } from './routes.ts'
 import type { Store, StoreTransaction } from './store.ts'
 
 export type CheckpointHooks = {
-  /** How long after a batch a checkpoint starts by itself. */
+  /** Delay between a batch and the automatic checkpoint. */
   readonly delayMs: number
   readonly routes: () => Routes
   /** Called when the applied indexes of a segment are durable. */
   readonly onSegment: (indexes: ReadonlyMap<GroupId, LogIndex>) => void
   /** Called when a checkpoint has written batches to the store. */
   readonly onDurable: () => void
-  /** Called when a checkpoint has ended, so that the overlays take less memory. */
+  /** Called when a checkpoint completes and releases its overlay's memory. */
   readonly onEnd: () => void
 }
 
 export interface Checkpoints {
   readonly committer: Committer
-  /** New batches are written here. */
+  /** The overlay that receives new batches. */
   readonly fresh: Overlay
   /** The overlay that the running checkpoint writes. */
   readonly frozen: Overlay | undefined
-  /** Grows whenever the layers below a cursor change, so that cursors find their position again. */
+  /** Incremented whenever the set of layers changes, so that cursors know to re-seek. */
   generation: number
   /** The number of checkpoints that have written something. */
   readonly count: number
@@ -39,31 +38,28 @@ export interface Checkpoints {
   start(): void
   /** Starts a checkpoint after the usual delay, unless one is running or about to start. */
   startLater(): void
-  /** Starts a checkpoint, and calls back when everything applied so far is durable or the disk refuses it. */
+  /** Starts a checkpoint. Calls back once everything applied so far is durable, or with `disk-full`. */
   request(done: Done<void>): void
-  /** Does the same as `request`, but if the disk is full, it waits until there is space. */
+  /** Like `request`, but waits out a full disk instead of failing. */
   flush(done: () => void): void
-  /** Ends after the running checkpoint and those that were requested before. Nothing may be applied any more. */
+  /** Closes after the running and already requested checkpoints. No batch may be applied afterwards. */
   close(done: () => void): void
 }
 
 export function createCheckpoints(world: World, store: Store, hooks: CheckpointHooks): Checkpoints {
   /** The number of segments of the frozen overlay that are not durable yet. */
   let segmentsLeft = 0
-  /** Whether the next checkpoint must start as soon as the running one ends. */
+  /** Whether another checkpoint must follow the running one immediately. */
   let isWanted = false
   let isClosed = false
-  /** Callbacks of the calls whose batches are in the fresh overlay, and of those whose are in the frozen one. */
+  /** `request` callbacks waiting for the fresh and the frozen overlay. */
   let waiting: Done<void>[] = []
   let frozenWaiting: Done<void>[] = []
-  /**
-   * Callbacks of the calls of `flush`: those whose batches are in the fresh overlay, and those whose are in the frozen
-   * one.
-   */
+  /** `flush` callbacks waiting for the fresh and the frozen overlay. */
   let flushes: (() => void)[] = []
   let frozenFlushes: (() => void)[] = []
   let timer: Timer | undefined
-  /** Ends the committer. It is set from `close` on until that happens. */
+  /** Closes the committer. Set while a `close` is pending. */
   let finish: (() => void) | undefined
 
   const onRefused = (why: Failure): void => {
@@ -101,7 +97,7 @@ export function createCheckpoints(world: World, store: Store, hooks: CheckpointH
     }
   }
 
-  /** Ends a checkpoint: the store now has the whole frozen overlay. */
+  /** Completes a checkpoint once the whole frozen overlay is in the store. */
   const complete = (): void => {
     const hasWritten = checkpoints.frozen?.isEmpty === false
     checkpoints.frozen = undefined

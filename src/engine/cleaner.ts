@@ -1,18 +1,15 @@
-/**
- * Removes the pairs that no read finds any more, a few at a time: the old ones of replaced intervals, and those of
- * restores that were given up or ended by a crash.
- */
+/** Incrementally deletes unreachable pairs: those of replaced key ranges, and of aborted or crashed restores. */
 import { compareBytes, EMPTY } from '../base/index.ts'
 import type { Committer } from './committer.ts'
 import { isRouted, type RouteChanges } from './route-changes.ts'
 import type { RoutePart } from './routes.ts'
 import { FIRST_DATA_SLOT, type Store } from './store.ts'
 
-/** The limit of old pairs that one commit removes. */
+/** Maximum number of pairs deleted per commit. */
 const CLEAN_PAIRS = 1024
 
 export interface Cleaner {
-  /** Goes on, if there is garbage. Call it whenever there may be more. */
+  /** Resumes garbage collection. Call whenever there may be new garbage. */
   clean(): void
   close(): void
 }
@@ -56,9 +53,8 @@ function isAlone({ routes, staged }: RouteChanges, slot: number): boolean {
 }
 
 function emptySlot(changes: RouteChanges, slot: number, done: () => void): void {
-  // An erasure or a restore may have taken the slot while this change waited for its turn, and then the slot must stay
-  // as it is. This is decided once. If the disk is full the change is made again later, and by then restores may have
-  // begun that count on the slot being emptied before they fill it.
+  // An erase or restore may have claimed the slot while this change was queued. Decide only once: after a full disk the
+  // change is retried, and restores started meanwhile rely on the slot being cleared.
   let isStillAlone: boolean | undefined
   changes.push({
     make(before) {
@@ -88,7 +84,7 @@ function keysOf(store: Store, { slot, start, end }: RoutePart): Uint8Array[] {
     .filter((key) => compareBytes(key, end) < 0)
 }
 
-/** Versions before 0.3.0 left no record of a restore that had begun, and gave each a slot of its own. */
+/** Clears slots orphaned by versions before 0.3.0, which gave each restore its own slot without recording it. */
 function clearUnknown(store: Store, committer: Committer, changes: RouteChanges): void {
   for (let slot = FIRST_DATA_SLOT; slot < store.slots; slot++) {
     if (!changes.isUnused(slot)) continue

@@ -1,7 +1,6 @@
 /**
- * Passes commits to a store in order, one in each turn so that no turn takes long. Several may run at once. If the disk
- * is full, the refused commits wait and are tried again in the same order, before any later one. After any other
- * failure nobody knows what is on disk, so it breaks an invariant, which ends the server (ARCHITECTURE.md, law 6).
+ * Submits pipelined commits to the store in order, one per turn. Commits that fail on a full disk are retried in order
+ * before any later one. Any other failure leaves the disk state unknown and stops the server (architecture rule 6).
  */
 import type { Failure } from '../base/index.ts'
 import { exponentialBounds, Histogram, invariant } from '../base/index.ts'
@@ -11,7 +10,7 @@ import type { Store, StoreTransaction } from './store.ts'
 export type Commit = {
   readonly write: (transaction: StoreTransaction) => void
   readonly done: () => void
-  /** The monotonic time at which the store last received this commit. */
+  /** Monotonic time at which this commit was last submitted. */
   beganMs?: number
 }
 
@@ -19,26 +18,20 @@ export interface Committer {
   push(commit: Commit): void
   /** The number of commits that are not finished. */
   readonly length: number
-  /** The reason why the newest attempt failed, or undefined if it did not. */
+  /** Why the latest commit attempt failed, if it did. */
   readonly refusal: Failure | undefined
   /** The duration of successful commits. */
   readonly seconds: Histogram
-  /**
-   * Calls back when no commit is running any more: either all have succeeded, or the disk is full and the rest is
-   * dropped.
-   */
+  /** Calls back once no commit is in flight: all succeeded, or the disk is full and the rest are dropped. */
   end(done: () => void): void
 }
 
-/** The buckets are those of etcd's metric for the same duration. */
+/** Same buckets as etcd's backend commit duration metric. */
 export const COMMIT_BOUNDS: readonly number[] = exponentialBounds(0.001, 2, 14)
-/** The limit of commits that run in the store at once, which also limits the store's memory. */
+/** Maximum number of commits in flight, which also bounds the store's memory. */
 const MAX_UNDER_WAY = 8
 const FULL_RETRY_MS = 500
-/**
- * After a refusal, the next attempt must end within this time. A library that has failed permanently may never report
- * it.
- */
+/** Timeout for a retry after a full disk. LMDB may never call back once it has failed permanently. */
 const RETRY_LIMIT_MS = 120_000
 
 export function createCommitter(world: World, store: Store, onRefused: (why: Failure) => void): Committer {
@@ -46,7 +39,7 @@ export function createCommitter(world: World, store: Store, onRefused: (why: Fai
   const underWay: Commit[] = []
   const seconds = new Histogram(COMMIT_BOUNDS)
   let feeding = false
-  /** Commits that have failed, in order, while others still run. */
+  /** Failed commits, in order, held until the others in flight settle. */
   let refused: Commit[] = []
   let refusal: Failure | undefined
   let retry: Timer | undefined
@@ -117,8 +110,7 @@ export function createCommitter(world: World, store: Store, onRefused: (why: Fai
     },
     seconds,
     end(done) {
-      // `end` may be called from a commit's callback. Then both this function and the code that handles that commit
-      // notice the end.
+      // If `end` is called from a commit's callback, both it and `settle` see the end. Call `done` only once.
       let isTold = false
       ended = () => {
         if (!isTold) done()

@@ -1,16 +1,14 @@
 /**
- * Keeps the keys of discarded pairs in one buffer. As separate objects, hundreds of thousands of them would make
- * garbage collection the most expensive work of the server.
+ * Packs the keys of discarded pairs into one buffer. Hundreds of thousands of separate objects would make GC the
+ * server's largest cost.
  */
 
-/**
- * The size of the buffer, enough for some hundred keys. A single key of any allowed length fits into an empty buffer.
- */
+/** Buffer size: a few hundred keys, and at least one key of the maximum length. */
 const RUN_BYTES = 16 * 1024
 const LENGTH_BYTES = 2
 
 export class DiscardedKeys {
-  /** The keys, each after its length as u16. */
+  /** The keys, each prefixed with its u16 length. */
   private readonly bytes = new Uint8Array(RUN_BYTES)
   private end = 0
 

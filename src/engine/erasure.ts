@@ -1,6 +1,6 @@
 /**
- * Removes everything that a store has of a group: its pairs, some in each commit, and then its applied index. The index
- * is removed last, so that after a crash the remaining pairs still belong to a group.
+ * Erases a Raft group from the store: its pairs over several commits, then its applied index. The index goes last, so
+ * that pairs left by a crash still belong to a group.
  */
 import type { GroupId } from '../base/index.ts'
 import { compareBytes } from '../base/index.ts'
@@ -18,9 +18,7 @@ export type ErasureContext = {
   readonly changes: RouteChanges
 }
 
-/**
- * Everything that was applied before must be in the store already. Nothing may be applied to the interval until `done`.
- */
+/** Erases a key range. Earlier batches must be flushed first, and none may touch the range until `done`. */
 export function eraseInterval(
   context: ErasureContext,
   group: GroupId,
@@ -52,8 +50,8 @@ export function eraseInterval(
 }
 
 /**
- * Gives the interval back to the first slot, so that others become unused. Not if the first slot has garbage or a
- * restore's pairs in this interval, because readers would find them.
+ * Routes the key range back to the first slot, freeing the others. Skipped if the first slot has garbage or staged
+ * restore data in that range, which would become visible.
  */
 function withoutSlot(changes: RouteChanges, before: Routes, start: Uint8Array, end: Uint8Array): Routes {
   const isInFirst = (part: RoutePart): boolean => part.slot === FIRST_DATA_SLOT
@@ -61,6 +59,6 @@ function withoutSlot(changes: RouteChanges, before: Routes, start: Uint8Array, e
   if ([...before.garbage, ...changes.staged].some((part) => isInFirst(part) && overlaps(part, start, end)))
     return before
   const { routes, garbage } = reroute(before, start, end, FIRST_DATA_SLOT)
-  // The pairs in the first slot are removed already. As garbage they would be removed again, together with new pairs.
+  // The first slot's pairs are already deleted. Listing them as garbage would later delete new pairs too.
   return { routes, garbage: garbage.filter((part) => before.garbage.includes(part) || !isInFirst(part)) }
 }

@@ -1,14 +1,13 @@
 /**
- * Ordered key-value storage under the state machine, shared by all the Raft groups of one server. The lmdb engine is
- * `layered.ts` in front of `lmdb.ts`.
- * Begin with `types.ts`, which is what the other rooms see.
+ * The storage engine: ordered key-value storage under the state machine, shared by all Raft groups of a server. The
+ * LMDB engine is `layered.ts` on top of `lmdb.ts`.
+ * Start with `types.ts`.
  *
- * Promises: (1) a batch is visible at once, and becomes durable completely or not at all together with its group's
- * applied index; a crash leaves the first batches without a gap; (2) `durableIndex` never names an index that a crash
- * can take back; (3) memory is bounded, and the callers are told when the limit is reached; (4) a restore replaces its
- * interval completely or not at all; (5) no turn takes long, however much is written or restored; (6) a full disk
- * refuses checkpoints and loses nothing; (7) reads continue during defragmentation, and a crash in it changes nothing.
- * Never: interprets keys, or appends to the log.
+ * Guarantees: (1) a batch is visible at once and becomes durable atomically with its group's applied index; a crash
+ * leaves a prefix of the batches; (2) `durableIndex` survives any crash; (3) memory is bounded, with backpressure at
+ * the limit; (4) a restore replaces its key range atomically; (5) no write or restore blocks the event loop for long;
+ * (6) a full disk fails checkpoints and loses nothing; (7) defragmentation is crash-safe and does not block reads.
+ * Never: interprets keys, or appends to the WAL.
  * Source: ARCHITECTURE.md, "What is on disk?".
  */
 export { openMemoryEngine } from './memory.ts'

@@ -1,7 +1,7 @@
 /**
- * An engine over a store. It keeps batches that are not durable yet in memory, in *overlays*, and moves them to the
- * store in checkpoints (`checkpoints.ts`). The store always holds the first batches without a gap. Reads merge the
- * fresh overlay, the one that a checkpoint is writing, and the store.
+ * An engine over a store. Batches that are not yet durable live in in-memory *overlays* (memtables) until a checkpoint
+ * flushes them (`checkpoints.ts`), so the store always holds a prefix of the batches. Reads merge the fresh overlay,
+ * the frozen one and the store.
  */
 import type { Result, Writable } from '../base/index.ts'
 import { err, failure, invariant, logIndex, ok } from '../base/index.ts'
@@ -18,10 +18,10 @@ import type { Engine, EngineOptions, EngineReader, EngineSnapshot, EngineWriter 
 
 const MAX_SNAPSHOTS = 4
 
-/** `lookup` returns this for a key that it does not know. For a removed key it returns undefined. */
+/** Returned by `lookup` for a key that is not in the overlay. A deleted key yields undefined. */
 const MISSING: unique symbol = Symbol('missing')
 
-/** The state that a reader shows: the overlays from the newest on, the routes of the store, and a pinned view of it. */
+/** What a reader sees: the overlays (newest first), the store's routes, and optionally a pinned view of the store. */
 type Shown = {
   readonly layers: () => readonly Overlay['map'][]
   readonly routes: () => Routes

@@ -1,16 +1,13 @@
 /**
- * Checks every page that the newest state of an lmdb file uses, before the library maps the file. lmdb has no checksums
- * and relies on what it reads. So a damaged byte can end the process with a segmentation fault, at every start again,
- * or make lmdb overwrite data.
+ * An fsck for LMDB: verifies every page reachable from the newest meta page before the library maps the file. LMDB has
+ * no checksums, so one corrupt byte can cause a segfault on every start, or overwrite data.
  *
- * These things are checked: the meta pages; that each page is used once, by a tree, a large value or the list of free
- * pages; headers and nodes of tree pages; that keys are in order and where a search expects them; the sizes that trees
- * state of themselves; and the checksum of each pair. A file that passes contains what was written.
+ * Checked: the meta pages; that each page is used once (by a tree, an overflow value or the free list); page headers
+ * and nodes; key order and bounds; each tree's recorded counts; and each pair's checksum.
  *
- * The check does no I/O: `next` names the pages to read, and the caller passes them in. The first problem ends it. The
- * branches of trees are few and are read first, from the root down. Then leaves and finally large values are read in
- * the order of the file, several at once. Source: LMDB `mdb.c`, and what `mdb_page_get` and `mdb_node_search` rely on;
- * the idea of a check of everything is fsck's.
+ * The check does no I/O: `next` names pages and the caller supplies them. It stops at the first problem. Branch pages
+ * are read from the root down, then leaves and overflow pages in file order, in batches.
+ * Source: LMDB `mdb.c`, the assumptions of `mdb_page_get` and `mdb_node_search`.
  */
 import { PAGE_BYTES } from './lmdb-pages.ts'
 import {
@@ -37,24 +34,21 @@ export type Reading = {
 }
 
 export interface LmdbCheck {
-  /**
-   * Returns the next pages to read. Returns undefined at the end, and while the answer depends on pages that are being
-   * read.
-   */
+  /** Returns the next pages to read, or undefined when finished or blocked on outstanding reads. */
   next(): Reading | undefined
   /** The first problem that was found. */
   readonly problem: Problem | undefined
 }
 
-/** The most neighbouring pages that are read at once. A larger value is still read as a whole. */
+/** Maximum number of adjacent pages per read. A larger value is still read whole. */
 const RUN_PAGES = 256
 
-/** What was not asked for yet, and what is being read. */
+/** Progress of the check: pages still to request, and reads in flight. */
 type Plan = {
   readonly check: Check
   isVisiting: boolean
   underWay: number
-  /** The pages from which on leaves and large values are still to be read. */
+  /** Next page numbers at which to look for leaves and overflow values. */
   leavesFrom: number
   largeFrom: number
 }
@@ -68,7 +62,7 @@ export function createLmdbCheck(options: LmdbCheckOptions): LmdbCheck {
       const visit = check.visits.pop()
       if (visit !== undefined) return nextVisit(plan, visit)
       const leaves = nextLeaves(plan)
-      // Leaves refer to large values, which are therefore read only after all leaves.
+      // Overflow pages are found through the leaves, so they are read last.
       if (plan.underWay > 0) return leaves
       const next = nextLarge(plan)
       if (next === undefined) checkTotals(check)
@@ -146,7 +140,7 @@ function nextLarge(plan: Plan): Reading | undefined {
   })
 }
 
-/** Compares what the trees state of themselves with what was found. */
+/** Compares each tree's recorded page and entry counts with those found. */
 function checkTotals(check: Check): void {
   const { walks, trees } = check
   if (walks.length !== trees.size + 2) wrong(check, 0, `${trees.size} trees, and has ${walks.length - 2}`)

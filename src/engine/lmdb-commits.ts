@@ -1,6 +1,6 @@
 /**
- * Commits on their way into lmdb's file, in the order of their calls. Each is conditional on the number that the one
- * before it has written (`lmdb.ts` says why). They wait here while the disk may be full and while the file is copied.
+ * The ordered queue of LMDB commits. Each is conditional on the sequence number written by its predecessor (see
+ * `lmdb.ts`). Commits wait here while the disk may be full and during defragmentation.
  */
 import type { Failure, Result } from '../base/index.ts'
 import { err, invariant, ok } from '../base/index.ts'
@@ -10,28 +10,25 @@ import { causeOf, explain, probeSpace, problem } from './lmdb-failure.ts'
 import type { Store } from './store.ts'
 
 type UnderWay = { readonly done: (result: Result<void>) => void; result: Result<void> | undefined }
-/** Gives a commit to the library, or ends it because the disk is full. */
+/** Submits a commit to LMDB, or fails it with `full`. */
 type Attempt = (full: Failure | undefined) => void
 
 export type Commits = {
   readonly world: World
   readonly directory: string
-  /** The file that is written to. A copy replaces it. */
+  /** The current data file. Defragmentation replaces it. */
   live: Databases
-  /** The number that the last durable commit has written, and that of the last running one. */
+  /** Sequence numbers of the last durable and the last issued commit. */
   durable: number
   issued: number
   readonly underWay: UnderWay[]
-  /** The failure of a commit while others behind it are still running. */
+  /** The error of a failed commit, kept while later ones are still in flight. */
   broken: Failure | undefined
-  /** Attempts that wait until they are let in. Undefined if none has to wait. */
+  /** Commit attempts held back until `letIn`. Undefined when commits are not paused. */
   gate: Attempt[] | undefined
-  /**
-   * The last attempt found no space. The next one waits until there is known to be some, because the library logs each
-   * failed attempt.
-   */
+  /** The last attempt hit a full disk. The next one probes for space first, because LMDB logs every failure. */
   wasFull: boolean
-  /** The number of attempts that the library is running, and a callback for when there are none. */
+  /** The number of attempts in flight in LMDB, and a callback for when it drops to zero. */
   attempts: number
   whenIdle: (() => void) | undefined
 }
@@ -74,7 +71,7 @@ export function commit(commits: Commits, write: Parameters<Store['commit']>[0], 
   })
 }
 
-/** Holds back further commits until `letIn`, and calls `then` once the library runs none. */
+/** Pauses new commits until `letIn`, and calls `then` once none is in flight. */
 export function holdBack(commits: Commits, then: () => void): void {
   const { world } = commits
   commits.gate = []
@@ -82,7 +79,7 @@ export function holdBack(commits: Commits, then: () => void): void {
   else commits.whenIdle = () => world.endOfTurn(then)
 }
 
-/** Lets the commits go on that were held back, or ends them because the disk is full. */
+/** Resumes paused commits, or fails them with `full`. */
 export function letIn(commits: Commits, full?: Failure): void {
   const waiting = commits.gate ?? []
   commits.gate = undefined
@@ -127,7 +124,7 @@ function attemptOnce(
     )
 }
 
-/** Calls back in the order of commits. If some fail, the library's promises may settle in another order. */
+/** Calls back in commit order. After a failure, LMDB's promises may settle out of order. */
 function settle(commits: Commits, one: UnderWay, result: Result<void>): void {
   const { live, underWay } = commits
   one.result = result
@@ -150,9 +147,8 @@ function settle(commits: Commits, one: UnderWay, result: Result<void>): void {
 }
 
 /**
- * Returns the error that the library keeps after a meta page could not be written, which happens if a copy-on-write
- * file system is full. From then on it refuses everything until it is opened again. A read reports this error, while a
- * commit would never end.
+ * Returns LMDB's sticky error after a failed meta page write, as on a full copy-on-write file system. LMDB then fails
+ * until reopened. Probed with a read, because a commit would hang.
  */
 function fatalError({ root, chain }: Databases): Failure | undefined {
   root.resetReadTxn()

@@ -1,4 +1,4 @@
-/** Copies lmdb's file without its unused pages, because the file never becomes smaller by itself. */
+/** Defragmentation: copies the LMDB file without its free pages, since the file never shrinks by itself. */
 import type { Failure, Result } from '../base/index.ts'
 import { err, invariant, ok } from '../base/index.ts'
 import type { World } from '../world/index.ts'
@@ -6,13 +6,12 @@ import { CHAIN_KEY, type Databases, LOCK, openDatabases, TREES } from './lmdb-da
 import { causeOf, explain, problem } from './lmdb-failure.ts'
 import { checkFile, fileAfter, setCurrentFile } from './lmdb-file.ts'
 
-/** A method of the library that its published types leave out. */
+/** An lmdb method missing from its published types. */
 type Copying = { backup(path: string, compact: boolean): Promise<void> }
 
 /**
- * Makes a copy of the file without its unused pages, on a thread of the library. No commit may run in the meantime.
- * Then the copy durably takes the file's place. After a crash before that the old file is used, after a later one the
- * copy, and both have the same contents.
+ * Makes a compacted copy on an LMDB thread, then durably switches to it. No commit may run meanwhile. Crash-safe,
+ * because both files have the same contents.
  */
 export function copyFile(
   world: World,
@@ -37,16 +36,15 @@ export function copyFile(
         (error: unknown) => world.endOfTurn(() => invariant(false, 'lmdb-closes', String(error))),
       )
     const { chain, whenHeard } = copy
-    // The first transaction in a copy must be small. A copy has no free pages. If the first transaction freed so many
-    // that their list needs a page of its own, the library would search for one in the list that it has not written
-    // yet, read invalid memory, and end the process.
+    // The first transaction in a compacted copy must be small. The copy has no free pages, so if the free list needed a
+    // page of its own, LMDB would search the unwritten list, read invalid memory and crash.
     return void chain.put(CHAIN_KEY, CHAIN_KEY, chain.getEntry(CHAIN_KEY)?.version as number).then(
       () =>
         world.endOfTurn(() =>
           setCurrentFile(world, directory, name, (set) => {
             if (set.ok) return done(ok(copy))
             const { code, message } = set.error
-            // Nobody knows then which file is the current one, so this server must not write to either.
+            // After any other error it is unknown which file is current, so the server must not write to either.
             invariant(code === 'disk-full', 'lmdb-current-file', message)
             return abandon(set.error)
           }),

@@ -1,7 +1,4 @@
-/**
- * One file of lmdb, as the library has it open: its options, and the trees in it. `lmdb.ts` says why they are
- * like this.
- */
+/** Opens an LMDB file and its named databases (trees). `lmdb.ts` explains the design. */
 import { open as openLibrary } from 'lmdb'
 import type { Database, RootDatabase } from 'lmdb'
 import type { World } from '../world/index.ts'
@@ -11,14 +8,12 @@ import { arenaEncoder, type ReadMode, type Sound, soundValue, type Stored } from
 import { type WhenHeard, type Writer, writeInTurn } from './lmdb-writer.ts'
 import { META_SLOT, type StoreTransaction } from './store.ts'
 
-/**
- * One slot for the engine's records, and the others for data. Their number limits how many intervals can be restored.
- */
+/** One slot (LMDB database) for metadata, the rest for data. Limits how many key ranges can be restored. */
 export const SLOTS = 128
-/** The library creates a file with this ending beside its own. It is removed after the library has closed that. */
+/** Suffix of LMDB's lock file, which is removed after the data file is closed. */
 export const LOCK = '-lock'
 
-/** The key of the number that each commit raises, and its first value. */
+/** Key and initial value of the sequence number that each commit increments. */
 export const CHAIN_KEY: Uint8Array = Uint8Array.of(1)
 export const CHAIN_START = 1
 
@@ -35,7 +30,7 @@ export type Databases = {
   readonly reading: ReadMode
   readonly sound: Sound
   readonly whenHeard: WhenHeard
-  /** They are cached because every write needs them, and undefined if a commit may have changed them. */
+  /** Cached because every write needs the sizes. Reset to undefined by each commit. */
   readonly sizes: { wholeBytes: number | undefined; inUseBytes: number | undefined }
 }
 
@@ -49,8 +44,7 @@ export function openDatabases(world: World, directory: string, name: string, isN
     pageSize: PAGE_BYTES,
     permissionsMode: 0o600,
     compression: false,
-    // With this option the library would put the writes of a turn into a batch whose promise nobody handles. A
-    // rejection would end the process.
+    // Event-turn batching creates a promise with no handler, whose rejection would kill the process.
     eventTurnBatching: false,
     overlappingSync: false,
     // Syncs are unnecessary for a new file, because only its copy has to be durable.
@@ -86,7 +80,7 @@ function changesOf(slots: readonly Slot[]): StoreTransaction {
 
 const BINARY = { keyEncoding: 'binary', encoding: 'binary', cache: false } as const
 
-/** All trees of a file. */
+/** The expected LMDB trees, by name. */
 export const TREES: ReadonlyMap<string, TreeContent> = new Map([
   ['chain', 'chain'],
   ...Array.from({ length: SLOTS }, (_, slot) => [nameOf(slot), 'pairs'] as const),

@@ -1,7 +1,4 @@
-/**
- * What a check of an lmdb file knows so far, and what it expects of each page. `lmdb-check.ts` decides which pages are
- * read when.
- */
+/** State and per-page validation of the LMDB file check. `lmdb-check.ts` schedules the reads. */
 import { compareBytes } from '../base/index.ts'
 import {
   BIG,
@@ -25,7 +22,7 @@ import {
 } from './lmdb-pages.ts'
 import { createSeparators } from './lmdb-separators.ts'
 
-/** The contents of a tree: the free pages, the other trees, pairs with checksums, or the number of the last commit. */
+/** What a tree holds: the free list, the other trees, checksummed pairs, or the commit sequence number. */
 export type TreeContent = 'free' | 'trees' | 'pairs' | 'chain'
 
 /** The damaged page, and what was expected there. */
@@ -44,7 +41,7 @@ export type LmdbCheckOptions = {
 export const CHECKSUM_BYTES = 4
 const DEEPEST = 32
 const FLAGS: { readonly [content in TreeContent]: number } = { free: 8, trees: 0, pairs: 0, chain: 0x100 }
-/** The flags of the free pages' tree include flags of the whole file. These are the ones that concern the tree. */
+/** Masks out the environment flags, which LMDB stores with those of the free list's tree. */
 const FLAGS_OF_FREE = 0x20ff
 const CHAIN_VALUE_BYTES = 9
 
@@ -79,10 +76,7 @@ export type Large = {
 export type Check = LmdbCheckOptions & {
   /** The first problem that was found. */
   problem: Problem | undefined
-  /**
-   * Contains 1 for each used page. It covers more than the file, because the list of free pages may name pages behind
-   * its end.
-   */
+  /** 1 for each used page. May extend past the end of the file, as the free list can. */
   readonly used: Uint8Array
   readonly walks: Walk[]
   readonly visits: Visit[]
@@ -90,10 +84,7 @@ export type Check = LmdbCheckOptions & {
   readonly separators: ReturnType<typeof createSeparators>
   readonly walkOf: Walk[]
   readonly leafAt: Uint32Array
-  /**
-   * The large values, and for each page the number of the value that starts there, counted from 1. This avoids sorting
-   * them.
-   */
+  /** Overflow values, and for each page the 1-based index of the value that starts there. Avoids a sort. */
   readonly large: Large[]
   readonly largeAt: Uint32Array
 }
@@ -125,7 +116,7 @@ export function wrong(check: Check, page: number, expected: string): void {
   check.problem ??= { page, expected }
 }
 
-/** Notes that the page `by` names these pages. Returns false if that cannot be, which is a problem then. */
+/** Marks pages as referenced by page `by`. Records a problem and returns false if out of range or already used. */
 function use(check: Check, page: number, pages: number, by: number, last: number): boolean {
   if (page < 2 || page + pages - 1 > last) {
     wrong(check, by, `pages from 2 to ${last}, and names ${page}`)
@@ -141,7 +132,7 @@ function use(check: Check, page: number, pages: number, by: number, last: number
   return true
 }
 
-/** Begins with a tree that the page `by` names. */
+/** Starts checking a tree referenced by page `by`. */
 export function enter(check: Check, content: TreeContent, tree: Tree, by: number): void {
   const flags = content === 'free' ? tree.flags & FLAGS_OF_FREE : tree.flags
   if (flags !== FLAGS[content]) return wrong(check, by, `a tree of ${content}, and has the flags ${tree.flags}`)
@@ -155,7 +146,7 @@ export function enter(check: Check, content: TreeContent, tree: Tree, by: number
   return undefined
 }
 
-/** Whether a tree's page can be read. If not, the problem is recorded. */
+/** Whether a tree page is safe to parse. Otherwise records the problem. */
 function isSound(check: Check, view: DataView, at: number, page: number, kind: typeof BRANCH | typeof LEAF): boolean {
   const why =
     headProblem(view, at, page, kind, check.meta.transaction) ??
@@ -186,7 +177,7 @@ export function takeBranch(check: Check, { walk, page, depth, low, high }: Visit
       check.walkOf.push(walk)
     } else below.push({ walk, page: child, depth: depth - 1, low: key, high: undefined })
   }
-  // Visits are taken from the end of the list, so this order numbers the leaves in key order.
+  // `visits` is a stack, so pushing in reverse numbers the leaves in key order.
   for (let i = below.length - 1; i >= 0; i--)
     check.visits.push({ ...(below[i] as Visit), high: below[i + 1]?.low ?? high })
   return undefined
@@ -267,7 +258,7 @@ function takeNode(
   }
 }
 
-/** Checks a record in the tree of trees. Its key is the tree's name and a zero byte. */
+/** Checks a record of LMDB's main database. Its key is a tree's name plus a zero byte. */
 function takeTree(check: Check, page: number, key: Uint8Array, tree: Tree | undefined): void {
   const name = String.fromCharCode(...key.subarray(0, -1))
   const content = check.trees.get(name)
@@ -302,7 +293,7 @@ export function takeLarge(
 ): void {
   const why = headProblem(view, at, page, OVERFLOW, check.meta.transaction)
   if (why !== undefined) return wrong(check, page, why)
-  // When the library frees the value, it trusts the number in this page.
+  // LMDB trusts this page count when it frees the value.
   if (overflowPagesAt(view, at) !== pages)
     return wrong(check, page, `${pages} pages, and says ${overflowPagesAt(view, at)}`)
   const from = at + HEADER_BYTES
@@ -317,10 +308,7 @@ function keyAt(bytes: Uint8Array, view: DataView, node: number): Uint8Array {
   return bytes.subarray(node + NODE_BYTES, node + NODE_BYTES + view.getUint16(node + 6, true))
 }
 
-/**
- * Returns the order of a tree's keys. They are compared as bytes, except in the list of free pages, whose keys are
- * numbers of transactions.
- */
+/** Returns a tree's key comparator: bytewise, or numeric for the free list, whose keys are transaction ids. */
 function orderOf(content: TreeContent): (a: Uint8Array, b: Uint8Array) => number {
   return content === 'free' ? (a, b) => numberOf(a) - numberOf(b) : compareBytes
 }

@@ -1,7 +1,4 @@
-/**
- * Finds out why a commit of lmdb has failed. Only a commit that failed because the disk is full may be tried again. The
- * library's own message is sometimes wrong and sometimes missing.
- */
+/** Diagnoses failed LMDB commits. Only a full disk may be retried, and LMDB's own error can be wrong or missing. */
 import type { Failure, Result } from '../base/index.ts'
 import { failure, messageOf } from '../base/index.ts'
 import type { World } from '../world/index.ts'
@@ -12,12 +9,12 @@ const PROBE_FILE = 'space.probe'
 const PROBE_PART: Uint8Array = new Uint8Array(256 * 1024)
 const PROBE_PARTS = 32
 const FULL = /MDB_MAP_FULL|ENOSPC|EDQUOT|No space left|quota exceeded/i
-/** Replaces a missing message. It is treated like an incomplete write, so a test of the free space decides. */
+/** Stands in for a missing LMDB error. Treated like a short write, so a free-space probe decides. */
 const UNTOLD = new Error('Input/output error, of which the library said no more')
 
 /**
- * Finds the cause of a rejected commit. The library promises to report the cause when it learns how the transaction
- * ended, but does not do so for some errors. Once it has learned that, no cause will follow.
+ * Finds the cause of a rejected commit. For some errors lmdb never settles `commitError`, so stop waiting once it has
+ * processed the transaction's outcome.
  */
 export function causeOf(
   world: Pick<World, 'endOfTurn'>,
@@ -37,20 +34,14 @@ export function causeOf(
   whenHeard(() => world.endOfTurn(() => tell(UNTOLD)))
 }
 
-/**
- * Explains a failure. lmdb reports an incomplete write as an I/O error, which a full disk can cause too. A test of the
- * free space tells them apart.
- */
+/** Classifies a commit error. LMDB reports a short write as EIO even on a full disk, so probe for free space. */
 export function explain(world: World, directory: string, cause: unknown, then: (why: Failure) => void): void {
   const why = problem(cause)
   if (why.code === 'disk-full' || !SHORT_WRITE.test(why.message)) return then(why)
   probeSpace(world, directory, (full) => then(full ?? why))
 }
 
-/**
- * Tests the free space with a file as large as a few commits, which is removed afterwards. Calls back with `disk-full`
- * if the disk does not accept it.
- */
+/** Probes for free space with a temporary file the size of a few commits. Yields `disk-full` if it does not fit. */
 export function probeSpace(world: World, directory: string, then: (full: Failure | undefined) => void): void {
   const { disk } = world
   const path = `${directory}/${PROBE_FILE}`

@@ -1,6 +1,6 @@
 /**
- * Prepares lmdb's file before the library opens it: which of several files is the current one, and whether the library
- * can rely on it (`lmdb-check.ts`). Source: LMDB `mdb.c`, mdb_env_read_header, mdb_pick_meta.
+ * Finds the current LMDB data file and verifies it (`lmdb-check.ts`) before the library opens it.
+ * Source: LMDB `mdb.c`, mdb_env_read_header, mdb_pick_meta.
  */
 import type { Failure, Result } from '../base/index.ts'
 import { err, failure, ok, text, utf8 } from '../base/index.ts'
@@ -13,7 +13,7 @@ export const FILE = 'data.mdb'
 /** The name of a new file until it is complete. */
 export const NEW_FILE = 'new.mdb'
 
-/** This file contains the name of the current data file. Without it, the current one is FILE. */
+/** Pointer file that names the current data file. If it is absent, `FILE` is current. */
 const CURRENT = 'current'
 const COMPACTED = /^data-(\d{1,15})\.mdb$/
 
@@ -37,7 +37,7 @@ export function currentFile(
   })
 }
 
-/** Makes this file the current one, durably. */
+/** Durably makes `name` the current data file. */
 export function setCurrentFile(
   world: World,
   directory: string,
@@ -47,7 +47,7 @@ export function setCurrentFile(
   world.disk.replace(`${directory}/${CURRENT}`, [utf8(`${name}\n`)], done)
 }
 
-/** The name for a copy of the file `name` without its free pages. */
+/** The file name for the next defragmented copy of `name`. */
 export function fileAfter(name: string): string {
   return `data-${Number(COMPACTED.exec(name)?.[1] ?? 0) + 1}.mdb`
 }
@@ -69,15 +69,14 @@ export function removeOthers(
   world.disk.remove(`${directory}/${first}`, () => removeOthers(world, directory, rest, current, done))
 }
 
-/** The number of reads that run at once, while earlier pages are checked. */
+/** Concurrent reads, so that I/O overlaps with checking. */
 const READS = 2
-/** Free pages at the end may never have been written. The last page may be this far behind the file's end. */
+/** Trailing free pages may never have been written, so the last page may lie this far past the end of the file. */
 const MOST_UNWRITTEN_PAGES = 1 << 20
 
 /**
- * Checks whether the library can rely on the file. It checks everything that the newest state uses, in many turns. In a
- * file that is larger than `wholeBytes` it checks only the beginning. Failures: engine-damaged, data-newer, and errors
- * of the disk.
+ * Verifies, over many turns, that the file is safe for LMDB to open. Above `wholeBytes` only the meta pages are
+ * checked. Failures: engine-damaged, data-newer, and disk errors.
  */
 export function checkFile(
   world: World,
@@ -107,7 +106,7 @@ export function checkFile(
   })
 }
 
-/** Chooses the newest state in the same way as the library. Failures: engine-damaged, data-newer. */
+/** Picks the newest meta page as LMDB does. Failures: engine-damaged, data-newer. */
 function newestMeta(head: Uint8Array, filePages: number, path: string): Result<Meta> {
   if (filePages < 2) return damaged(path, { page: 0, expected: 'two meta pages, and the file ends' })
   const view = new DataView(head.buffer, head.byteOffset, head.byteLength)

@@ -1,20 +1,19 @@
 /**
- * Reads the parts of lmdb's file format that a check needs: pages of 4096 bytes, the two meta pages, the records of
- * trees, and the nodes of tree pages. Everything is little-endian. The bytes may be damaged, so nothing here relies on
- * them.
+ * Parses the parts of LMDB's file format that the check needs: 4096-byte pages, the two meta pages, tree records and
+ * nodes. All little-endian. The input may be corrupt.
  *
- * A page begins with 24 bytes: its number u64, the transaction that wrote it u64, u16, flags u16. In a tree's page,
- * lower u16 (twice the number of nodes) and upper u16 (where the nodes begin) follow; in an overflow page, the number
- * of consecutive pages u32 follows. Next come the positions of the nodes, u16 each, in key order and counted from byte
- * 24. A node is lo u32 (a value's size, or the low half of a page's number), flags u16 (or more of the page's number),
- * the key's size u16, the key, and the value or its position: page u64, transaction u64, pages u64. Source: LMDB
- * `mdb.c`, MDB_page_header, MDB_node, MDB_ovpage, MDB_db, MDB_meta.
+ * A page has a 24-byte header: page number u64, transaction id u64, u16, flags u16, then either lower u16 (twice the
+ * node count) and upper u16 (start of the nodes), or, in an overflow page, the page count u32. The u16 node offsets
+ * follow in key order, relative to the end of the header. A node is lo u32 (value size, or low half of a page number),
+ * flags u16 (or more of the page number), key size u16, the key, and the value or an overflow reference: page u64,
+ * transaction u64, pages u64.
+ * Source: LMDB `mdb.c`, MDB_page_header, MDB_node, MDB_ovpage, MDB_db, MDB_meta.
  */
 
 export const PAGE_BYTES = 4096
 export const HEADER_BYTES = 24
 export const NODE_BYTES = 8
-/** The size of the reference that a leaf holds if the value has pages of its own. */
+/** Size of a leaf's reference to overflow pages. */
 export const PLACE_BYTES = 24
 
 export const BRANCH = 1
@@ -22,7 +21,7 @@ export const LEAF = 2
 export const OVERFLOW = 4
 const META = 8
 
-/** Flags of a leaf's node. BIG: the value has pages of its own. TREE: the value is the record of a tree. */
+/** Leaf node flags. BIG: the value is in overflow pages. TREE: the value is a tree record. */
 export const BIG = 1
 export const TREE = 2
 
@@ -42,7 +41,7 @@ export type Tree = {
   readonly root: number | undefined
 }
 
-/** The state that one transaction has left, from which everything else is found. */
+/** A meta page: the root of the state that one transaction committed. */
 export type Meta = {
   readonly transaction: number
   readonly lastPage: number
@@ -70,10 +69,7 @@ export function treeAt(view: DataView, at: number, sizeBytes: number = TREE_BYTE
   }
 }
 
-/**
- * Reads the meta page at `at`. Returns a text that says what should be there if it is none, or the format if that is
- * newer.
- */
+/** Parses the meta page at `at`. If it is invalid, returns what was expected; if its format is newer, that version. */
 export function metaAt(view: DataView, at: number): Meta | string | { readonly newer: number } {
   const from = at + HEADER_BYTES
   if (view.getUint16(at + 18, true) !== META || view.getUint32(from, true) !== MAGIC) return 'a meta page of LMDB'
@@ -89,12 +85,12 @@ export function metaAt(view: DataView, at: number): Meta | string | { readonly n
   }
 }
 
-/** The number of pages for a value that has pages of its own. */
+/** The number of overflow pages that a value needs. */
 export function pagesOf(sizeBytes: number): number {
   return Math.ceil((HEADER_BYTES + sizeBytes) / PAGE_BYTES)
 }
 
-/** Checks the header of a used page. Returns what should be there, or undefined if it is correct. */
+/** Validates a used page's header. Returns what was expected, or undefined if it is valid. */
 export function headProblem(
   view: DataView,
   at: number,
@@ -125,7 +121,7 @@ export function nodeAt(view: DataView, at: number, i: number): number {
   return at + HEADER_BYTES + view.getUint16(at + HEADER_BYTES + 2 * i, true)
 }
 
-/** Whether the nodes fill their part of the page exactly. Only then they can be read safely. */
+/** Whether the nodes exactly fill their part of the page, and are thus safe to read. */
 export function nodesFit(view: DataView, at: number, isLeaf: boolean): boolean {
   const room = PAGE_BYTES - HEADER_BYTES
   const lower = view.getUint16(at + 20, true)

@@ -47,7 +47,7 @@ export function readHeads({ slots, reading }: Databases, slot: number, run: Run,
   if (run.reverse && run.start.length === 0) return pairs
   reading.isHeadWanted = true
   try {
-    // With this flag the decoder returns the head itself, so each pair has the right form.
+    // With `isHeadWanted` the decoder returns the value's prefix directly, so each result is already a `Pair`.
     for (const pair of from.getRange(rangeOf(run, pinned))) pairs.push(pair as unknown as Pair)
   } finally {
     reading.isHeadWanted = false

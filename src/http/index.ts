@@ -1,12 +1,12 @@
 /**
- * http: HTTP/1.1, HTTP/2 and gRPC as pure state machines: bytes in, events and bytes out. Begin with `http2.ts`, one
- * connection, and `grpc-server.ts`, which makes calls of its streams.
+ * HTTP/1.1, HTTP/2 and gRPC as sans-I/O state machines: bytes in, events and bytes out.
+ * Start with `http2.ts` (one connection), then `grpc-server.ts` (its streams as calls).
  *
- * Promises: (1) malformed input ends a stream or a connection with the error that the RFC names, and never throws; (2)
- * everything is bounded: tables, lists of headers, bodies that wait, and work that a peer can cause cheaply; (3) a body
- * that the peer does not take yet waits, and nothing is lost or sent twice.
- * Never: does I/O, reads a clock, or knows what a message means.
- * Source: RFC 6455, RFC 9110 to 9113, RFC 7541, and gRPC's description of its protocol over HTTP/2.
+ * Guarantees: (1) malformed input closes the stream or connection with the RFC's error code and never throws; (2)
+ * tables, header lists, buffered bodies and work that a peer can trigger cheaply are bounded; (3) flow control delays a
+ * body but never loses or duplicates data.
+ * Never: does I/O, reads a clock, or interprets a message.
+ * Source: RFC 6455, RFC 9110 to 9113, RFC 7541, and "gRPC over HTTP2".
  */
 export {
   GRPC_STATUS,

@@ -1,17 +1,18 @@
 /**
- * Connections between members. Each pair has two of them, the lanes `control` and `bulk`. This room dials, accepts,
- * authenticates, and hands over whole frames.
- * Begin with `links.ts`, which keeps all connections of a member, and `link.ts`, one of them.
+ * The peer transport: dials, accepts and authenticates connections between members, and delivers whole frames. Each
+ * pair of members has two connections (lanes), `control` and `bulk`.
+ * Start with `links.ts` (all connections of a member), then `link.ts` (one of them).
  *
- * Promises: (1) a frame comes from a member that has proved, with fresh nonces of both sides, that it holds the cluster
- * key. Within a connection frames come once, whole, in order and unchanged; (2) nothing of a peer is handed over before
- * its instance id is stored, and nothing of another instance, cluster, protocol or key. Both sides report why; (3) both
- * sides agree on one connection for each lane, even if dials cross. A dead one is noticed within SILENCE_MS + 2 TICK_MS
- * (session.ts) and dialled again; (4) the frames of a turn leave in one write; (5) queues, the memory that a stranger
- * can take, and the rate of dials are bounded; (6) `onUp` and `onDown` alternate, and frames come only between them. A
- * pause ends with its connection.
- * Never: knows what a frame means, sends a lost frame again, or encrypts, which TLS does.
- * Source: RFC 8446 (transcript-bound proofs, record layer), RFC 2104 (HMAC), RFC 4271, section 6.8 (crossing dials).
+ * Guarantees: (1) every frame comes from a member that proved, with fresh nonces from both sides, that it holds the
+ * cluster key; within a connection frames arrive once, intact and in order; (2) nothing is delivered before the peer's
+ * instance id is stored, nor from another instance, cluster, protocol or key, and both sides report why; (3) both sides
+ * agree on one connection per lane, even after simultaneous dials; a dead one is detected within `SILENCE_MS` + 2
+ * `TICK_MS` (`session.ts`) and redialled; (4) the frames of a turn are sent in one write; (5) queues, memory for
+ * unauthenticated peers and the dial rate are bounded; (6) `onUp` and `onDown` alternate, and frames arrive only
+ * between them; a pause lasts no longer than its connection.
+ * Never: interprets or retransmits frames, or encrypts (TLS does).
+ * Source: RFC 8446 (transcript-bound proofs, record layer), RFC 2104 (HMAC), RFC 4271 section 6.8 (connection
+ * collisions).
  */
 export { createLinks } from './links.ts'
 export { createOnlooker } from './onlooker.ts'

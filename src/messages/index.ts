@@ -1,12 +1,11 @@
 /**
- * messages: protobuf, and etcd's messages in it and in the JSON of etcd's gateway. Begin with `protobuf-message.ts`,
- * which makes a codec of a table, and `etcd-kv.ts`, which has such tables.
+ * A protobuf codec, and etcd's messages in protobuf and in the JSON of its gRPC gateway.
+ * Start with `protobuf-message.ts`, which builds a codec from a field table, then `etcd-kv.ts` for such tables.
  *
- * Promises: (1) decoders validate, never throw, and return views of their input; (2) what is encoded is what etcd's
- * clients and servers encode, with unknown fields skipped as they do; (3) a message of the largest allowed size takes
- * time that grows with its size alone.
- * Never: does I/O, or decides whether a request may be carried out.
- * Source: etcd 3.4 and 3.5 `rpc.proto`, `kv.proto`, `v3lock.proto`, `v3election.proto`; protobuf's encoding.
+ * Guarantees: (1) decoders validate, never throw, and return views of their input; (2) encodings match etcd's, and
+ * unknown fields are skipped as in etcd; (3) processing time is linear in the message size.
+ * Never: does I/O, or decides whether a request is allowed.
+ * Source: etcd 3.4 and 3.5 `rpc.proto`, `kv.proto`, `v3lock.proto`, `v3election.proto`; the protobuf wire format.
  */
 export {
   type Permission,

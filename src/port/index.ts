@@ -1,15 +1,14 @@
 /**
- * The listener for clients. It recognises the protocol of a connection by its first bytes, and connects the protocol's
- * state machine with the services.
- * Begin with `port.ts`, which takes connections, and `grpc-session.ts`, one protocol on them.
+ * The client listener: detects a connection's protocol from its first bytes and connects that protocol's state machine
+ * to the services.
+ * Start with `port.ts` (accepts connections), then `grpc-session.ts`.
  *
- * Promises: (1) each connection is written to once a turn; (2) every queue to a client is bounded. If a client does not
- * read, nothing is read from it, and later it is disconnected; (3) connections of members are recognised here and
- * passed on unchanged; (4) during a drain, open calls are answered and clients are told to use other servers; (5) the
- * number of clients' connections is bounded, and those that send nothing, send too slowly or are half open are ended;
- * (6) a call is answered at its deadline.
- * Never: knows what a request means.
- * Source: RFC 9113 section 3.4 for the preface.
+ * Guarantees: (1) one write per connection and turn; (2) every send queue is bounded: a client that stops reading gets
+ * backpressure and is later disconnected; (3) peer connections are detected and handed on unchanged; (4) a drain
+ * answers open calls and sends clients to other servers; (5) the number of client connections is bounded, and silent,
+ * slow and half-open ones are closed; (6) every call is answered by its deadline.
+ * Never: interprets a request.
+ * Source: RFC 9113 section 3.4 (connection preface).
  */
 export { changedCall, changedStream } from './changed-call.ts'
 export { NO_SNIFFING } from './http-answer.ts'

@@ -1,12 +1,12 @@
 /**
- * What a server does by itself in the background: moving copies, comparing, cleaning up.
- * Begin with `task.ts`, which says what a task is.
+ * A server's background tasks, such as moving replicas, hash checks and cleanup.
+ * Start with `task.ts`.
  *
- * Promises: (1) a task does one step at a time, and whoever wakes it gets a step that begins afterwards, unless the
- * present one fails; (2) after errors it pauses, and longer each time; (3) it can be seen what each task does now, how
- * often it has failed, and why it failed last; (4) nothing runs once tasks have ended.
- * Never: decides what is to be done, or whether this server is the one to do it.
- * Source: the workers of Garage.
+ * Guarantees: (1) a task runs one step at a time, and a wake-up is followed by a new step unless the current one fails;
+ * (2) errors cause exponential backoff; (3) each task's activity, failure count and last error are observable; (4)
+ * nothing runs after the tasks are stopped.
+ * Never: decides what work is needed, or whether this server should do it.
+ * Source: Garage's background workers.
  */
 export type { EndStep, Task } from './task.ts'
 export { UNTIL_WOKEN } from './task.ts'

@@ -1,9 +1,9 @@
 /**
- * world/web: requests, time and chance for programs that run in browsers and on Node.js alike. Begin with
- * `requests.ts`.
+ * HTTP requests, clock and randomness for code that runs in both browsers and Node.js.
+ * Start with `requests.ts`.
  *
- * Promises: (1) a request that was ended tells nothing more.
- * Never: uses a module of Node.js.
+ * Guarantees: (1) an aborted request makes no more callbacks.
+ * Never: imports a Node.js module.
  * Source: WHATWG Fetch, Streams and Encoding.
  */
 export { createPageClock, webClock, webRandom } from './clock.ts'
