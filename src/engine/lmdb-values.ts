@@ -1,7 +1,4 @@
-/**
- * Encodes and decodes the values in lmdb's file. Each is followed by a checksum of its key and itself, because lmdb has
- * no checksums of its own.
- */
+/** Value encoding for LMDB, which has no checksums: each value is followed by a checksum of key and value. */
 import { invariant, readU32 } from '../base/index.ts'
 import type { World } from '../world/index.ts'
 import { CHECKSUM_BYTES } from './lmdb-expected.ts'
@@ -10,10 +7,7 @@ import { HEAD_BYTES } from './types.ts'
 
 const ARENA_BYTES = 256 * 1024
 
-/**
- * Whether the present read needs only the heads of values. The library passes its decoder only the bytes, so the
- * decoder looks here.
- */
+/** Whether the current read needs only value prefixes. A shared flag, because LMDB passes its decoder only bytes. */
 export type ReadMode = { isHeadWanted: boolean }
 
 type Checksum = World['checksum']
@@ -22,10 +16,7 @@ export type Sound = (key: Uint8Array, stored: Stored) => Uint8Array
 /** A value and its stored checksum, which is undefined if the bytes are too few for one. */
 export type Stored = { readonly value: Uint8Array; readonly sum: number | undefined }
 
-/**
- * Checks a value. lmdb has no checksums, so the engine stores one of key and value behind each value. If the disk has
- * changed a byte, the server ends instead of sending wrong data to clients.
- */
+/** Verifies a value's checksum. On a mismatch the server stops rather than serve corrupt data. */
 export function soundValue(checksum: Checksum, key: Uint8Array, { value, sum }: Stored, path: string): Uint8Array {
   const isSound = checksum(value, checksum(key)) === sum
   invariant(isSound, 'engine-value-sound', () => `${path} has changed on the disk: replace this member`)
@@ -33,8 +24,8 @@ export function soundValue(checksum: Checksum, key: Uint8Array, { value, sum }: 
 }
 
 /**
- * Copies a value from the library's buffer, without its checksum. A view of the copy that leaves out the checksum would
- * be slower, because V8 would have to move the small array out of its heap.
+ * Copies a value out of LMDB's buffer, without its checksum. A subarray of a full copy would be slower: V8 would have
+ * to move the small array off-heap.
  */
 export function taken(bytes: Uint8Array, sizeBytes: number): Stored {
   const end = sizeBytes - CHECKSUM_BYTES
@@ -42,7 +33,7 @@ export function taken(bytes: Uint8Array, sizeBytes: number): Stored {
   return { value, sum: end < 0 ? undefined : readU32(bytes, end) }
 }
 
-/** Copies the head of a value byte by byte, because a call of `slice` takes several times as long for so few bytes. */
+/** Copies a value's prefix with a loop, which beats `slice` severalfold for so few bytes. */
 function headOf(bytes: Uint8Array, sizeBytes: number): Uint8Array {
   const head = new Uint8Array(Math.min(HEAD_BYTES, Math.max(0, sizeBytes - CHECKSUM_BYTES)))
   for (let i = 0; i < head.length; i++) head[i] = bytes[i] as number
@@ -50,8 +41,8 @@ function headOf(bytes: Uint8Array, sizeBytes: number): Uint8Array {
 }
 
 /**
- * Copies values into large buffers for the library's thread, which reads them by address. Without that, each small
- * array would have to be moved out of V8's heap.
+ * Encodes values into large arenas that LMDB's writer thread reads by address. Otherwise V8 would have to move each
+ * small array off-heap.
  */
 export function arenaEncoder(
   checksum: Checksum,
@@ -71,8 +62,7 @@ export function arenaEncoder(
         view = viewOf(arena)
         at = 0
       }
-      // The key is put before the value, so that one call computes the checksum of both. The library gets only the part
-      // behind the key.
+      // Key and value are adjacent so that one call checksums both. LMDB gets only the bytes after the key.
       const valueAt = at + key.length
       const sumAt = valueAt + value.length
       arena.set(key, at)

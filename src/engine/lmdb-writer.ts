@@ -1,20 +1,18 @@
 /**
- * Makes the lmdb library start a transaction only after it has learned how the previous one ended.
+ * Serializes lmdb's write transactions: the next starts only after the library has handled the previous result.
  *
- * Each transaction runs on a thread of a pool, which releases the write lock before it records the result. If this
- * thread is delayed at that point, the next transaction can start, fail and report first. The library then finds no
- * caller for that result, forgets the reason of the failure, and never answers a caller that asks for it. With a third
- * transaction, it could report one transaction's result for another. Running them one by one prevents both. Writes that
- * arrive in the meantime are collected in the next transaction.
+ * Works around a race. The pool thread releases the write lock before recording its result, so the next transaction can
+ * fail and report first. lmdb then loses that error and never answers its caller; with a third transaction it could
+ * swap results. Writes that arrive meanwhile join the next transaction.
  */
 
 /** The method that the library calls to write a transaction. It is not part of its published types. */
 export type Writer = {
-  /** `told` is called with the result: 0, or the number of an error. */
+  /** `told` receives 0 or an error number. */
   startWriting(address: number, told: (status: number) => unknown): void
 }
 
-/** Calls back once the library knows the results of all transactions that have ended, which may be at once. */
+/** Calls back, possibly synchronously, once lmdb has handled the results of all finished transactions. */
 export type WhenHeard = (then: () => void) => void
 
 export function writeInTurn(writer: Writer): WhenHeard {
@@ -33,7 +31,7 @@ export function writeInTurn(writer: Writer): WhenHeard {
       waiting.shift()?.()
     })
   }
-  // The library's method is read-only, so it is hidden by a new property instead of being replaced.
+  // The method is read-only, so shadow it with an own property.
   Object.defineProperty(writer, 'startWriting', {
     value: (...transaction: Parameters<typeof start>): void => {
       if (isWriting) waiting.push(() => start(...transaction))

@@ -1,18 +1,15 @@
 /**
- * The store on disk, which uses lmdb. Commits run on the library's own thread, in one write transaction at a time. Only
- * the `lmdb` files use the library and its promises (ARCHITECTURE.md, laws 1 and 3).
+ * The LMDB-backed store. Commits run on the library's thread, one write transaction at a time. Only the `lmdb` files
+ * use the library and its promises (architecture rules 1 and 3).
  *
- * lmdb is copy-on-write. A transaction writes pages that no older state uses and syncs them. Then it writes the meta
- * page that makes them count, through a descriptor that syncs (O_DSYNC). After a power loss the file has the last
- * committed transaction or the one that was being committed, whatever else has reached the disk. This depends on syncs
- * in that order. So noSync, noMetaSync and mapAsync stay off, and so do useWritemap (the system could write any page at
- * any time) and overlappingSync (the library's default, which commits before it syncs and finds out at the next start
- * which transaction is safe).
+ * LMDB is copy-on-write: a transaction writes and syncs unused pages, then writes the meta page with O_DSYNC. After a
+ * power loss the file holds the last committed transaction or the one in progress. That depends on this sync order, so
+ * noSync, noMetaSync and mapAsync stay off, as do useWritemap (the OS could flush any page at any time) and
+ * overlappingSync (the library's default, which commits before it syncs).
  *
- * The library adds a later batch to the running transaction if it can, so batches that are passed in one by one share a
- * sync. A transaction starts only after the library knows the result of the previous one (`lmdb-writer.ts`). If one
- * fails, a later batch could still succeed. To prevent that, each batch is conditional on a number that the previous
- * one has written. After opening, no synchronous transaction is used, because it could split a running batch.
+ * The library merges later batches into the running transaction, so they share a sync, and transactions are serialized
+ * (`lmdb-writer.ts`). So that no batch succeeds after a failed one, each is conditional on a sequence number written by
+ * its predecessor. Synchronous transactions could split a running batch, and are used only while opening.
  */
 import type { Transaction } from 'lmdb'
 import type { Result } from '../base/index.ts'
@@ -33,12 +30,11 @@ const MAX_KEY_BYTES = 1978
 const MAX_NEW_FILE_BYTES = 16 * 1024 * 1024
 
 /**
- * Files up to this size are checked completely at each start, which takes about a second for 400 MB. A larger one is
- * checked completely only if the store was not closed properly.
+ * Files up to this size are fully verified on every start (about 400 MB/s), larger ones only after an unclean shutdown.
  */
 const CHEAP_BYTES = 2 ** 31
 
-/** Methods of the library that its published types leave out. */
+/** lmdb methods missing from its published types. */
 type Untyped = {
   /** Returns a buffer that the next read overwrites. Its `length` is the size of the value. */
   getBinaryFast(key: Uint8Array, options?: { readonly transaction: Transaction }): Uint8Array | undefined
@@ -81,7 +77,7 @@ export function openLmdbStore(world: World, directory: string, done: (result: Re
 function openFile(world: World, directory: string, name: string): Result<Store> {
   try {
     const databases = openDatabases(world, directory, name)
-    // The engine's own records are read here, so that the engine does not start if they are damaged.
+    // Read the metadata now, so that corruption fails the open.
     readRun(databases, META_SLOT, EVERYTHING)
     return ok(storeOver(world, directory, databases))
   } catch (error) {
@@ -90,10 +86,7 @@ function openFile(world: World, directory: string, name: string): Result<Store> 
   }
 }
 
-/**
- * Creates a file that appears complete and durable. It is made under another name, and the disk's atomic replacement
- * gives it its own.
- */
+/** Creates the data file atomically and durably, by way of a temporary file. */
 function create(world: World, directory: string, done: (result: Result<void>) => void): void {
   const { disk } = world
   const path = `${directory}/${NEW_FILE}`
@@ -113,7 +106,7 @@ function create(world: World, directory: string, done: (result: Result<void>) =>
 function storeOver(world: World, directory: string, databases: Databases): Store {
   const commits = commitsInto(world, directory, databases)
   const views = new Map<StoreView, { readonly pinned: Transaction; readonly of: Databases }>()
-  /** Files that were replaced by a copy but are still used by open views. */
+  /** Files superseded by defragmentation but still pinned by open views. */
   const replaced = new Set<Databases>()
   let isCompacting = false
   let closeWanted: (() => void) | undefined
@@ -183,7 +176,7 @@ function storeOver(world: World, directory: string, databases: Databases): Store
         closeWanted?.()
       }
       return holdBack(commits, () => {
-        // If the disk is full, waiting commits are tried first, and there is no space for a copy.
+        // On a full disk there is no space for a copy, and pending commits take priority.
         if (commits.wasFull)
           return end(err(failure('disk-full', 'the disk is full: the engine cannot make a copy of itself')))
         return copyFile(world, directory, commits.live, (copied) => {
@@ -199,7 +192,7 @@ function storeOver(world: World, directory: string, databases: Databases): Store
       const end = (): void => {
         for (const view of views.keys()) view.close()
         const { root, path } = commits.live
-        // The next start sees from the missing lock file that the store was closed properly.
+        // A missing lock file tells the next start that the shutdown was clean.
         const unlock = (): void => world.disk.remove(`${path}${LOCK}`, () => done(ok()))
         root.close().then(
           () => world.endOfTurn(unlock),

@@ -1,8 +1,8 @@
 /**
- * The file of an engine in memory: all pairs, and how far each group's log is applied.
+ * The checkpoint file of the in-memory engine: all pairs, and each group's applied index.
  *
- * Magic "SKEM", format u32, group count u32, then for each group id u32 and applied index f64; pair count f64; then for
- * each pair key length u32, value length u32, key, value; at the end a CRC-32 of everything before it. Little-endian.
+ * Magic "SKEM", format u32, group count u32, then per group: id u32, applied index f64; pair count f64; then per pair:
+ * key length u32, value length u32, key, value; finally a CRC-32 of everything before it. Little-endian.
  */
 import type { GroupId, LogIndex, Result } from '../base/index.ts'
 import { err, failure, groupId, logIndex, ok } from '../base/index.ts'
@@ -11,13 +11,13 @@ import { OrderedMap } from './ordered-map.ts'
 
 const MAGIC = 0x4d454b53
 const FORMAT = 1
-/** Bytes of pairs that one turn adds to the file's contents. */
+/** Bytes serialized per turn. */
 const SLICE_BYTES = 1024 * 1024
 export const MAX_KEY_BYTES = 1978
 
 export type Content = { readonly map: OrderedMap<Uint8Array>; readonly applied: Map<GroupId, LogIndex> }
 
-/** Builds the file's contents, one slice in each turn. */
+/** Serializes the content, one time slice per turn. */
 export function serialise(world: World, { map, applied }: Content, done: (parts: Uint8Array[]) => void): void {
   const head = new Uint8Array(12 + applied.size * 12 + 8)
   const view = new DataView(head.buffer)

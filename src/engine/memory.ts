@@ -14,15 +14,14 @@ const FILE = 'memory.checkpoint'
 const MAX_FILE_BYTES = 4 * 1024 * 1024 * 1024
 const MAX_SNAPSHOTS = 4
 
-/** The state of one engine. */
 type Memory = {
   readonly world: World
   readonly options: EngineOptions
   readonly content: Content
-  /** What the last checkpoint contains. */
+  /** Applied indexes in the last checkpoint. */
   durable: ReadonlyMap<GroupId, LogIndex>
   diskBytes: number
-  /** Bytes of the batches since the last checkpoint began, and of those that it is writing. */
+  /** Bytes applied since the last checkpoint started, and bytes that it is writing. */
   freshBytes: number
   frozenBytes: number
   underPressure: boolean
@@ -33,17 +32,17 @@ type Memory = {
   isRunning: boolean
   hasFailed: boolean
   isClosed: boolean
-  /** Callers whom the next checkpoint answers. */
+  /** Callbacks waiting for the next checkpoint. */
   waiting: ((result: Result<void>) => void)[]
   /**
-   * Committed restores that are not visible yet. They become visible after the checkpoint that contains them, so that
-   * no reader sees a state that a crash could take back.
+   * Committed restores. They become visible only once checkpointed, so that no reader sees state that a crash could
+   * undo.
    */
   unswapped: Swap[]
   snapshots: number
 }
 
-/** Replaces all pairs between two keys. */
+/** Replaces all pairs in a key range. */
 type Swap = {
   readonly group: GroupId
   /** Undefined if the group is erased. */
@@ -150,7 +149,7 @@ function engineOver(memory: Memory): Engine {
       memory.unswapped.push({ group, index: undefined, start, end, pairs: new OrderedMap(), done: () => done() })
       checkpoint(memory)
     },
-    // A checkpoint writes only what exists, so nothing else is left to do.
+    // A checkpoint rewrites only live data, so it also defragments.
     defragment: (done) => checkpoint(memory, done),
     sizeBytes: () => memory.diskBytes + memory.freshBytes + memory.frozenBytes,
     stats() {
@@ -187,14 +186,14 @@ function openSnapshot(memory: Memory, most: number): Result<EngineSnapshot> {
   })
 }
 
-/** Makes sure that the changes get into a checkpoint after a while, also if they are few. */
+/** Schedules a checkpoint after `checkpointDelayMs`, however small the changes. */
 function planCheckpoint(memory: Memory): void {
   const { world, options, timer, isRunning, isClosed } = memory
   if (timer !== undefined || isRunning || isClosed) return
   memory.timer = world.clock.setTimer(options.checkpointDelayMs, () => checkpoint(memory))
 }
 
-/** Tells whether writers must wait, and begins a checkpoint if there are enough changes for one. */
+/** Updates backpressure, and starts a checkpoint once enough has changed. */
 function relieve(memory: Memory): void {
   const { options } = memory
   const underPressure = memory.freshBytes + memory.frozenBytes > options.maxOverlayBytes
@@ -202,8 +201,8 @@ function relieve(memory: Memory): void {
     memory.underPressure = underPressure
     options.onPressure(underPressure)
   }
-  // Each checkpoint writes all pairs, so a large store waits for more changes before the next one. After a failure only
-  // the timer starts a checkpoint, or a full disk would be tried without a pause.
+  // A checkpoint rewrites all pairs, so the threshold grows with the store. After a failure only the timer starts one,
+  // to avoid a busy loop on a full disk.
   if (!memory.hasFailed && memory.freshBytes > Math.max(options.checkpointBytes, memory.diskBytes / 4))
     checkpoint(memory)
 }
@@ -247,7 +246,7 @@ function checkpoint(memory: Memory, done?: (result: Result<void>) => void): void
   })
 }
 
-/** Begins or plans the next checkpoint after one has ended. */
+/** Starts or schedules the next checkpoint after one completes. */
 function goOn(memory: Memory): void {
   relieve(memory)
   const { waiting, unswapped, hasFailed, freshBytes } = memory

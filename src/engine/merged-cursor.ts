@@ -1,7 +1,4 @@
-/**
- * Merges several layers into one cursor. If several layers have a key, the newest one decides, and undefined there
- * means that the key is removed.
- */
+/** A merge iterator over layers. The newest layer that has a key wins; an undefined value is a tombstone. */
 import { compareBytes } from '../base/index.ts'
 import type { MapCursor } from './ordered-map.ts'
 import type { EngineCursor } from './types.ts'
@@ -47,8 +44,7 @@ export class MergedCursor implements EngineCursor {
       this.overlayVersion = this.version()
       return this.settle()
     }
-    // A checkpoint moves pairs between layers when it begins and when it ends, so all cursors must find their positions
-    // again. After a write to the overlay only the first one must.
+    // A checkpoint's start and end change the layers, so all cursors must re-seek. After a write, only the first must.
     if (this.opened !== this.generation()) {
       this.reopen()
       this.live = this.layers.map((layer) => layer.seek(last.key))
@@ -79,7 +75,7 @@ export class MergedCursor implements EngineCursor {
     this.opened = this.generation()
   }
 
-  /** Moves every layer's cursor behind `key`. */
+  /** Advances every layer's cursor past `key`. */
   private pass(key: Uint8Array): void {
     for (let i = 0; i < this.layers.length; i++) {
       const layer = this.layers[i] as Layer

@@ -6,14 +6,12 @@
 import { compareBytes } from '../base/index.ts'
 
 const LEAF_SIZE = 128
-/**
- * The epoch of a leaf that several maps share. It equals no map's epoch, so the leaf is copied before it is written to.
- */
+/** The epoch of a leaf shared by several maps. It matches no map, which forces a copy on write. */
 const SHARED = -1
-/** The number of places that a map remembers, and the byte of a key that says which one is likely to be near. */
+/** The number of cached search positions, and the key byte that selects one. */
 const PLACES = 16
 const REGION_BYTE = 3
-/** How many keys behind a remembered place are looked at before the search begins anew. */
+/** Slots to scan past a cached position before falling back to a full search. */
 const NEAR_SLOTS = 3
 
 type Leaf<V> = { keys: Uint8Array[]; values: V[]; epoch: number }
@@ -33,12 +31,12 @@ export interface MapCursor<V> {
 export class OrderedMap<V> implements MapReader<V> {
   private leaves: Leaf<V>[]
   private epoch = 0
-  /** Counts changes, so that cursors notice them and find their position again. */
+  /** Incremented on every change, so that cursors know to re-seek. */
   version = 0
   size = 0
   /**
-   * These two remember where the last search ended, for each region of keys. A write reads a key before it changes it, and adds records
-   * behind the last ones of their kind. So most searches end here after two comparisons instead of a dozen.
+   * The last search position per key region. Writes read a key before changing it and mostly append, so most searches
+   * take two comparisons instead of a dozen.
    */
   private readonly nearLeaves: (Leaf<V> | undefined)[] = Array.from({ length: PLACES }, () => undefined)
   private readonly nearSlots: number[] = Array.from({ length: PLACES }, () => 0)
@@ -51,7 +49,7 @@ export class OrderedMap<V> implements MapReader<V> {
   private locate(key: Uint8Array): Leaf<V> {
     const region = regionOf(key)
     const near = this.nearLeaves[region]
-    // A leaf of another epoch may have been copied since, so that it is no longer part of this map.
+    // A leaf from another epoch may have been replaced by its copy.
     if (near !== undefined && near.epoch === this.epoch) {
       const slot = slotNear(near.keys, this.nearSlots[region] as number, key, near === this.leaves.at(-1))
       if (slot !== undefined) {
@@ -120,7 +118,7 @@ export class OrderedMap<V> implements MapReader<V> {
     this.size++
     if (leaf.keys.length <= LEAF_SIZE) return
     const at = this.leafFor(key)
-    // Keys are often added in order. So if the last leaf is full, it stays nearly full instead of being halved.
+    // Keys are often inserted in order, so split the last leaf at its end instead of in half.
     const cut = at === this.leaves.length - 1 && slot === leaf.keys.length - 1 ? LEAF_SIZE - 1 : LEAF_SIZE >> 1
     const right = { keys: leaf.keys.splice(cut), values: leaf.values.splice(cut), epoch: this.epoch }
     this.leaves.splice(at + 1, 0, right)
@@ -142,9 +140,8 @@ export class OrderedMap<V> implements MapReader<V> {
   }
 
   /**
-   * Replaces the pairs in [start, end) by all pairs of `other`. The keys of `other` must be in this interval, and it
-   * must not be changed afterwards. The cost depends on the number of leaves and not of pairs, so a turn stays short
-   * with millions of them.
+   * Replaces the pairs in [start, end) with those of `other`, which must lie in that range and not change afterwards.
+   * Takes O(leaves), not O(pairs), so it stays fast with millions of pairs.
    */
   replace(start: Uint8Array, end: Uint8Array, other: OrderedMap<V>): void {
     const [firstLeaf, firstSlot] = this.find(start)
@@ -205,19 +202,16 @@ export class OrderedMap<V> implements MapReader<V> {
 }
 
 /**
- * Keys of one kind of record have the same byte there, and those that an application writes under one prefix are mostly
- * of one length. Any other choice would only make searches longer.
+ * Groups similar keys: this byte is the record kind, and keys under one prefix mostly share a length. Affects only
+ * speed.
  */
 function regionOf(key: Uint8Array): number {
   return (key.length + (key[REGION_BYTE] ?? 0)) % PLACES
 }
 
-/**
- * Looks for the slot in which a key is or belongs from the slot `from` on. Returns undefined if it is not near, or
- * maybe in another leaf.
- */
+/** Scans for a key's slot near slot `from`. Returns undefined if it is far away or may be in another leaf. */
 function slotNear(keys: readonly Uint8Array[], from: number, key: Uint8Array, isLast: boolean): number | undefined {
-  // The key may lie behind all others, where there is none to compare it with.
+  // `from` may be one past the last key.
   const first = Math.min(from, keys.length - 1)
   if (first < 0) return undefined
   const order = compareBytes(keys[first] as Uint8Array, key)

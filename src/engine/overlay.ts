@@ -1,24 +1,23 @@
 /**
- * Holds the batches that are applied but not in the store yet. One ordered map serves reads. The same writes are also
- * kept as segments to commit. Segments end between batches, so that each is atomic, and are small, so that committing
- * one is short work. Keys and values are kept and not copied. Only the keys of discarded pairs are copied, and they are
- * in the segments alone.
+ * An overlay (memtable): batches that are applied but not yet in the store. An ordered map serves reads. The same
+ * writes are kept as small commit segments, which end on batch boundaries to keep batches atomic. Keys and values are
+ * not copied, except discarded keys, which appear only in segments.
  */
 import type { GroupId, LogIndex } from '../base/index.ts'
 import { DiscardedKeys } from './discarded-keys.ts'
 import { OrderedMap } from './ordered-map.ts'
 
-/** The size of one segment. Passing it to the store takes one turn, at about 1 microsecond for each entry. */
+/** Segment size limits. A segment is submitted in one turn, at about 1 µs per entry. */
 const SEGMENT_ENTRIES = 4096
 const SEGMENT_BYTES = 1024 * 1024
-/** The memory of an entry beside its bytes: slots in two arrays and a leaf, and the objects of key and value. */
+/** Memory overhead per entry: array and leaf slots, and the key and value objects. */
 const ENTRY_BYTES = 240
 
 /** Writes in their order, and the applied indexes that they reach. */
 export type Segment = {
-  /** Keys in order. Discarded ones are kept many at a time. */
+  /** Keys in write order. Discarded keys are packed together. */
   readonly keys: (Uint8Array | DiscardedKeys)[]
-  /** Values in the same order. Undefined stands for a removed pair. */
+  /** The matching values; undefined is a deletion. */
   readonly values: (Uint8Array | undefined)[]
   readonly indexes: Map<GroupId, LogIndex>
   entries: number

@@ -1,7 +1,4 @@
-/**
- * Reads and writes the engine's own records in the store: its format, the applied index of each group (f64,
- * big-endian), and the routes.
- */
+/** The engine's metadata records: format version, each group's applied index (f64, big-endian), and the routes. */
 import type { GroupId, LogIndex, Result } from '../base/index.ts'
 import { err, failure, groupId, logIndex, ok } from '../base/index.ts'
 import { decodeRoutes, encodeRoutes, type Routes, wholeRoute } from './routes.ts'
@@ -58,7 +55,7 @@ function indexKey(group: GroupId): Uint8Array {
   return key
 }
 
-/** Writes the routes, and the format with them. A store without both has only received batches, and has format 1. */
+/** Writes the routes and the format version. A store with neither has only received batches, and is format 1. */
 export function putRoutes(transaction: StoreTransaction, routes: Routes): void {
   transaction.put(META_SLOT, FORMAT_KEY, Uint8Array.of(FORMAT))
   transaction.put(META_SLOT, ROUTES_KEY, encodeRoutes(routes))

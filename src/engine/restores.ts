@@ -1,7 +1,7 @@
 /**
- * Replaces key intervals as a whole. New pairs are first written to a slot of the store that has none of this interval
- * (`staging.ts`). Then one small commit routes the interval to this slot and sets the applied index. If the server
- * crashes before that, the old state stays. Afterwards the old pairs of the interval are removed (`cleaner.ts`).
+ * Atomic replacement of key ranges. New pairs are staged in a slot that holds nothing in that range (`staging.ts`). One
+ * small commit then routes the range to that slot and sets the applied index; a crash before it keeps the old state.
+ * `cleaner.ts` deletes the old pairs afterwards.
  */
 import type { GroupId, LogIndex } from '../base/index.ts'
 import { compareBytes, err, invariant, ok } from '../base/index.ts'
@@ -27,7 +27,7 @@ export interface Restores {
   readonly routes: Routes
   open(group: GroupId, start: Uint8Array, end: Uint8Array): EngineRestore
   erase(group: GroupId, start: Uint8Array, end: Uint8Array, done: () => void): void
-  /** Whether a restore of this group is taking effect right now, or the group is being erased. */
+  /** Whether a restore of this group is being swapped in, or the group is being erased. */
   isSwapping(group: GroupId): boolean
   close(): void
 }
@@ -40,7 +40,7 @@ type State = {
   readonly cleaner: Cleaner
   readonly hooks: RestoreHooks
   readonly swapping: Set<GroupId>
-  /** Groups that are erased once their restore has taken effect. */
+  /** Groups to erase once their restore completes. */
   readonly doomed: Map<GroupId, () => void>
 }
 
@@ -91,7 +91,7 @@ function open(state: State, group: GroupId, start: Uint8Array, end: Uint8Array):
   }
 }
 
-/** Lets the staged pairs take the place of the interval. */
+/** Swaps the staged pairs in as the key range's live data. */
 function swap(state: State, group: GroupId, staging: Staging, index: LogIndex, done: () => void): void {
   const { changes, cleaner, hooks, swapping, doomed } = state
   const { part } = staging

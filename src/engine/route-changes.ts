@@ -1,10 +1,9 @@
 /**
- * Changes the record that says which slot of the store holds which keys (`routes.ts`). Changes run one at a time,
- * because each begins with the result of the one before. Each is one commit, together with what has to change at the
- * same moment.
+ * Serializes changes to the routing table, which maps key ranges to store slots (`routes.ts`). Each change builds on
+ * the previous one and is one atomic commit with its related writes.
  *
- * It also knows the *staged* parts: intervals of slots that a restore is filling. They stand in the record as garbage,
- * so that after a crash the next start removes what was filled, and `staged` keeps them from being removed before.
+ * Also tracks *staged* ranges, which a restore is filling. They are recorded as garbage, so that a restart after a
+ * crash removes them; `staged` protects them until then.
  */
 import type { Committer } from './committer.ts'
 import { putRoutes } from './records.ts'
@@ -12,7 +11,7 @@ import { overlaps, partsOf, type RoutePart, type Routes } from './routes.ts'
 import { FIRST_DATA_SLOT, type StoreTransaction } from './store.ts'
 
 export type RouteChange = {
-  /** It is called again if the disk was full, and must then give the same result. */
+  /** Computes the new routes. Called again after a full disk, and must give the same result. */
   readonly make: (routes: Routes) => Routes
   readonly write: (transaction: StoreTransaction) => void
   readonly done: () => void
@@ -23,7 +22,7 @@ export interface RouteChanges {
   readonly routes: Routes
   readonly staged: Set<RoutePart>
   push(change: RouteChange): void
-  /** Whether nothing in the slot is or will be in use, in no interval. */
+  /** Whether the slot has no live, garbage or staged range. */
   isUnused(slot: number): boolean
   /** Whether the slot has neither live pairs nor garbage in [start, end), and will have none. */
   isFree(slot: number, start: Uint8Array, end: Uint8Array): boolean
@@ -31,7 +30,7 @@ export interface RouteChanges {
 
 export function createRouteChanges(committer: Committer, first: Routes): RouteChanges {
   let routes = first
-  /** The result of the change that is being committed, or else the present routes. */
+  /** The routes being committed, or else the current ones. */
   let latest = first
   const staged = new Set<RoutePart>()
   const waiting: RouteChange[] = []
@@ -81,8 +80,8 @@ export function isRouted({ routes }: Routes, slot: number): boolean {
 }
 
 /**
- * Chooses a slot for new pairs of an interval: an unused one if there is any, because the whole of it can be emptied at
- * once. Otherwise intervals of several restores share a slot, so the number of slots does not limit that of the groups.
+ * Picks a slot for a restore, preferring an unused one, which can later be cleared in one operation. Otherwise key
+ * ranges share a slot, so the slot count does not limit the number of groups.
  */
 export function slotFor(changes: RouteChanges, slots: number, start: Uint8Array, end: Uint8Array): number | undefined {
   const all = Array.from({ length: slots - FIRST_DATA_SLOT }, (_, at) => FIRST_DATA_SLOT + at)

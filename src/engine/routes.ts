@@ -1,10 +1,9 @@
 /**
- * Knows which slot of the store holds which keys. A restore fills an unused slot and then takes over its interval by a
- * change of this small record, which makes it atomic no matter how large it is. The old pairs of the interval stay in
- * their slot as garbage, which no read finds, until they are removed.
+ * The routing table: maps key ranges to store slots. A restore fills a free slot and then updates this small record,
+ * which makes it atomic at any size. The range's old pairs remain as unreachable garbage until deleted.
  *
- * Record: format u8, count u32 of routes, then for each route slot u16, start length u16, start; count u32 of garbage,
- * then for each item slot u16, start length u16, start, end length u16, end. Big-endian.
+ * Record: format u8; route count u32, then per route: slot u16, start length u16, start; garbage count u32, then per
+ * item: slot u16, start length u16, start, end length u16, end. Big-endian.
  */
 import { compareBytes, EMPTY, invariant } from '../base/index.ts'
 
@@ -32,7 +31,7 @@ export function slotOf({ routes }: Routes, key: Uint8Array): number {
   return (routes[routeAt(routes, key)] as Route).slot
 }
 
-/** There can be thousands of routes, and each read and write looks for one. */
+/** Binary search: there can be thousands of routes, and every read and write looks one up. */
 function routeAt(routes: readonly Route[], key: Uint8Array): number {
   let [low, high] = [0, routes.length - 1]
   while (low < high) {
@@ -111,7 +110,7 @@ export function encodeRoutes({ routes, garbage }: Routes): Uint8Array {
   return bytes
 }
 
-/** Decodes the record. Returns undefined if the bytes are none. */
+/** Decodes the routes record, or returns undefined if it is malformed. */
 export function decodeRoutes(bytes: Uint8Array): Routes | undefined {
   try {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)

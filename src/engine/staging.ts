@@ -1,6 +1,6 @@
 /**
- * Writes the new pairs of an interval beside the live ones, in commits of limited size. First the interval is noted as
- * garbage in its slot, so that after a crash nothing of it stays.
+ * Stages a restore's pairs beside the live data, in bounded commits. The key range is first recorded as garbage in its
+ * slot, so that a crash leaves nothing behind.
  */
 import { compareBytes, EMPTY, type Failure, failure, invariant } from '../base/index.ts'
 import type { World } from '../world/index.ts'
@@ -9,15 +9,15 @@ import { type RouteChanges, slotFor } from './route-changes.ts'
 import type { RoutePart } from './routes.ts'
 import { FIRST_DATA_SLOT, type Pair, type Store } from './store.ts'
 
-/** The limits of pairs in one commit. */
+/** Size limits of one staging commit. */
 const CHUNK_BYTES = 1024 * 1024
 const CHUNK_PAIRS = 4096
-/** `add` asks the caller to wait if this many chunks are not durable yet. */
+/** `add` applies backpressure once this many chunks are not yet durable. */
 const MAX_CHUNKS = 2
 
 export type Staging = {
   readonly interval: Pick<RoutePart, 'start' | 'end'>
-  /** The interval in the slot that it was given, or undefined if none was left. */
+  /** The key range and its assigned slot, or undefined if no slot was free. */
   readonly part: RoutePart | undefined
   readonly refusal: Failure | undefined
   readonly commit: (pairs: readonly Pair[], done: () => void) => void
@@ -25,7 +25,7 @@ export type Staging = {
   isEnded: boolean
   chunk: Pair[]
   chunkBytes: number
-  /** Full chunks that wait until the interval is noted. */
+  /** Full chunks waiting for the key range to be recorded as garbage. */
   unmarked: (readonly Pair[])[]
   /** How many chunks are not durable yet. */
   chunks: number
@@ -81,7 +81,7 @@ export function beginStaging(
   return staging
 }
 
-/** Returns whether the caller may go on. */
+/** Stages a pair. Returns false if the caller should wait for `onRoom`. */
 export function stage(store: Store, staging: Staging, key: Uint8Array, value: Uint8Array): boolean {
   const { start, end } = staging.interval
   invariant(key.length > 0 && key.length <= store.maxKeyBytes, 'engine-key-size', () => `${key.length} bytes`)
@@ -94,7 +94,7 @@ export function stage(store: Store, staging: Staging, key: Uint8Array, value: Ui
   return staging.chunks < MAX_CHUNKS
 }
 
-/** Gives the pairs that were added since the last chunk to the store. */
+/** Commits the buffered pairs. */
 export function flushChunk(staging: Staging): void {
   const pairs = staging.chunk
   if (staging.part === undefined || pairs.length === 0) return
@@ -115,13 +115,13 @@ function commitChunk(staging: Staging, pairs: readonly Pair[]): void {
   })
 }
 
-/** Calls back when there is room for more pairs. */
+/** Calls back when more pairs can be staged. */
 export function onRoom(world: World, staging: Staging, callback: () => void): void {
   if (staging.chunks < MAX_CHUNKS) world.endOfTurn(callback)
   else staging.drained = callback
 }
 
-/** Gives the restore up. What it has written becomes garbage once none of its commits is running any more. */
+/** Aborts the restore. Its staged data becomes garbage once its commits have finished. */
 export function abandon(changes: RouteChanges, staging: Staging, done: () => void): void {
   const { part } = staging
   staging.isEnded = true

@@ -1,7 +1,6 @@
 /**
- * Cursors over a store. They read short runs of pairs and keep nothing of the store open between them, so that no old
- * state is kept on disk for them. The first run has one pair, because most reads need no more. Keys and heads of values
- * are cheap, so their runs are long from the start.
+ * Store cursors. They fetch short runs of pairs and hold no transaction in between, so they pin no old pages. The first
+ * run is one pair, enough for most reads; scans of keys or value prefixes start with long runs.
  */
 import { compareBytes } from '../base/index.ts'
 import type { MapCursor } from './ordered-map.ts'
@@ -12,10 +11,7 @@ import type { ScanOptions } from './types.ts'
 const FIRST_RUN = 1
 const LONGEST_RUN = 256
 const GROWTH = 8
-/**
- * The limit of values in a run. Large values are read one by one, or a single step could take as long as an election
- * timeout.
- */
+/** Maximum value bytes per run. Otherwise one step over large values could take an election timeout. */
 const RUN_BYTES = 256 * 1024
 
 /** Opens a cursor over `parts`, which must be in key order and must not overlap. */
@@ -69,7 +65,7 @@ class StoreCursor implements MapCursor<Uint8Array> {
     const current = this.run[this.at]
     if (current === undefined) return false
     if (++this.at < this.run.length) return this.inside()
-    // A run with fewer pairs than requested was the last one, unless the limit of bytes has ended it.
+    // A short run is the last one, unless the byte limit cut it off.
     if (this.run.length < this.length && !isLarge(this.run)) return false
     this.length = Math.min(LONGEST_RUN, this.length * GROWTH)
     return this.fetch(current.key, true)
@@ -84,7 +80,7 @@ class StoreCursor implements MapCursor<Uint8Array> {
 
   private first(): boolean {
     this.length = this.firstRun
-    // The end of a part does not belong to it.
+    // The range's end key is exclusive.
     return this.reverse ? this.fetch(this.part.end, true) : this.fetch(this.part.start, false)
   }
 
@@ -114,7 +110,7 @@ function isLarge(run: readonly Pair[]): boolean {
   return sizeBytes >= RUN_BYTES
 }
 
-/** Reads several parts one after another. */
+/** Concatenates the cursors of several key ranges. */
 class PartsCursor implements MapCursor<Uint8Array> {
   private readonly cursors: readonly StoreCursor[]
   private readonly reverse: boolean
@@ -149,7 +145,7 @@ class PartsCursor implements MapCursor<Uint8Array> {
     return cursor.seek(key) || this.onward()
   }
 
-  /** Moves to the first pair of the following parts. */
+  /** Moves to the first pair of the next non-empty range. */
   private onward(): boolean {
     while (++this.at < this.cursors.length) {
       const { part } = this.cursors[this.at] as StoreCursor

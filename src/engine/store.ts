@@ -1,6 +1,6 @@
 /**
- * The interface of the store under the layered engine. A store has numbered slots of ordered pairs in one file. Commits
- * change it atomically, and become durable in order. The store of servers is lmdb; tests have another one.
+ * The backing store of the layered engine: numbered slots of ordered pairs in one file. Commits are atomic and become
+ * durable in order. Servers use LMDB; tests also use a fake.
  */
 import type { Result } from '../base/index.ts'
 
@@ -22,18 +22,18 @@ export type ReadOptions = {
   readonly until?: Uint8Array
   /** Leaves out the values. */
   readonly keysOnly?: boolean
-  /** Values may be cut after HEAD_BYTES. */
+  /** Values may be truncated to `HEAD_BYTES`. */
   readonly headsOnly?: boolean
-  /** Reading stops after the pair with which the values reach this size. */
+  /** Reading stops once the values total this many bytes. */
   readonly maxBytes?: number
 }
 
-/** A state of the whole store that later commits do not change. */
+/** A point-in-time view of the whole store. */
 export interface StoreView {
   close(): void
 }
 
-/** The changes of one commit, in order. The last change of a key counts. */
+/** The changes of one commit, in order. The last write to a key wins. */
 export interface StoreTransaction {
   put(slot: number, key: Uint8Array, value: Uint8Array): void
   remove(slot: number, key: Uint8Array): void
@@ -60,14 +60,13 @@ export interface Store {
    */
   commit(write: (transaction: StoreTransaction) => void, done: (result: Result<void>) => void): void
   sizeBytes(): number
-  /** The part of `sizeBytes` that holds data. The store uses the rest again. */
+  /** The part of `sizeBytes` that holds live data. The rest is free pages. */
   inUseBytes(): number
   /**
-   * Returns unused space to the file system. Reads continue and commits wait. The contents stay the same, even if the
-   * server crashes during it. Failures: too-many-requests, disk-full and other errors of the disk, after which
-   * nothing has changed.
+   * Defragments the file, crash-safely. Reads continue and commits wait. Failures: too-many-requests, disk-full and
+   * other disk errors, none of which changes anything.
    */
   compact(done: (result: Result<void>) => void): void
-  /** Closes the store. No commit may be running. Open views end. */
+  /** Closes the store and its open views. No commit may be in flight. */
   close(done: (result: Result<void>) => void): void
 }

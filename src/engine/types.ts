@@ -16,17 +16,14 @@ export interface EngineReader {
   scan(start: Uint8Array, end: Uint8Array, options?: ScanOptions): EngineCursor
 }
 
-/** With `headsOnly`, at least this many bytes of a value are there, unless the value is shorter. */
+/** With `headsOnly`, a scan returns at least this many leading bytes of each value. */
 export const HEAD_BYTES = 16
 
 export type ScanOptions = {
   readonly reverse?: boolean
   /** The caller does not read values, which makes a scan of many keys faster. */
   readonly keysOnly?: boolean
-  /**
-   * Values may be cut after HEAD_BYTES, and their checksums are not verified. This is faster if only the beginnings of
-   * many values are needed.
-   */
+  /** Values may be truncated to `HEAD_BYTES`, and checksums are not verified. Faster if only prefixes are needed. */
   readonly headsOnly?: boolean
 }
 
@@ -38,7 +35,7 @@ export interface EngineCursor {
    * the end.
    */
   seek(key: Uint8Array): boolean
-  /** The present pair. Valid after `next` or `seek` has returned true. */
+  /** The current pair. Valid after `next` or `seek` returned true. */
   readonly key: Uint8Array
   readonly value: Uint8Array
   close(): void
@@ -53,14 +50,11 @@ export interface EngineWriter {
    */
   remove(key: Uint8Array): void
   /**
-   * Removes a pair that nobody will read again. Readers may still find it until this batch is on disk. In return the
-   * engine keeps nothing in memory for reads, so many pairs can be removed cheaply. The order of batches is kept.
+   * A cheap delete for pairs that will not be read again. It keeps no tombstone in memory, so readers may see the pair
+   * until the batch is on disk. Batch order is preserved.
    */
   discard(key: Uint8Array): void
-  /**
-   * Stores a record that says how far discarding has come. Readers see it only after everything is gone that was
-   * discarded before it.
-   */
+  /** Stores a progress marker for `discard`. It becomes visible only once all earlier discards have taken effect. */
   note(key: Uint8Array, value: Uint8Array): void
 }
 
@@ -70,19 +64,16 @@ export interface EngineSnapshot {
   close(): void
 }
 
-/** Replaces a key interval. The new pairs are stored beside the live data first, and then take its place atomically. */
+/** Replaces a key range: new pairs are staged beside the live data, then swapped in atomically. */
 export interface EngineRestore {
-  /** The reason why this restore cannot be committed: too many are open. Check it before the first `add`. */
+  /** Set if the restore was rejected because too many are open. Check before the first `add`. */
   readonly refusal: Failure | undefined
   /**
    * Adds a pair. Keys must be in strictly ascending order. If it returns false, wait for `onDrain` before you add more.
    */
   add(key: Uint8Array, value: Uint8Array): boolean
   onDrain(callback: () => void): void
-  /**
-   * Replaces the interval, which then holds exactly the added pairs, and sets the group's applied index to
-   * `appliedIndex`. Readers see the change only after it is durable.
-   */
+  /** Replaces the key range with the added pairs and sets the group's applied index. Visible only once durable. */
   commit(appliedIndex: LogIndex, done: (result: Result<void>) => void): void
   abort(): void
 }
@@ -100,23 +91,19 @@ export interface Engine extends EngineReader {
   appliedIndex(group: GroupId): LogIndex
   /** The applied index that survives a crash. The log may be compacted up to it. */
   durableIndex(group: GroupId): LogIndex
-  /**
-   * True while the batches that are not durable yet take more memory than allowed. The caller must then apply nothing
-   * until `onPressure(false)`.
-   */
+  /** True while non-durable batches exceed their memory limit. Apply nothing until `onPressure(false)`. */
   readonly underPressure: boolean
   /** Makes everything durable that was applied before. Several calls may share one commit. */
   checkpoint(done: (result: Result<void>) => void): void
   /**
-   * Opens a view that later batches do not change, for example to send a snapshot. Failure: too-many-requests if too
-   * many are open. `most` lowers the limit for this call, so that it leaves some for others.
+   * Opens a point-in-time view, e.g. to send a snapshot. Fails with too-many-requests if too many are open. `most`
+   * lowers that limit for this call, to reserve views for other callers.
    */
   openSnapshot(most?: number): Result<EngineSnapshot>
   openRestore(group: GroupId, start: Uint8Array, end: Uint8Array): EngineRestore
   /**
-   * Removes all pairs of an interval, and then the group's applied index. Calls back once that is durable. Until then
-   * nothing may be applied to the group. If the server crashes before that, some of the pairs may be gone while the
-   * index still exists. Then erase the interval again.
+   * Durably deletes a key range and then the group's applied index. Apply nothing to the group until `done`. A crash
+   * may leave the index with only some of the pairs; then erase again.
    */
   erase(group: GroupId, start: Uint8Array, end: Uint8Array, done: () => void): void
   /**
@@ -124,12 +111,12 @@ export interface Engine extends EngineReader {
    * too-many-requests, and errors of the disk. None of them changes anything.
    */
   defragment(done: (result: Result<void>) => void): void
-  /** The size on disk and in memory together. This is cheap, while `stats` may have to read about the whole file. */
+  /** Total size on disk and in memory. Cheap, unlike `stats`. */
   sizeBytes(): number
-  /** Sizes, and numbers about checkpoints. */
+  /** Size and checkpoint metrics. */
   stats(): {
     readonly diskBytes: number
-    /** The part of the file that holds data. The engine uses the rest again, or returns it with `defragment`. */
+    /** Bytes of the file that hold live data. The rest is reused, or released by `defragment`. */
     readonly inUseBytes: number
     readonly overlayBytes: number
     readonly checkpoints: number

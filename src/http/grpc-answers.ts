@@ -1,6 +1,6 @@
 /**
- * Answers the calls on one HTTP/2 connection of a gRPC server: with messages, trailers, and plain HTTP for requests
- * that are not gRPC. Small answers are written straight into the connection's buffer, without a copy.
+ * Sends a gRPC server's responses on one HTTP/2 connection: messages, trailers, and plain HTTP for non-gRPC requests.
+ * Small responses are written directly into the connection's buffer.
  */
 import { concatBytes } from '../base/index.ts'
 import type { MessageReader } from './grpc-message.ts'
@@ -23,19 +23,19 @@ const CONTINUE: Uint8Array = encodeHeaders([[':status', '100']])
 const ENCODED_HEAD: Uint8Array = encodeHeaders(GRPC_HEAD)
 const OK_TRAILERS: Uint8Array = encodeHeaders([['grpc-status', '0']])
 
-/** A request to the server, from its head until its stream is over. */
+/** The state of one request, from its headers until its stream closes. */
 export class ServerCall {
   readonly id: number
   readonly kind: RequestKind['kind']
   readonly isHead: boolean
   readonly reader: MessageReader
   headSent = false
-  /** Sends the answer to plain HTTP, which waits for the end of the request. */
+  /** Sends the plain HTTP response, which is deferred until the request ends. */
   answer: (() => void) | undefined = undefined
   /** Reads the body of a plain HTTP request, if a service has accepted the request. */
   exchange: HttpExchange | undefined = undefined
   ignoredBytes = 0
-  /** The answer is complete, or nobody waits for it. Whatever the client still sends is ignored. */
+  /** The response is complete or the call was cancelled. Further input is ignored. */
   isOver = false
 
   constructor(id: number, request: RequestKind, reader: MessageReader) {
@@ -46,7 +46,7 @@ export class ServerCall {
   }
 }
 
-/** The parts of a connection that the functions below use to answer. */
+/** The connection state that the functions below need to respond. */
 export type Answering = {
   readonly connection: Http2Connection
   readonly limits: GrpcLimits
@@ -89,13 +89,13 @@ export function finish(on: Answering, id: number, status: GrpcStatus, fields: re
   end(on, stream, call)
 }
 
-/** Answers a call whose client broke a rule or does not read, and tells the owner that it is over. */
+/** Fails a call whose client violated the protocol or stopped reading, and calls `onCancel`. */
 export function giveUp(on: Answering, call: ServerCall, status: GrpcStatus): void {
   finish(on, call.id, status)
   on.handlers.onCancel(call.id)
 }
 
-/** The client has left the call, or the connection has ended. */
+/** Handles a call that the client cancelled or whose connection closed. */
 export function cancelled({ handlers }: Answering, call: ServerCall): void {
   call.reader.release()
   if (call.isOver) return
@@ -104,7 +104,7 @@ export function cancelled({ handlers }: Answering, call: ServerCall): void {
   else call.exchange?.onCancel()
 }
 
-/** Ends the call and returns true if the client leaves so much unread that this message must not be added to it. */
+/** Fails the call and returns true if this message would push the unread output over `maxOutputBytes`. */
 function isOverfull(on: Answering, stream: Stream, sizeBytes: number): boolean {
   const { sender } = on.connection
   if (sender.queuedBytes === 0 || sender.queuedBytes + sizeBytes <= on.limits.maxOutputBytes) return false
@@ -116,7 +116,7 @@ function isOverfull(on: Answering, stream: Stream, sizeBytes: number): boolean {
   return true
 }
 
-/** Writes the message if it may be sent at once, and returns whether it was. */
+/** Writes the message directly if flow control allows it. Returns whether it did. */
 function writeAtOnce({ connection: { sender } }: Answering, stream: Stream, parts: readonly Uint8Array[]): boolean {
   const length = lengthOf(parts)
   if (!sender.maySend(stream, PREFIX_BYTES + length)) return false
@@ -127,7 +127,7 @@ function writeAtOnce({ connection: { sender } }: Answering, stream: Stream, part
   return true
 }
 
-/** Sends one message, which is given in parts. Returns false if it has to wait for the client. */
+/** Sends one message, given in parts. Returns false if flow control queued it. */
 export function sendParts(on: Answering, id: number, parts: readonly Uint8Array[]): boolean {
   const open = openCall(on, id)
   if (open === undefined) return true
@@ -137,7 +137,7 @@ export function sendParts(on: Answering, id: number, parts: readonly Uint8Array[
   return on.connection.sender.data(stream, prefixed(joined(parts)))
 }
 
-/** Sends the only message of an answer, and ends the call. */
+/** Sends a unary response and completes the call. */
 export function respond(on: Answering, id: number, parts: readonly Uint8Array[]): void {
   const open = openCall(on, id)
   if (open === undefined) return
@@ -186,7 +186,7 @@ export function beginHttp(on: Answering, id: number, reply: Omit<HttpReply, 'bod
     on.connection.sender.headers(open.stream, encodeHeaders(httpHead(reply, reply.lengthBytes)), false)
 }
 
-/** Ends the stream if the client leaves too much unread. */
+/** Writes response body bytes. Resets the stream if too much output is unread. */
 export function writeHttp(on: Answering, id: number, bytes: Uint8Array): boolean {
   const open = openCall(on, id)
   if (open === undefined) return true

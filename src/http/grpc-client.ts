@@ -27,7 +27,7 @@ class ClientCall {
   }
 }
 
-/** The most encoded heads that are kept, one for each path. */
+/** Maximum number of cached header blocks, one per path. */
 const MAX_CACHED_HEADS = 64
 
 export function createGrpcClient(
@@ -140,7 +140,7 @@ function receiving(
   return {
     onHead(stream, block, ends) {
       const { status } = block.headMemo as ResponseHead
-      // gRPC calls this Trailers-Only: the whole answer is one head.
+      // A gRPC Trailers-Only response: one header block and no body.
       if (ends) return finish(stream, readStatus(block.headers, status), 'answered')
       const contentType = fieldOf(block.headers, 'content-type') ?? ''
       if (status !== 200 || !isGrpc(contentType)) finish(stream, foreignStatus(status, contentType), 'answered')
@@ -172,10 +172,7 @@ function receiving(
   }
 }
 
-/**
- * Returns a function that encodes the head of a call without its timeout. So calls of one path have equal bytes, which
- * are kept.
- */
+/** Returns a caching encoder of request headers. It omits `grpc-timeout`, so calls to one path encode identically. */
 function createHeads(scheme: string, authority: string): (path: string, metadata: Metadata) => Uint8Array {
   const heads = new Map<string, { readonly metadata: Metadata; readonly block: Uint8Array }>()
   return (path, metadata) => {

@@ -1,4 +1,4 @@
-/** What the limits of a gRPC connection mean for the parts below it. */
+/** Derives the HTTP/2 and message reassembly limits from the gRPC limits. */
 import type { PartialBytes } from './grpc-message.ts'
 import type { GrpcLimits } from './grpc-types.ts'
 import type { Http2Limits } from './http2-control.ts'

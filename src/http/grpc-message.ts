@@ -23,8 +23,8 @@ export function beginning(message: Uint8Array, count: number): Uint8Array {
 }
 
 /**
- * The memory that an incomplete message gets if it has announced so much, and its first frame has come whole. It saves
- * copying most messages again with each frame. A client that has sent less gets at most twice what it has sent.
+ * Initial buffer size for a large message once its first frame has arrived, which avoids regrowing on every frame.
+ * Before that, a client gets at most twice what it has sent.
  */
 const USUAL_BYTES = 131_072
 
@@ -34,8 +34,8 @@ export type Problem = { readonly code: number; readonly message: string }
 export type PartialBytes = { held: number; readonly limit: number }
 
 /**
- * Joins messages from the pieces of a body. Memory is taken as bytes come and not as a prefix announces them, because a
- * prefix could announce gigabytes. Each byte is copied a bounded number of times.
+ * Reassembles length-prefixed messages. Memory grows with the bytes received, not the announced length, which could be
+ * gigabytes. Each byte is copied a bounded number of times.
  */
 export class MessageReader {
   private readonly maxBytes: number
@@ -130,7 +130,7 @@ export class MessageReader {
   private append(bytes: Uint8Array, from: number, to: number, size: number): void {
     const needed = this.have + to - from
     if (needed > this.part.length) {
-      // With the prefix, a message of 256 KiB needs no third array.
+      // Adding the prefix size lets a 256 KiB message fit after one doubling.
       const doubled = 2 * this.part.length + PREFIX_BYTES
       const least = needed < MAX_FRAME_BYTES ? doubled : Math.max(USUAL_BYTES, doubled)
       const grown = new Uint8Array(Math.min(size, Math.max(needed, least)))

@@ -1,6 +1,6 @@
 /**
- * Decides what the head of a request asks for: a gRPC call, plain HTTP, or something that is refused with the status
- * that the protocol demands. Source: gRPC's PROTOCOL-HTTP2.md, "Requests"; compression.md for encodings.
+ * Classifies a request by its headers: gRPC call, plain HTTP, or rejected with the status that the spec requires.
+ * Source: gRPC's PROTOCOL-HTTP2.md, "Requests"; compression.md for encodings.
  */
 import { utf8 } from '../base/index.ts'
 import { parseTimeout } from './grpc-message.ts'
@@ -20,10 +20,7 @@ export type RequestKind =
   | { readonly kind: 'refused'; readonly status: GrpcStatus; readonly fields: readonly Header[] }
   | { readonly kind: 'refused-http'; readonly reply: HttpReply }
 
-/**
- * Headers of the protocol itself, which are not passed on as metadata. `user-agent` is, because it tells etcd's clients
- * from Skein's.
- */
+/** Transport headers, which are not passed on as metadata. `user-agent` is, to tell etcd clients from Skein's. */
 const TRANSPORT: ReadonlySet<string> = new Set([
   'te',
   'content-type',
@@ -48,7 +45,7 @@ export function readRequest(head: RequestHead, headers: readonly Header[]): Requ
     else if (name === 'grpc-encoding') encoding = value
     else if (name === 'grpc-timeout') timeout = value
   }
-  // A PUT stores a file, whose type may be anything.
+  // A PUT uploads an S3 object, which may have any content type.
   if (!isGrpc(contentType) || head.method === 'PUT')
     return { kind: 'http', request: { method: head.method, path: head.path, fields: fieldsOf(headers) } }
   if (head.method !== 'POST') return { kind: 'refused-http', reply: ONLY_POST }
@@ -65,7 +62,7 @@ function fieldsOf(headers: readonly Header[]): HttpRequest['fields'] {
     const known = fields.get(name)
     fields.set(name, known === undefined ? value : `${known},${value}`)
   }
-  // HTTP/2 has the host in a field of its own, which counts more than `host` (RFC 9113 section 8.3.1).
+  // `:authority` takes precedence over `host` (RFC 9113 section 8.3.1).
   const authority = headers.find(([name]) => name === ':authority')?.[1]
   return authority === undefined ? fields : fields.set('host', authority)
 }

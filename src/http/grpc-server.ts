@@ -53,7 +53,7 @@ export function createGrpcServer(limits: GrpcLimits, handlers: GrpcServerHandler
   return new GrpcServer(answering, waitingForPong)
 }
 
-/** This is a class because V8 reads and makes objects slowly if each of them has accessors of its own. */
+/** A class, because V8 is slow with objects that each have their own accessors. */
 class GrpcServer implements GrpcServerConnection {
   readonly #answering: Answering
   readonly #connection: Http2Connection
@@ -194,8 +194,8 @@ function receiving(
   }
 
   /**
-   * The body of a plain request is ignored. Some clients take an answer before its end for a failure, so the answer
-   * waits for it, but for no more than half a window.
+   * Discards a plain request's body. Some clients treat an early response as a failure, so wait for the body to end, up
+   * to half a flow-control window.
    */
   const ignoreBody = (call: ServerCall, sizeBytes: number): void => {
     call.ignoredBytes += sizeBytes

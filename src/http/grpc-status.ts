@@ -1,4 +1,4 @@
-/** Finds the status of a gRPC call in what the server, or a proxy before it, has answered. */
+/** Derives a call's gRPC status from the response of a server or proxy. */
 import { decodeGrpcMessage } from './grpc-message.ts'
 import type { GrpcStatus } from './grpc-types.ts'
 import { GRPC_STATUS } from './grpc-types.ts'

@@ -50,7 +50,7 @@ export type GrpcLimits = {
   /** The receive windows of one call and of the whole connection. */
   readonly callWindowBytes: number
   readonly connectionWindowBytes: number
-  /** If this much output waits for a peer that does not read, the connection is ended. Control frames count as well. */
+  /** Unread output, including control frames, at which the connection is closed. */
   readonly maxOutputBytes: number
   /**
    * The most bytes of incomplete messages over all calls of a connection. A call that exceeds it is refused with
@@ -75,22 +75,22 @@ export interface GrpcServerHandlers {
   /** The client sends no more messages on this call. */
   onHalfClose(id: number): void
   /**
-   * The call is over, and no other handler is called for it. The client cancelled it, broke a rule or does not read, or
-   * the connection has ended. If the client does not read, this comes from inside `sendMessage`.
+   * The call was aborted, and no further handler runs for it: the client cancelled, violated the protocol or stopped
+   * reading, or the connection closed. May be called from inside `sendMessage`.
    */
   onCancel(id: number): void
-  /** There is room again after a `sendMessage` that returned false. */
+  /** The call is writable again after `sendMessage` returned false. */
   onWritable(id: number): void
   /**
-   * A request that is not gRPC, because its content type is not application/grpc. Answer it with `respondHttp`. Its
-   * body is ignored. This is called at the end of the request, or earlier if the body is large.
+   * A non-gRPC request, to be answered with `respondHttp`. Its body is discarded. Called when the request ends, or
+   * earlier if the body is large.
    */
   onHttp(request: { readonly id: number } & HttpRequest): void
-  /** May accept such a request at its beginning, by returning who reads its body. `onHttp` is not called then. */
+  /** May claim a non-gRPC request as its headers arrive, by returning a body handler. `onHttp` is then not called. */
   takeHttp?(request: { readonly id: number } & HttpRequest): HttpExchange | undefined
 }
 
-/** The functions that connections of clients and servers have in common. */
+/** Methods shared by client and server connections. */
 interface GrpcConnection {
   /** Takes bytes and calls handlers. If the peer breaks the protocol, it is sent GOAWAY, and `failed` is set. */
   receive(bytes: Uint8Array, nowMs: number): void
@@ -99,7 +99,7 @@ interface GrpcConnection {
    * called.
    */
   takeOutput(): Uint8Array | undefined
-  /** The byte stream is full. Messages wait, and `sendMessage` returns false, until `release` is called. */
+  /** Signals socket backpressure: messages queue and `sendMessage` returns false until `release`. */
   hold(): void
   release(): void
   /**
@@ -109,26 +109,26 @@ interface GrpcConnection {
   pause(id: number): void
   resume(id: number): void
   readonly openCalls: number
-  /** If it is set, the connection must be closed after the remaining output is written. */
+  /** Once set, close the connection after flushing the remaining output. */
   readonly failed: Failure | undefined
 }
 
 export type HttpReply = {
   readonly status: number
-  /** Empty if the answer has none. */
+  /** Empty to omit the header. */
   readonly contentType: string
   readonly body: Uint8Array
-  /** The length that the body of a GET would have, if an answer to HEAD is made without it. */
+  /** The Content-Length to report when it differs from `body`, as in a response to HEAD. */
   readonly lengthBytes?: number
-  /** The methods that are served. Only an answer with status 405 has them. */
+  /** The Allow header of a 405 response. */
   readonly allow?: string
   /** Further header fields, with names in lower case. */
   readonly fields?: readonly (readonly [name: string, value: string])[]
 }
 
 /**
- * A request that is not gRPC. `path` includes the query. The names of `fields` are in lower case. The field `host` has
- * the host that the client asks, also if the protocol has another place for it.
+ * A non-gRPC request. `path` includes the query, and header names are lower-case. `host` is also filled from
+ * `:authority` or an absolute-form target.
  */
 export type HttpRequest = {
   readonly method: string
@@ -136,25 +136,19 @@ export type HttpRequest = {
   readonly fields: ReadonlyMap<string, string>
 }
 
-/** Reads the body of one HTTP request, and answers it later. */
+/** Receives the body of one HTTP request that is answered asynchronously. */
 export interface HttpExchange {
-  /**
-   * Whether the client may keep the body open as long as the answer goes on, or as long as the service allows, which
-   * then watches over it.
-   */
+  /** Whether the request body may stay open during the response. The service then enforces its own timeout. */
   readonly isOpenEnded: boolean
-  /**
-   * The service asks for the body itself if the client waits with it (`expect: 100-continue`), so that it can refuse
-   * the request before. If this is left out, the client is told to go on at once.
-   */
+  /** The service sends `100 Continue` itself, so that it can reject the request first. Default: sent immediately. */
   readonly asksForBody?: boolean
-  /** How long a client of HTTP/1.1 may take until it reads on. If this is left out, the port decides. */
+  /** How long an HTTP/1.1 client may stall reading the response. Default: the listener's timeout. */
   readonly readingMs?: number
   onBody(bytes: Uint8Array): void
   onBodyEnd(): void
-  /** There is room again after a part of the answer that had to wait. */
+  /** The response is writable again after backpressure. */
   onWritable(): void
-  /** The client has gone, or has broken a rule. Not called after the answer is complete. */
+  /** The client disconnected or violated the protocol. Not called once the response is complete. */
   onCancel(): void
 }
 
@@ -165,7 +159,7 @@ export interface GrpcServerConnection extends GrpcConnection {
   sendMessage(id: number, message: Uint8Array): boolean
   /** Sends one message that is given in parts. */
   sendParts(id: number, parts: readonly Uint8Array[]): boolean
-  /** Ends the call with this status, after the messages that wait. Unknown ids are ignored. */
+  /** Completes the call with `status`, after any queued messages. Unknown ids are ignored. */
   finish(id: number, status: GrpcStatus): void
   /**
    * Sends one message, given in parts, and ends the call with status ok. Every unary answer takes this path, so it is
@@ -174,18 +168,18 @@ export interface GrpcServerConnection extends GrpcConnection {
   respond(id: number, parts: readonly Uint8Array[]): void
   /** Answers a request that `onHttp` has reported. An answer to HEAD is sent without its body. */
   respondHttp(id: number, reply: HttpReply): void
-  /** Tells a client that waits with its body to send it. */
+  /** Sends `100 Continue`. */
   continueHttp(id: number): void
-  /** Begins an answer. Its body is what `writeHttp` gets until `endHttp`, and has `lengthBytes` if that is given. */
+  /** Starts a streamed response; write its body with `writeHttp` and `endHttp`. `lengthBytes` sets Content-Length. */
   beginHttp(id: number, head: Omit<HttpReply, 'body'>): void
-  /** Returns false if it has to wait for the client. */
+  /** Writes response body bytes. Returns false on backpressure. */
   writeHttp(id: number, bytes: Uint8Array): boolean
   endHttp(id: number): void
   /** Resets the stream of an answer that cannot be completed. */
   abortHttp(id: number): void
   /** Checks that the client is still there. `onAlive` is called from `receive` when it answers. */
   ping(onAlive: () => void): void
-  /** Tells the client to open no more calls (GOAWAY without an error). Open calls go on. */
+  /** Starts a graceful shutdown with GOAWAY. Open calls continue. */
   drain(): void
   /** The bytes of messages that wait for the client to read. */
   readonly queuedBytes: number
@@ -193,13 +187,13 @@ export interface GrpcServerConnection extends GrpcConnection {
   readonly queuedAnswerBytes: number
   /** True if `drain` was called, every call has ended, and no other one can come. */
   readonly isDrained: boolean
-  /** The byte stream has ended. `onCancel` is called for every open call. */
+  /** The socket has closed. Calls `onCancel` for every open call. */
   closed(): void
 }
 
 export interface GrpcClientHandlers {
   onMessage(id: number, message: Uint8Array): void
-  /** The call is over. The status is the server's, or was made here if the connection or the stream broke. */
+  /** The call completed. The status is the server's, or synthesized if the connection or stream broke. */
   onEnd(id: number, status: GrpcStatus, outcome: 'answered' | 'not-processed' | 'unknown'): void
   onWritable(id: number): void
   /** No further calls can be opened on this connection (GOAWAY or an error). Open ones may still be answered. */
@@ -217,12 +211,12 @@ export interface GrpcClientConnection extends GrpcConnection {
    * `isLast` ends this side of the call in the same frame.
    */
   sendMessage(id: number, message: Uint8Array, isLast?: boolean): boolean
-  /** Ends this side of the call. The server may go on. */
+  /** Half-closes the call. The server may keep sending. */
   halfClose(id: number): void
   /** Ends the call with RST_STREAM(CANCEL). `onEnd` is not called. */
   cancel(id: number): void
   /** Sends a PING. `onPong` is called from `receive` when the server answers. */
   ping(onPong: () => void): void
-  /** The byte stream has ended. `onEnd` is called for every open call. */
+  /** The socket has closed. Calls `onEnd` for every open call. */
   closed(reason: Failure | undefined): void
 }

@@ -1,13 +1,12 @@
 /**
- * HPACK's encoder. It uses the static table and literals, but neither the dynamic table nor Huffman codes. So it has no
- * state that could get out of step with the peer, and a constant block is encoded once for all connections. A peer that
- * caches decoded blocks, as hpack.ts does, finds equal ones. That costs some bytes on the wire.
- * Source: RFC 7541 section 6; 7.1.3 for what intermediaries must not index either.
+ * A stateless HPACK encoder: static table and literals, no dynamic table or Huffman coding. It costs some bytes on the
+ * wire, but a constant block is encoded once for all connections and hits the peer's cache (`hpack.ts`).
+ * Source: RFC 7541 section 6, and 7.1.3 for never-indexed literals.
  */
 import { STATIC_TABLE } from './hpack-tables.ts'
 import type { Header } from './hpack.ts'
 
-/** The places of a name in the static table: its first one, and one for each of its values. */
+/** A header name's static table indexes: the first one, and one per value. */
 type Known = { readonly index: number; readonly values: Map<string, number> }
 
 const STATIC: ReadonlyMap<string, Known> = knownNames()
@@ -30,13 +29,10 @@ const LITERAL = 0x00
 const LITERAL_NEVER_INDEXED = 0x10
 const TABLE_SIZE_UPDATE = 0x20
 
-/**
- * Must come before the next block if the peer has lowered the size of its table (RFC 9113 section 4.3.1). It sets the
- * size to 0.
- */
+/** A dynamic table size update to 0, required after the peer lowers its table size (RFC 9113 section 4.3.1). */
 export const TABLE_SIZE_ZERO: Uint8Array = Uint8Array.of(TABLE_SIZE_UPDATE)
 
-/** The most bytes that a field needs besides its name and value: one integer at the beginning and two lengths. */
+/** Maximum encoding overhead per header: one index and two lengths. */
 const MOST_EXTRA_BYTES = 2 + 6 + 6
 
 /** Writes an integer at `at`, and returns the position after it. */

@@ -1,8 +1,7 @@
 /**
- * HPACK's decoder. It bounds the dynamic table, every integer and the size of a list. A list that is too large is not
- * kept, but decoded to its end, because the table must stay in step with the peer's. The calls of one client are much
- * alike, so a block that equals an earlier one is not decoded again as long as the table has not changed.
- * Source: RFC 7541.
+ * The HPACK decoder (RFC 7541). The dynamic table, integers and header list size are bounded. An oversized list is
+ * decoded and dropped, to keep the table in sync with the peer. Repeated blocks are served from a cache while the table
+ * is unchanged.
  */
 import { EMPTY } from '../base/index.ts'
 import { decodeHuffman } from './hpack-huffman.ts'
@@ -13,12 +12,12 @@ export type Header = readonly [name: string, value: string]
 /** Ends the connection, because the decoder's state can no longer be trusted (RFC 7541 section 2.2). */
 export class CompressionError extends Error {}
 
-/** The headers of one block. Equal blocks may be one object, and readers can keep their results in it. */
+/** A decoded header block. Identical blocks may share one object, which memoizes parse results. */
 export class HeaderBlock {
   readonly headers: readonly Header[]
   /** The list was larger than the limit and was not kept. */
   readonly isTooLarge: boolean
-  /** The results of HTTP/2's checks, and below that what gRPC read from the headers. */
+  /** Memoized results of HTTP/2 header validation and gRPC request parsing. */
   headMemo: unknown = undefined
   areTrailers: boolean | undefined = undefined
   grpcMemo: unknown = undefined
@@ -63,7 +62,7 @@ function isEqual(bytes: Uint8Array, start: number, end: number, other: Uint8Arra
 
 /** The entries that the peer has added, newest first, in a ring. */
 class DynamicTable {
-  /** Grows with every change of the table. A block means the same only as long as the version is the same. */
+  /** Incremented on every change. A cached block is valid only for the version it was decoded with. */
   version = 0
   private readonly maxBytes: number
   private readonly ring: (Header | undefined)[]
@@ -106,7 +105,7 @@ class DynamicTable {
     this.sizeBytes += size
   }
 
-  /** Removes the oldest entries until there is room for `moreBytes`. */
+  /** Evicts the oldest entries until `moreBytes` fit. */
   private evict(moreBytes: number): void {
     while (this.count > 0 && this.sizeBytes + moreBytes > this.limitBytes) {
       this.count--

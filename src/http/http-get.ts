@@ -1,6 +1,6 @@
 /**
- * A client that asks for one text by HTTP/2, for programs that have a stream of bytes to a server and no other way to
- * ask, such as a page in a browser. It is for answers of a known size, such as metrics.
+ * A minimal HTTP/2 GET client for bounded responses such as metrics. For programs that have only a byte stream to a
+ * server, such as a browser page.
  */
 import type { Result } from '../base/index.ts'
 import { concatBytes, err, failure, ok } from '../base/index.ts'
@@ -11,7 +11,7 @@ export type HttpGet = {
   readonly path: string
   readonly authority: string
   readonly scheme: 'http' | 'https'
-  /** A longer answer is given up. */
+  /** Maximum response size; a longer one fails the request. */
   readonly maxBytes: number
 }
 
@@ -19,7 +19,7 @@ export interface HttpGetConnection {
   receive(bytes: Uint8Array, nowMs: number): void
   /** Returns bytes that must be written now. Call it until it returns undefined. */
   takeOutput(): Uint8Array | undefined
-  /** The connection has ended. */
+  /** Call when the socket has closed. */
   closed(): void
 }
 

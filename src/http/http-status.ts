@@ -1,4 +1,4 @@
-/** The names of HTTP status codes, and the status code for each gRPC code. */
+/** HTTP reason phrases, and the mapping from gRPC codes to HTTP statuses. */
 import { GRPC_STATUS } from './grpc-types.ts'
 
 const REASONS: Readonly<Record<number, string>> = {

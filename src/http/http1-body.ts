@@ -1,9 +1,9 @@
 /** Reads the body of an HTTP/1.1 request, of known length or in chunks. Source: RFC 9112 sections 6 and 7.1. */
 
 const LF = 10
-/** The longest line between chunks, with its extensions, which are ignored. */
+/** Maximum length of a chunk-size or trailer line. Chunk extensions are ignored. */
 const MAX_LINE_CHARS = 1024
-/** The most fields after the last chunk, which are ignored as well. */
+/** Maximum number of trailers, which are ignored. */
 const MAX_TRAILERS = 64
 
 export type BodyReader = { onBody(bytes: Uint8Array): void; onBodyEnd(): void }
@@ -63,7 +63,7 @@ export class Http1Body {
     return at
   }
 
-  /** Returns false if the line does not belong there. */
+  /** Handles one line of chunked framing. Returns false if it is malformed. */
   #accept(line: string): boolean {
     if (this.#next === 'line end') {
       this.#next = 'size'

@@ -58,10 +58,7 @@ export function readHead(text: string): Head {
   }
 }
 
-/**
- * Cuts spaces and tabs at both ends. A regular expression that looks for them before something else takes time that
- * grows with the square of their number, and anybody can send thousands.
- */
+/** Trims spaces and tabs. A regular expression would take quadratic time on hostile input (ReDoS). */
 function withoutBlanks(text: string): string {
   const isBlank = (at: number): boolean => text[at] === ' ' || text[at] === '\t'
   let [from, to] = [0, text.length]
@@ -73,16 +70,14 @@ function withoutBlanks(text: string): string {
 function framingOf(fields: ReadonlyMap<string, string>, mayBeChunked: boolean): number | 'chunked' | undefined {
   const coding = fields.get('transfer-encoding')
   const length = fields.get('content-length')
-  // Two programs that read a request with both fields differently could be made to see different requests.
+  // Reject Transfer-Encoding together with Content-Length, which enables request smuggling.
   if (coding !== undefined)
     return mayBeChunked && length === undefined && coding.toLowerCase() === 'chunked' ? 'chunked' : undefined
   if (length === undefined) return 0
   return /^\d{1,15}$/.test(length) ? Number(length) : undefined
 }
 
-/**
- * Proxies may send the target as a whole URL. Its host counts then, and not the field `host` (RFC 9112 section 3.2.2).
- */
+/** Splits an absolute-form target, whose authority overrides the Host header (RFC 9112 section 3.2.2). */
 function splitTarget(target: string): { readonly authority: string | undefined; readonly path: string } {
   const [, authority, path = ''] = /^https?:\/\/([^/?#]*)(.*)$/i.exec(target) ?? []
   if (authority === undefined) return { authority, path: target }
@@ -93,7 +88,7 @@ const MAX_HEAD_BYTES = 16_384
 const CR = 13
 const LF = 10
 
-/** Collects the bytes of a head, however they are split, and then those of the next one. */
+/** Reassembles successive request heads from arbitrarily split input. */
 export class HeadReader {
   /**
    * The beginning of an incomplete head. Its bytes are `#bytes[0, #used)`, and its end was searched for up to

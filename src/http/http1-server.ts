@@ -1,9 +1,7 @@
 /**
- * HTTP/1.1 with keep-alive and pipelining, as a pure state machine. Most requests are GET or HEAD without a body, and
- * are answered at once. A request that `take` accepts is passed on with its body, and is answered later, perhaps by a
- * stream. A short body of a GET or HEAD is ignored. Any other request with a body is refused and ends the connection,
- * which makes request smuggling impossible.
- * Source: RFC 9112.
+ * A sans-I/O HTTP/1.1 server with keep-alive and pipelining (RFC 9112). Requests without a body are answered
+ * immediately. One claimed by `take` gets its body and an asynchronous, possibly streamed response. A short GET or HEAD
+ * body is discarded; any other body is rejected and closes the connection, which prevents request smuggling.
  */
 import type { Failure } from '../base/index.ts'
 import { concatBytes, failure, fromLatin1, utf8 } from '../base/index.ts'
@@ -18,7 +16,7 @@ import { httpReason, isBodiless } from './http-status.ts'
  * disconnected.
  */
 const MAX_OUTPUT_BYTES = 4 * 1024 * 1024
-/** A piece of this size is sent by itself. */
+/** Buffers of at least this size are sent without being copied together. */
 const LONG_BYTES = 65_536
 /** The longest body of a GET that is ignored. */
 const MAX_IGNORED_BYTES = 16_384
@@ -33,18 +31,15 @@ type Open = {
   readonly head: Accepted
   readonly exchange: HttpExchange
   readonly body: Http1Body
-  /** The client need not wait with its body any more. */
+  /** The client is not, or no longer, waiting for `100 Continue`. */
   isAsked: boolean
-  /** The answer has begun with its length, so its body is not sent in chunks. */
+  /** The response has a Content-Length, so it is not chunked. */
   hasLength: boolean
 }
 
 /** The server's side of one connection. */
 export class Http1Server {
-  /**
-   * If it is true, the connection must be closed after the output. The request was malformed, or the client has asked
-   * for it.
-   */
+  /** Close the connection after flushing the output: the request was malformed, or the client asked for it. */
   finished = false
   failed: Failure | undefined
   /** The last answer had the status 101: what follows belongs to another protocol. */
@@ -55,14 +50,11 @@ export class Http1Server {
   private output: Uint8Array[] = []
   private outputBytes = 0
   private open: Open | undefined
-  /** Bytes that arrived behind a request whose answer is not complete or was not taken yet. */
+  /** Pipelined input, held until the previous response is complete and its output taken. */
   private held: Uint8Array[] = []
   private mustRest = false
 
-  /**
-   * `answer` is called for each request without a body. `take` may accept a request, and then returns who reads its
-   * body.
-   */
+  /** `answer` handles requests without a body. `take` may claim a request by returning its body handler. */
   constructor(
     answer: (request: HttpRequest) => HttpReply,
     take: (request: HttpRequest) => HttpExchange | undefined = () => undefined,
@@ -71,7 +63,7 @@ export class Http1Server {
     this.take = take
   }
 
-  /** Requests wait for the answer to an earlier one, so nothing should be read from the client. */
+  /** Whether pipelined requests are waiting, in which case the caller should stop reading. */
   get isHolding(): boolean {
     return this.held.length > 0
   }
@@ -92,7 +84,7 @@ export class Http1Server {
     return this.open !== undefined
   }
 
-  /** What `takeOutput` has not returned yet. */
+  /** Bytes of output not yet returned by `takeOutput`. */
   get waitingBytes(): number {
     return this.outputBytes
   }
@@ -129,23 +121,20 @@ export class Http1Server {
   reply(reply: HttpReply): void {
     const { open } = this
     if (open === undefined) return
-    // A client that was never told to go on may take the next answer on this connection for a part of this one.
+    // A client that never got `100 Continue` may mistake the next response for part of this one.
     const mustClose = open.head.close || !open.body.isWhole || !open.isAsked
     this.respond(reply, open.head.request.method === 'HEAD', mustClose)
     this.complete(open)
   }
 
-  /** Tells the client of the accepted request to send its body, if it waits for that. */
+  /** Sends `100 Continue` if the client is waiting for it. */
   askForBody(): void {
     if (this.open === undefined || this.open.isAsked) return
     this.open.isAsked = true
     this.push(CONTINUE)
   }
 
-  /**
-   * Begins the answer to the accepted request. Its body is what `write` gets until `end`, and has `lengthBytes` if that
-   * is given.
-   */
+  /** Starts a streamed response; write its body with `write` and `end`. `lengthBytes` sets Content-Length. */
   begin(reply: Omit<HttpReply, 'body'>): void {
     if (this.open === undefined) return undefined
     const { takesChunks, close } = this.open.head
@@ -178,7 +167,7 @@ export class Http1Server {
     if (this.held.length > 0 && this.open === undefined) this.receive(this.takeRest())
   }
 
-  /** Returns the bytes that arrived behind the last request. After an upgrade they are for the other protocol. */
+  /** Returns the input after the last request. After an upgrade it belongs to the new protocol. */
   takeRest(): Uint8Array {
     const rest = concatBytes(this.held)
     this.held = []
@@ -204,7 +193,7 @@ export class Http1Server {
   private onHead(head: Head): void {
     if (head.status !== undefined) return this.refuse(head.status, head.why)
     const { request, body, close } = head
-    // The end of such a request cannot be found.
+    // Without valid framing, the end of the request is unknown.
     if (body === undefined) return this.refuse(400, 'content-length or transfer-encoding is malformed')
     const exchange = this.take(request)
     if (exchange !== undefined) return this.accept(head, body, exchange)
@@ -221,7 +210,7 @@ export class Http1Server {
 
   private accept(head: Accepted, framing: number | 'chunked', exchange: HttpExchange): void {
     const body = new Http1Body(framing, exchange)
-    // AWS' command also waits with an empty body.
+    // The AWS CLI waits for `100 Continue` even with an empty body.
     const isWaiting = head.request.fields.get('expect')?.toLowerCase() === '100-continue'
     this.open = { head, exchange, body, isAsked: !isWaiting, hasLength: false }
     if (exchange.asksForBody !== true) this.askForBody()
@@ -257,8 +246,8 @@ export class Http1Server {
   }
 
   /**
-   * If the client is still sending the request that was answered, the connection must end, because the next request
-   * could not be told from the rest of this one.
+   * Completes the response. If the request body is unfinished, the connection must close: its remainder would be parsed
+   * as the next request.
    */
   private complete({ body }: Open): void {
     if (!body.isWhole) this.finished = true
@@ -272,7 +261,7 @@ export class Http1Server {
   }
 }
 
-/** `length` is the header field from which the client knows where the body ends. */
+/** `length` is the framing header line: Content-Length or Transfer-Encoding. */
 function encodeHead(reply: Omit<HttpReply, 'body'>, length: string | undefined, close: boolean): Uint8Array {
   const lines = [`HTTP/1.1 ${reply.status} ${httpReason(reply.status)}`]
   if (reply.contentType !== '') lines.push(`content-type: ${reply.contentType}`)

@@ -55,7 +55,7 @@ export const MAX_31_BIT = 0x7fff_ffff
 /** The client's connection preface, section 3.4. */
 export const PREFACE: Uint8Array = new TextEncoder().encode('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
-/** The peer broke a rule that ends the connection (section 5.4.1). `Http2Connection` throws and catches it. */
+/** An HTTP/2 connection error (RFC 9113 section 5.4.1). Thrown and caught within `Http2Connection`. */
 export class ConnectionError extends Error {
   readonly code: number
   constructor(code: number, message: string) {

@@ -1,6 +1,6 @@
 /**
- * The part of HTTP/2 that concerns a whole connection: settings, pings, and an orderly end in two steps, so that no
- * request that is on its way is lost. Source: RFC 9113 sections 6.5, 6.7 and 6.8.
+ * Connection-level HTTP/2: SETTINGS, PING, and the two-phase graceful GOAWAY that loses no in-flight request.
+ * Source: RFC 9113 sections 6.5, 6.7 and 6.8.
  */
 import { utf8 } from '../base/index.ts'
 import { ConnectionError, DEFAULT_WINDOW_BYTES, ERROR, FLAG, FRAME } from './http2-constants.ts'
@@ -91,8 +91,7 @@ export class Http2Control {
     // Each value may change the window of every stream, so a frame with many values costs accordingly.
     if (this.settingsSeen) this.guard.frame(1 + ((end - start) / 6) * (1 + this.streams.size / 8))
     this.settingsSeen = true
-    // The acknowledgement goes first. Messages that the new settings allow are sent after it, so the peer knows by then
-    // that they apply.
+    // Send the ACK first, so that it precedes any frame that relies on the new settings.
     this.sender.output.frameHeader(0, FRAME.settings, FLAG.ack, 0)
     for (let at = start; at < end; at += 6)
       this.setting(((bytes[at] as number) << 8) | (bytes[at + 1] as number), u32(bytes, at + 2))
@@ -146,8 +145,8 @@ export class Http2Control {
   }
 
   /**
-   * Ends the connection in two steps. The first GOAWAY tells the client to open no more streams. A PING follows it, and
-   * its answer comes after all requests that were on their way. Then the second GOAWAY names the last of them.
+   * Graceful shutdown. The first GOAWAY stops new streams. The ACK of the following PING arrives after all in-flight
+   * requests, and the second GOAWAY then names the last of them.
    */
   drain(): void {
     if (this.draining !== 'no') return

@@ -1,13 +1,12 @@
 /**
- * Limits the work that a peer can cause cheaply. Frames without any use for the peer fill one bucket, and streams that
- * are given up fill another. Time empties both, and so do requests that were answered. The first is also emptied by
- * what the peer reads of long answers. If a bucket is full, the connection is ended as an attack. Sources:
- * CVE-2019-9511 to 9518 (dribble, ping, reset, settings, empty frames), CVE-2023-44487 (rapid reset), CVE-2024-27316
- * (continuations, bounded by the connection itself), CVE-2025-8671 (resets that the peer provokes).
+ * HTTP/2 flood protection with two leaky buckets: one for cheap frames, one for reset streams. Time and completed
+ * requests drain both; response bytes that the peer reads also drain the first. Overflow closes the connection.
+ * Sources: CVE-2019-9511 to 9518 (dribble, ping, reset, settings, empty frames), CVE-2023-44487 (rapid reset),
+ * CVE-2024-27316 (CONTINUATION flood, bounded in `http2.ts`), CVE-2025-8671 (provoked resets).
  */
 import { ConnectionError, ERROR } from './http2-constants.ts'
 
-/** How many cheap frames may come at once, and how many per millisecond in the long run. */
+/** Burst size and sustained rate of cheap frames. */
 const FRAME_BURST = 10_000
 const FRAMES_PER_MS = 10
 /** Each answered call allows this many cheap frames, such as window updates, pings and acknowledgements. */
@@ -17,9 +16,7 @@ const FRAMES_PER_ANSWER = 8
  * of 8 KiB and more.
  */
 const BODY_BYTES_PER_FRAME = 4096
-/**
- * How many streams may be given up at once, besides all that may be open, and how many per millisecond in the long run.
- */
+/** Burst size (on top of the concurrent stream limit) and sustained rate of stream resets. */
 const RESET_BURST = 1_000
 const RESETS_PER_MS = 0.2
 
@@ -47,18 +44,18 @@ export class FloodGuard {
     if (this.frames > FRAME_BURST) throw new ConnectionError(ERROR.enhanceYourCalm, 'too many frames that buy nothing')
   }
 
-  /** Notes that the peer has read this much of its answers and asks for more. */
+  /** Credits the peer for response bytes that it has read. */
   taken(bodyBytes: number): void {
     this.frames = Math.max(0, this.frames - bodyBytes / BODY_BYTES_PER_FRAME)
   }
 
-  /** Counts a stream that was given up before its end, by the peer or because it broke a rule. */
+  /** Counts a stream reset by the peer or for a protocol violation. */
   reset(): void {
     this.resets++
     if (this.resets > this.resetBurst) throw new ConnectionError(ERROR.enhanceYourCalm, 'too many streams are reset')
   }
 
-  /** Counts a stream that both sides have ended. */
+  /** Credits the peer for a stream that completed normally. */
   answered(): void {
     if (this.frames > 0) this.frames = Math.max(0, this.frames - FRAMES_PER_ANSWER)
     if (this.resets > 0) this.resets--

@@ -1,6 +1,6 @@
 /**
- * Cuts a byte stream into frames. A frame that lies in one chunk is read in place. One that is split is collected in a
- * buffer of its own size, and each byte is copied once, however small the pieces are.
+ * Splits a byte stream into HTTP/2 frames. A contiguous frame is read in place; a fragmented one is reassembled with
+ * one copy per byte.
  */
 import { ConnectionError, ERROR, FRAME_HEADER_BYTES, MAX_FRAME_BYTES } from './http2-constants.ts'
 

@@ -17,8 +17,8 @@ const NAME = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/
 /** Visible ASCII and obs-text. Spaces and tabs are allowed inside, but not at the ends. */
 const VALUE = /^(?:[\x21-\x7e\x80-\xff](?:[\t\x20-\x7e\x80-\xff]*[\x21-\x7e\x80-\xff])?)?$/
 /**
- * Also allows spaces and tabs at the ends, which RFC 9113 forbids. Many servers send them nevertheless: grpc-go does
- * not encode a space at the end of a status message. A client that refused it would lose the answer.
+ * For responses: also allows leading and trailing whitespace, which RFC 9113 forbids. grpc-go leaves a trailing space
+ * in status messages unescaped, and rejecting it would lose the response.
  */
 const ANSWERED_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/
 const TOKEN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/
@@ -32,7 +32,7 @@ const CONNECTION_SPECIFIC: ReadonlySet<string> = new Set([
 
 type Fields = { readonly pseudo: ReadonlyMap<string, string>; readonly contentLength: number | undefined }
 
-/** Returns a sentence that says what is wrong if the headers are malformed. */
+/** Parses a header list, or returns an error message if it is malformed. */
 function readFields(headers: readonly Header[], pseudoNames: ReadonlySet<string>, valueRule: RegExp): Fields | string {
   const pseudo = new Map<string, string>()
   let contentLength: number | undefined
@@ -91,7 +91,7 @@ export function checkResponse(headers: readonly Header[]): ResponseHead | string
   return { status: Number(status), contentLength: fields.contentLength }
 }
 
-/** Returns a sentence that says what is wrong if the trailers are malformed. `role` is the side that receives them. */
+/** Returns an error message if the trailers are malformed. `role` is the receiving side. */
 export function checkTrailers(headers: readonly Header[], role: 'client' | 'server'): string | undefined {
   const fields = readFields(headers, NO_PSEUDO, role === 'client' ? ANSWERED_VALUE : VALUE)
   return typeof fields === 'string' ? fields : undefined

@@ -1,8 +1,7 @@
 /**
- * Collects bytes to be sent in a growing buffer, into which frames are written directly. `take` returns a part of that
- * buffer, and later bytes are written behind it. So little is copied, and few buffers are made. A buffer that has
- * become large is set aside, and another one continues it: one of a megabyte would cost ten times as much as eight,
- * because the system clears new memory for each and everything would be copied into it.
+ * A growable output buffer that frames are written into directly. `take` returns a view of it, and later writes append
+ * after that view. A large buffer is sealed and continued in a new one: growing to a megabyte would cost ten times as
+ * much, in zeroing and copying.
  */
 
 import { EMPTY } from '../base/index.ts'
@@ -10,7 +9,7 @@ import { EMPTY } from '../base/index.ts'
 const INITIAL_BYTES = 4096
 /** A buffer that has grown larger than this is not used again. */
 const LARGEST_KEPT_BYTES = 65_536
-/** A buffer that follows one that was set aside. */
+/** Size of the buffer that follows a sealed one. */
 const NEXT_BYTES = 131_072
 
 export class Output {
@@ -18,7 +17,7 @@ export class Output {
   /** The part of the buffer that was not taken yet is `buffer[from, used)`. */
   private from = 0
   private used = 0
-  /** Output that was set aside, in order, and its size in bytes. */
+  /** Sealed buffers in order, and their total size. */
   private earlier: Uint8Array[] = []
   private earlierBytes = 0
 

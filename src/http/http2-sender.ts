@@ -1,7 +1,6 @@
 /**
- * The sending half of a connection. Frames are written directly into one growing buffer. A body waits if the peer's
- * windows are exhausted, if the buffer is full, or if the byte stream is (`hold`). Streams that wait take turns, one
- * frame each.
+ * The sending half of an HTTP/2 connection. Bodies queue when a flow-control window is exhausted, the output buffer is
+ * full, or the socket is (`hold`). Queued streams are served round-robin, one frame each.
  * Source: RFC 9113 sections 5.2 and 6.9.
  */
 import { concatBytes, EMPTY } from '../base/index.ts'
@@ -11,16 +10,13 @@ import { MAX_FRAME_BYTES } from './http2-constants.ts'
 import { Output } from './http2-output.ts'
 import type { Stream } from './http2-stream.ts'
 
-/**
- * The number of bytes that may be ready to be sent. More of a body waits until then, so that a large one leaves
- * in pieces.
- */
+/** Maximum buffered output. Further body data stays queued, so a large body is sent in pieces. */
 const MAX_READY_BYTES = 1024 * 1024
 /** A larger frame would keep other streams waiting, even if the peer allows it. */
 const LARGEST_FRAME_BYTES = 65_536
 
 export interface SenderEvents {
-  /** This side of the stream has ended. */
+  /** The local side of the stream has sent END_STREAM. */
   onLocalEnd(stream: Stream): void
   /** Everything has been sent after `data` had returned false. */
   onDrained(stream: Stream): void
@@ -28,7 +24,7 @@ export interface SenderEvents {
 
 export class Http2Sender {
   readonly output: Output = new Output()
-  /** The bytes of bodies that wait, over all streams. */
+  /** Queued body bytes across all streams. */
   queuedBytes = 0
   /** The part of `queuedBytes` that belongs to bodies whose end is known, so that nothing will be added to them. */
   queuedWholeBytes = 0
@@ -40,7 +36,7 @@ export class Http2Sender {
   private isHeld = false
   /** The peer has lowered the size of its HPACK table. The next header block must acknowledge that. */
   private owesTableUpdate = false
-  /** Streams whose body waits although their own window has room. */
+  /** Streams with queued data and a positive stream window. */
   private readonly ready: Set<Stream> = new Set()
   private readonly maxReadyBytes: number
   private readonly events: SenderEvents
@@ -49,8 +45,6 @@ export class Http2Sender {
     this.maxReadyBytes = Math.min(maxReadyBytes, MAX_READY_BYTES)
     this.events = events
   }
-
-  // What the peer allows
 
   set peerMaxFrameBytes(bytes: number) {
     this.maxFrameBytes = Math.min(bytes, LARGEST_FRAME_BYTES)
@@ -83,7 +77,7 @@ export class Http2Sender {
     if (stream.queue !== undefined) this.pump(stream)
   }
 
-  /** The byte stream is full. Bodies wait until `release` is called. Headers and control frames do not. */
+  /** Signals socket backpressure: bodies queue until `release`. Headers and control frames are still sent. */
   hold(): void {
     this.isHeld = true
   }
@@ -92,8 +86,6 @@ export class Http2Sender {
     this.isHeld = false
     this.pumpReady()
   }
-
-  // Frames
 
   take(): Uint8Array | undefined {
     if (this.ready.size > 0) this.pumpReady()
@@ -160,7 +152,7 @@ export class Http2Sender {
   data(stream: Stream, bytes: Uint8Array, isLast = false, rest: Uint8Array = EMPTY): boolean {
     if (!stream.isWritable) return true
     this.enqueue(stream, bytes)
-    // Nothing is sent in between, because the owner may add another message as soon as there is room.
+    // Queue both before sending: `onDrained` could otherwise insert another message between them.
     this.enqueue(stream, rest)
     if (isLast) this.end(stream, null)
     this.pump(stream)
@@ -189,7 +181,7 @@ export class Http2Sender {
     }
   }
 
-  /** Drops the bytes that wait, because the stream is over or its answer is replaced. */
+  /** Drops a stream's queued data, because it is closed or its response is replaced. */
   discard(stream: Stream): void {
     this.taken(stream, stream.queuedBytes)
     stream.queue = undefined
@@ -207,8 +199,6 @@ export class Http2Sender {
     this.output.u32(increment)
   }
 
-  // Bodies that wait
-
   private get hasRoom(): boolean {
     return !this.isHeld && this.output.sizeBytes < this.maxReadyBytes
   }
@@ -219,7 +209,7 @@ export class Http2Sender {
         if (!this.hasRoom || this.window <= 0) return
         if (!this.ready.delete(stream)) continue
         this.sendFrame(stream)
-        // The stream comes after those that have not had their turn.
+        // Round-robin: requeue the stream at the back.
         if (stream.queue !== undefined && stream.sendWindow > 0) this.ready.add(stream)
       }
     }
@@ -235,7 +225,7 @@ export class Http2Sender {
     }
   }
 
-  /** Sends one frame of a body that waits. After the last one it sends the end of the stream. */
+  /** Sends one DATA frame from a stream's queue, and ends the stream after the last one. */
   private sendFrame(stream: Stream): void {
     const queue = stream.queue
     const queued = queue?.[0]
@@ -264,14 +254,14 @@ export class Http2Sender {
     }
   }
 
-  /** Counts bytes of a body that do not wait any more. */
+  /** Accounts for body bytes that left the queue. */
   private taken(stream: Stream, sizeBytes: number): void {
     stream.queuedBytes -= sizeBytes
     this.queuedBytes -= sizeBytes
     if (stream.after !== undefined) this.queuedWholeBytes -= sizeBytes
   }
 
-  /** This side of the stream has sent its end. */
+  /** Records that END_STREAM was sent. */
   ended(stream: Stream): void {
     stream.localEnded = true
     this.events.onLocalEnd(stream)

@@ -6,7 +6,7 @@ export class Stream {
   readonly id: number
   /** How many bytes this side may send. It is negative if the peer has lowered its initial window. */
   sendWindow: number
-  /** Received bytes that were not given back to the peer's window yet. */
+  /** Received bytes not yet acknowledged with WINDOW_UPDATE. */
   unacknowledgedBytes = 0
   remoteEnded = false
   localEnded = false
@@ -15,18 +15,18 @@ export class Stream {
   /** The announced length of the body. `bodyBytes` is what has come so far. */
   contentLength: number | undefined = undefined
   bodyBytes = 0
-  /** The owner does not want more now, so the peer's window is not refilled. */
+  /** The reader is paused, so no WINDOW_UPDATE is sent. */
   isPaused = false
-  /** Bytes of the body that wait, in order. Undefined if there are none. */
+  /** Queued body data, or undefined if there is none. */
   queue: Queued[] | undefined = undefined
   queuedBytes = 0
-  /** The owner was told to wait, and must hear when the queue is empty. */
+  /** A write returned false, so `onDrained` is due when the queue empties. */
   wantsDrain = false
-  /** Sent after the queue: trailers, or an empty end if it is null. */
+  /** What follows the queued data: trailers, or a bare END_STREAM if null. */
   after: Uint8Array | null | undefined = undefined
-  /** When this side has ended, the rest of the peer's body is not wanted. */
+  /** Reset the stream once the local side ends: the rest of the peer's body is not needed. */
   isAbandoned = false
-  /** The owner may keep its own state of the stream here. */
+  /** Per-stream state of the layer above. */
   state: unknown = undefined
 
   constructor(id: number, sendWindow: number) {
@@ -34,7 +34,7 @@ export class Stream {
     this.sendWindow = sendWindow
   }
 
-  /** Whether the owner may still add to the body. */
+  /** Whether more body data may be written. */
   get isWritable(): boolean {
     return !this.localEnded && this.after === undefined
   }

@@ -1,10 +1,10 @@
 /**
- * One HTTP/2 connection as a pure state machine, for clients and servers. It keeps the states of streams, joins header
- * blocks, and controls the flow of received data. `receive` takes bytes and calls the handlers. Bytes to send are
- * collected until `takeOutput` is called. http2-frames.ts cuts frames, http2-sender.ts sends them, and http2-floods.ts
- * counts them.
- * Promises: the events do not depend on how the bytes were cut; if the peer breaks a rule, the stream or the connection
- * ends with the code that the RFC names, and nothing is thrown; the memory and work that a peer can cause are bounded.
+ * A sans-I/O HTTP/2 connection for clients and servers: stream states, header block assembly and receive flow control.
+ * `receive` calls the handlers, and output collects until `takeOutput`. See `http2-frames.ts` for framing,
+ * `http2-sender.ts` for sending and `http2-floods.ts` for rate limits.
+ *
+ * Guarantees: events do not depend on how the input is split; a protocol violation closes the stream or connection with
+ * the RFC's code and never throws; the memory and work that a peer can cause are bounded.
  * Source: RFC 9113.
  */
 import type { Failure } from '../base/index.ts'
@@ -31,14 +31,11 @@ export interface Http2Handlers {
    * A part of a body has come. It is `bytes[start, end)`, valid during the call, and empty only if it ends the stream.
    */
   onData(stream: Stream, bytes: Uint8Array, start: number, end: number, endStream: boolean): void
-  /** A head or trailers were larger than the limit. The owner must answer or give up the stream. */
+  /** Headers or trailers exceeded the size limit. The handler must respond or reset the stream. */
   onHeadTooLarge(stream: Stream): void
-  /**
-   * The stream is over before both sides have ended it. `notProcessed` is true if the peer says that it has not read
-   * it.
-   */
+  /** The stream was reset. `notProcessed` means that the peer guarantees it did not process it. */
   onReset(stream: Stream, code: number, notProcessed: boolean): void
-  /** Everything that had to wait has been sent. */
+  /** The stream's send queue has drained. */
   onDrained(stream: Stream): void
   /** No stream can be opened on this connection any more. Open ones may still end normally. */
   onGoaway(): void
@@ -47,17 +44,14 @@ export interface Http2Handlers {
 
 /** The most CONTINUATION frames in one header block. */
 const MAX_CONTINUATIONS = 64
-/**
- * After a reset, frames of the stream may still be on their way. This many reset streams are remembered, so that their
- * late frames are not taken for errors.
- */
+/** Number of recently reset streams remembered, so that their in-flight frames are not treated as errors. */
 const MAX_LINGERING = 1024
 type PartialBlock = { readonly stream: number; readonly flags: number; readonly parts: Uint8Array[]; bytes: number }
 
 export class Http2Connection {
   readonly streams: Map<number, Stream> = new Map()
   readonly sender: Http2Sender
-  /** If it is set, the connection must be closed after the remaining output is written. */
+  /** Once set, close the connection after flushing the remaining output. */
   failed: Failure | undefined
   private readonly role: Role
   private readonly limits: Http2Limits
@@ -68,7 +62,7 @@ export class Http2Connection {
   private prefaceLeft: number
   private readonly control: Http2Control
   private block: PartialBlock | undefined
-  /** Received bytes of all streams that were not given back to the peer's window yet. */
+  /** Received bytes not yet acknowledged with a connection-level WINDOW_UPDATE. */
   private unacknowledgedBytes = 0
   /** The highest id that the peer has opened. */
   private lastRemote = 0
@@ -244,10 +238,7 @@ export class Http2Connection {
     stream.unacknowledgedBytes = 0
   }
 
-  /**
-   * DATA or HEADERS have come on a stream that is over. They were on their way when this side reset it, or the peer
-   * breaks a rule (section 5.1).
-   */
+  /** Handles DATA or HEADERS on a closed stream: in flight during our reset, or else a violation (section 5.1). */
   private onStray(id: number, ends: boolean, what: string): void {
     if (!this.lingering.has(id)) throw new ConnectionError(ERROR.streamClosed, `${what} on closed stream ${id}`)
     this.guard.frame()
@@ -276,7 +267,7 @@ export class Http2Connection {
     if (block === undefined) throw new ConnectionError(ERROR.protocol, `CONTINUATION on stream ${id} without HEADERS`)
     block.parts.push(bytes.slice(start, end))
     block.bytes += end - start
-    // A field takes no more bytes here than it counts for the limit, so no list within the limit is refused.
+    // An encoded header is no larger than its accounted size, so this rejects no list within the limit.
     const limit = Math.max(this.limits.maxHeaderListBytes, MAX_FRAME_BYTES)
     if (block.bytes > limit || block.parts.length > MAX_CONTINUATIONS)
       throw new ConnectionError(ERROR.enhanceYourCalm, 'a header block is too large')
@@ -287,7 +278,7 @@ export class Http2Connection {
   }
 
   private onBlock(id: number, flags: number, bytes: Uint8Array, start: number, end: number): void {
-    // The block must be decoded even if the stream is refused, or the table would get out of step with the peer's.
+    // Decode even for a rejected stream, to keep the HPACK table in sync.
     const block = this.decoder.decode(bytes, start, end)
     const ends = (flags & FLAG.endStream) !== 0
     const stream = this.streams.get(id)
@@ -421,8 +412,6 @@ export class Http2Connection {
     this.sender.streamWindowGrew(stream)
   }
 
-  // What the owner does
-
   /** Opens a stream of this side. Returns undefined if the peer allows no more now, or none at all after `onGoaway`. */
   open(head: Uint8Array): Stream | undefined {
     if (this.peerGoesAway || this.failed !== undefined || this.streams.size >= this.control.peerMaxStreams)
@@ -439,7 +428,7 @@ export class Http2Connection {
     return stream
   }
 
-  /** The owner of the stream wants no more now. At most one window still comes. */
+  /** Applies backpressure to a stream. At most one more window of data arrives. */
   pause(stream: Stream): void {
     stream.isPaused = true
   }
@@ -450,7 +439,7 @@ export class Http2Connection {
     if (!stream.remoteEnded && this.streams.get(stream.id) === stream) this.returnWindow(stream)
   }
 
-  /** Ends a stream. No handler is called for it any more. */
+  /** Resets a stream. No further handler is called for it. */
   cancel(stream: Stream, code: number): void {
     if (this.streams.get(stream.id) !== stream) return
     if (stream.remoteEnded && stream.localEnded) return this.closeIfDone(stream)
@@ -478,8 +467,6 @@ export class Http2Connection {
     return this.control.draining === 'final' && this.streams.size === 0
   }
 
-  // The ends of streams
-
   private closeIfDone(stream: Stream): void {
     if (!stream.remoteEnded || !stream.localEnded || !this.streams.has(stream.id)) return
     this.guard.answered()
@@ -503,7 +490,7 @@ export class Http2Connection {
     this.sender.rstStream(id, code)
   }
 
-  /** Ends a stream because the peer broke a rule on it, and tells the owner. */
+  /** Resets a stream after a protocol violation, and calls `onReset`. */
   private resetStream(stream: Stream, code: number): void {
     this.guard.reset()
     this.cancel(stream, code)

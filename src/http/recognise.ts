@@ -4,7 +4,7 @@ import { PREFACE } from './http2-constants.ts'
 
 export type Recognised = 'http2' | 'http1' | 'tls' | 'unknown' | 'need-more'
 
-/** The length limit for HTTP/1.1's methods. It leaves room for methods that do not exist yet. */
+/** Maximum length of an HTTP/1.1 method, with slack for future methods. */
 const MAX_METHOD_BYTES = 16
 const SPACE = 0x20
 const TLS_HANDSHAKE = 0x16

@@ -1,28 +1,23 @@
 /**
- * The server's side of a WebSocket as a pure state machine. It carries a stream of bytes, so the bounds of messages
- * mean nothing: each part of a binary message is handed on as it arrives, and nothing has to be kept. Extensions and
- * subprotocols are not agreed on.
- * Source: RFC 6455.
+ * A sans-I/O WebSocket server (RFC 6455). It carries a byte stream, so message boundaries are ignored and payloads are
+ * passed on unbuffered. No extensions or subprotocols.
  */
 import { sha1 } from '@noble/hashes/legacy.js'
 import { EMPTY, toBase64, utf8 } from '../base/index.ts'
 import type { HttpReply, HttpRequest } from './grpc-types.ts'
 
-/** The reasons for which a WebSocket ends (RFC 6455 section 7.4.1). */
+/** WebSocket close codes (RFC 6455 section 7.4.1). */
 export const CLOSE = { normal: 1000, goingAway: 1001, protocolError: 1002, unsupported: 1003, tooBig: 1009 } as const
 
-/** A mistake of the client. `code` is one of `CLOSE`. */
+/** A protocol violation by the client. `code` is one of `CLOSE`. */
 export type SocketProblem = { readonly code: number; readonly why: string }
 
 export interface SocketHandlers {
-  /** A part of what the client sends. The receiver may keep the array. */
+  /** Payload bytes from the client. The receiver may keep the array. */
   onBytes(bytes: Uint8Array): void
-  /**
-   * Called when the client asks whether the server is alive. The answer is `pongFrame` with the same bytes. If several
-   * questions wait, only the last one needs an answer.
-   */
+  /** The client sent a ping. Reply with `pongFrame` and the same bytes; only the latest ping needs a reply. */
   onPing(bytes: Uint8Array): void
-  /** The client has ended the WebSocket, or has broken a rule. Nothing follows. */
+  /** The client closed the WebSocket or violated the protocol. No further events follow. */
   onEnd(problem: SocketProblem | undefined): void
 }
 
@@ -36,7 +31,7 @@ const MAX_FRAME_BYTES = 64 * 1024 * 1024
 const MAX_HEADER_BYTES = 14
 const ACCEPT_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
 
-/** Answers the request that asks for a WebSocket. The protocol has changed if the status is 101. */
+/** Answers a WebSocket upgrade request. Status 101 means success. */
 export function acceptSocket({ method, fields }: HttpRequest): HttpReply {
   const has = (field: string, word: string): boolean =>
     (fields.get(field) ?? '')
@@ -71,12 +66,12 @@ export function acceptSocket({ method, fields }: HttpRequest): HttpReply {
   }
 }
 
-/** Reads what a client sends, however it is cut. */
+/** Incrementally parses a client's WebSocket frames. */
 export class SocketReader {
   readonly #handlers: SocketHandlers
   readonly #header: Uint8Array = new Uint8Array(MAX_HEADER_BYTES)
   #headerUsed = 0
-  /** The number of bytes that are missing of the present frame, and the number that has arrived. */
+  /** Payload bytes of the current frame: still missing, and already read. */
   #left = 0
   #read = 0
   #opcode: number = OPCODE.binary
@@ -89,7 +84,7 @@ export class SocketReader {
     this.#handlers = handlers
   }
 
-  /** Removes the mask where the bytes are, so `bytes` must belong to the caller. */
+  /** Unmasks in place, so the caller must own `bytes`. */
   receive(bytes: Uint8Array): void {
     let at = 0
     while (at < bytes.length && !this.#hasEnded) {
@@ -187,7 +182,7 @@ export function pongFrame(bytes: Uint8Array): Uint8Array {
   return withHeader(OPCODE.pong, bytes)
 }
 
-/** The last frame of this side. `why` is cut to what fits. */
+/** Builds a close frame. `why` is truncated to fit. */
 export function closeFrame(code: number, why = ''): Uint8Array {
   return withHeader(OPCODE.close, Uint8Array.of(code >>> 8, code, ...utf8(why).subarray(0, MAX_CONTROL_BYTES - 2)))
 }

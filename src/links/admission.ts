@@ -1,9 +1,7 @@
 /**
- * Checks that a peer is still the instance that it was before, because a server that has lost its disk must not take
- * part under its old id. The first instance that proves itself is the right one, and no frame of it is handed over
- * before the owner has stored its id. If a handshake ends first, its question is withdrawn. If storing the id fails,
- * the next question makes the owner try again, even while others still wait: four connections dial again and again, so
- * there is hardly ever a moment without a question.
+ * Pins each peer's instance id (trust on first use), because a server that lost its disk must not rejoin under its old
+ * member id. No frame is delivered until the first authenticated id is persisted. If persisting fails, the next
+ * handshake retries it even while others wait: with four connections redialling, one almost always does.
  */
 import { equalBytes, type MemberId } from '../base/index.ts'
 import type { Admission } from './context.ts'

@@ -1,18 +1,17 @@
 /**
- * Connects to a peer that may be far away. While it waits, it dials again and again: TCP asks a silent address anew
- * only after ever longer pauses, up to half a minute, and the way to a near peer may be open again before that. The
- * peer may also have got another address.
+ * Dials a possibly distant peer, starting further dials while the first is pending: TCP's SYN backoff reaches half a
+ * minute, and the network may heal or the peer's address change before that.
  */
 import type { Result } from '../base/index.ts'
 import type { Connection, ConnectionHandlers, Timer } from '../world/index.ts'
 import type { Context } from './context.ts'
 
-/** `addressAt` returns where the next dial goes, after so many others. */
+/** `addressAt` returns the address for the nth dial of an attempt. */
 export type Way = { readonly addressAt: (dials: number) => string; readonly timeoutMs: number }
 
 /**
- * Calls `opened` once: with the first connection, or with the last failure. `opened` returns the handlers of the
- * connection's events. The returned function ends the attempt.
+ * Calls `opened` once, with the first connection or the last failure; it returns the connection's handlers. Returns a
+ * function that cancels the attempt.
  */
 export function connect(
   { world, options }: Pick<Context, 'world' | 'options'>,

@@ -1,4 +1,4 @@
-/** What all connections of one member share. */
+/** State shared by all peer connections of one member. */
 import type { MemberId } from '../base/index.ts'
 import type { World } from '../world/index.ts'
 import type { Party } from './handshake.ts'
@@ -14,20 +14,17 @@ export type Context = {
   readonly refusals: Refusals
   /** Returns the number of the next dial of this process. */
   nextAttempt(): number
-  /** Writes what the session has queued, once at the end of the turn. */
+  /** Schedules one flush of the session's queue at the end of the turn. */
   flushSoon(session: LinkSession): void
 }
 
-/** Compares a peer's instance id with the one that is known, or that is being stored. */
+/** Checks a peer's instance id against the pinned one. */
 export interface Admission {
-  /** Calls `answer` when it is known, perhaps at once. Returns a function that withdraws the question. */
+  /** Calls `answer` with the verdict, possibly synchronously. Returns a function that cancels the request. */
   ask(instance: Uint8Array, answer: (admitted: boolean) => void): () => void
 }
 
-/**
- * The other side of a link. `address` returns another one of its addresses after each failure, and undefined if none is
- * known.
- */
+/** The peer of a link. `address` rotates through its addresses on failure, and returns undefined if none is known. */
 export type Remote = {
   readonly id: MemberId
   readonly address: (failures: number) => string | undefined

@@ -1,18 +1,17 @@
 /**
- * Decides which connection counts if both sides have dialled. The acceptor decides it, from what the dialler has proved
- * to say. This code is pure.
+ * Resolves connection collisions, when both peers dial. A pure function, evaluated by the acceptor on the dialler's
+ * authenticated claims.
  *
- * The new connection replaces the open one if the dialler has restarted, if it dials again, or if it has lost the
- * session that is open here. It does not if the dial was on its way when this session was opened: the dialler has that
- * session too, and gives up its dial. If both sides have sent their last message of the handshake, the dial of the
- * lower id counts.
+ * The new connection replaces the open one if the dialler restarted, redialled, or lost the open session. A dial that
+ * was in flight when that session opened is rejected. If both sides have sent their last handshake message, the dial
+ * from the lower member id wins.
  */
 import { equalBytes } from '../base/index.ts'
 
-/** What the dialler says: its process, the number of its dial, and the last session that it had on this lane. */
+/** The dialler's claims: its incarnation, its dial number, and its last session on this lane. */
 export type Offer = { readonly process: Uint8Array; readonly attempt: number; readonly last: Uint8Array }
 
-/** The session that is open here: the other side's process, which side has dialled, and the number of that dial. */
+/** The currently open session: the peer's incarnation, which side dialled, and that dial's number. */
 export type Standing = {
   readonly id: Uint8Array
   readonly process: Uint8Array
@@ -20,7 +19,7 @@ export type Standing = {
   readonly attempt: number
 }
 
-/** `committedTo` is the process to which this side's own dial has sent its last message. */
+/** `committedTo` is the peer incarnation to which our own dial has sent its last handshake message. */
 export function considerOffer(
   offer: Offer,
   standing: Standing | undefined,

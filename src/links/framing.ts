@@ -1,12 +1,12 @@
 /**
- * Frames on an authenticated connection. This code is pure. Frames (a length and bytes) follow each other in a stream.
- * The stream is cut into records (a length, a tag, at most 64 KiB), and the tag authenticates a record and its place in
- * the order. A record without bytes is a beat, which says that the sender is alive.
+ * Framing on an authenticated peer connection (pure). Length-prefixed frames form a stream, which is split into records
+ * of length, MAC tag and up to 64 KiB. The tag covers the record and its sequence number. An empty record is a
+ * heartbeat.
  *
- * Only a record's length is used before its tag is checked. It is bounded and has a check of its own: if it were
- * changed on its way, the receiver would wait for bytes that do not exist, and take later records for them. A frame is
- * copied once at most, and not at all if it came in one piece. Source: the record layer of TLS 1.3 (RFC 8446, section
- * 5).
+ * Only the record length is used before the tag is verified. It is bounded and has its own check, or a corrupt length
+ * would make the receiver wait and swallow later records. A frame is copied at most once, and not at all if it arrives
+ * contiguously.
+ * Source: the TLS 1.3 record layer (RFC 8446 section 5).
  */
 import { createSlab, EMPTY, failure, type Failure, readU32, writeU32 } from '../base/index.ts'
 import { lengthWord, RECORD_BYTES, recordLength } from '../wire/index.ts'
@@ -15,7 +15,7 @@ import { equalProofs, TAG_BYTES, type Tagger } from './secrets.ts'
 const LENGTH_BYTES = 4
 export const RECORD_HEAD_BYTES: number = LENGTH_BYTES + TAG_BYTES
 
-/** A frame in parts, as its sender gave it. */
+/** A frame as a list of buffers. */
 export type Parts = readonly Uint8Array[]
 
 export function lengthOf(parts: Parts): number {
@@ -93,11 +93,11 @@ function copyFew(from: Uint8Array, fromAt: number, to: Uint8Array, toAt: number,
 }
 
 export interface FrameReader {
-  /** Adds bytes that have come. */
+  /** Adds received bytes. */
   push(bytes: Uint8Array): void
   /** Returns the next whole frame. Undefined means that more bytes are needed, or that the stream is broken. */
   next(): Uint8Array | undefined
-  /** If it is set, the stream cannot go on. */
+  /** Set once the stream is broken. */
   readonly failure: Failure | undefined
 }
 
@@ -105,7 +105,7 @@ export function createFrameReader(tag: Tagger, maxFrameBytes: number): FrameRead
   let sequence = 0
   let input: Uint8Array = EMPTY
   let at = 0
-  // These three hold a record that came in pieces.
+  // Reassembly state of a fragmented record.
   const head = new Uint8Array(RECORD_HEAD_BYTES)
   const sentTag = head.subarray(LENGTH_BYTES)
   let headBytes = 0
@@ -114,7 +114,7 @@ export function createFrameReader(tag: Tagger, maxFrameBytes: number): FrameRead
   // Authenticated bytes that were not read yet.
   let body: Uint8Array = EMPTY
   let bodyAt = 0
-  // These hold a frame that spans several records.
+  // Reassembly state of a frame that spans records.
   const prefix = new Uint8Array(LENGTH_BYTES)
   let prefixBytes = 0
   let frame: Uint8Array | undefined
@@ -130,10 +130,7 @@ export function createFrameReader(tag: Tagger, maxFrameBytes: number): FrameRead
     bodyAt = 0
   }
 
-  /**
-   * Makes the body of the next record the bytes to read. Returns false if it has not come whole, or if the stream is
-   * broken.
-   */
+  /** Verifies the next record and makes it `body`. Returns false if it is incomplete or the stream is broken. */
   const takeRecord = (): boolean => {
     if (reader.failure !== undefined) return false
     const wanted = Math.min(RECORD_HEAD_BYTES - headBytes, input.length - at)
@@ -172,7 +169,7 @@ export function createFrameReader(tag: Tagger, maxFrameBytes: number): FrameRead
     return true
   }
 
-  /** Returns a frame if it ends in the bytes to read. Otherwise it collects what is there of it. */
+  /** Returns the next frame if it ends within `body`; otherwise buffers the partial frame. */
   const takeFrame = (): Uint8Array | undefined => {
     if (frame === undefined) {
       const wanted = Math.min(LENGTH_BYTES - prefixBytes, body.length - bodyAt)

@@ -1,7 +1,6 @@
 /**
- * The messages of the handshake between members: encoders, and decoders that trust nothing. This code is pure. A
- * message is a length, a type and fields of fixed sizes. Magic bytes come before the first one. The layout of `refusal`
- * never changes, so that any two versions can tell each other why they refuse.
+ * Encoders and validating decoders for the peer handshake (pure). A message is a length, a type and fixed-size fields;
+ * the first is preceded by magic bytes. The layout of `refusal` is frozen, so any two versions can exchange a reason.
  */
 import { type FailureCode } from '../base/index.ts'
 import { MAGIC, recognisePeer } from './recognise.ts'
@@ -19,11 +18,11 @@ export const SESSION_BYTES = 16
 const LENGTH_BYTES = 2
 const LANES: readonly Lane[] = ['control', 'bulk']
 
-/** What a side says about itself. */
+/** The identity fields that each side sends in the handshake. */
 export type Introduction = {
   readonly member: bigint
   readonly instance: Uint8Array
-  /** Drawn at each start, so that a restarted process can be told from the one before. */
+  /** A random incarnation id, which distinguishes a restarted process from its predecessor. */
   readonly process: Uint8Array
   readonly lowest: number
   readonly highest: number
@@ -48,7 +47,7 @@ export type Finish = { readonly type: 'finish'; readonly last: Uint8Array; reado
 export type Ready = { readonly type: 'ready'; readonly proof: Uint8Array }
 /** Sent instead of `ready` if the dialler was removed from the cluster. */
 export type Removed = { readonly type: 'removed'; readonly proof: Uint8Array }
-/** Sent instead of `finish` or `ready` if the other side was another instance before. */
+/** Sent instead of `finish` or `ready` if the peer's instance id differs from the pinned one. */
 export type Changed = { readonly type: 'changed'; readonly proof: Uint8Array }
 
 /** `unknown-member`: the acceptor has not heard of the dialler yet. `busy`: the two already have a connection. */
@@ -60,7 +59,7 @@ export type RefusalReason =
   | 'proof'
   | 'instance'
   | 'busy'
-/** The refusals that are reported. `busy` is normal. */
+/** Rejection reasons that are reported. `busy` is routine. */
 export type Grounds = Exclude<RefusalReason, 'busy'>
 export type Refusal = {
   readonly type: 'refusal'
@@ -72,7 +71,7 @@ export type Refusal = {
 }
 export type HandshakeMessage = Hello | Challenge | Finish | Ready | Refusal | Removed | Changed
 
-/** The place of a reason is its number on the wire, so new ones must be added at the end. */
+/** A reason's index is its wire code, so only append. */
 const REASONS: readonly RefusalReason[] = [
   'wrong-cluster',
   'wrong-member',
@@ -178,7 +177,7 @@ export function encodeMessage(message: HandshakeMessage): Uint8Array {
 export type Decoded =
   | { readonly type: 'need-more' }
   | { readonly type: 'malformed' }
-  /** This hello is of a handshake that this version does not know. */
+  /** The hello has an unknown handshake version. */
   | { readonly type: 'other-version' }
   | { readonly type: 'message'; readonly message: HandshakeMessage; readonly raw: Uint8Array }
 

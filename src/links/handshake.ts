@@ -1,5 +1,5 @@
 /**
- * How two members prove to each other that they hold the cluster key. This code is pure, and has both roles.
+ * Mutual challenge-response authentication with the cluster key, for both roles (pure).
  *
  *     dialler                                        acceptor
  *     hello: ids, lane, versions, nonce         ->
@@ -7,13 +7,12 @@
  *     finish: last session, proof               ->
  *                                               <-   ready: proof, or removed: proof
  *
- * Instead of its last message either side may send `changed: proof`, if it knows the other one as another instance.
+ * Either side may replace its last message with `changed: proof` if the peer's instance id has changed.
  *
- * A proof is an HMAC by the cluster key over a label of the role and every byte so far, which include the nonces, ids
- * and versions of both sides. So an attacker cannot reflect, replay or mix messages, nor force an older version. Each
- * side's owner is asked (`proved`) before the last message of that side, and may refuse instead. The keys of the
- * session are derived from the whole handshake. Messages are bounded, and malformed ones give `malformed`, never an
- * exception. Nothing is encrypted, which is left to TLS.
+ * A proof is an HMAC over a role label and the transcript so far, which prevents reflection, replay, splicing and
+ * downgrade. The caller gets `proved` before its side's last message, and may reject the peer. Session keys derive from
+ * the whole transcript. Messages are bounded, and bad ones yield `malformed`, never an exception. Encryption is left to
+ * TLS.
  */
 import { concatBytes, EMPTY } from '../base/index.ts'
 import {
@@ -31,7 +30,7 @@ import { MAGIC } from './recognise.ts'
 import { equalProofs, PROOF_BYTES, prove } from './secrets.ts'
 import type { Lane } from './types.ts'
 
-/** What one side knows about itself. */
+/** The local member's identity, protocol range and cluster key. */
 export type Party = {
   readonly cluster: bigint
   readonly self: bigint
@@ -42,7 +41,7 @@ export type Party = {
   readonly key: Uint8Array
 }
 
-/** The other side, after it has proved that it holds the cluster key. */
+/** A peer that has proved possession of the cluster key. */
 export type Proven = {
   readonly member: bigint
   readonly instance: Uint8Array
@@ -55,7 +54,7 @@ export type Proven = {
   readonly last: Uint8Array
 }
 
-/** What both sides have agreed on when the handshake is over. */
+/** The result of a completed handshake: session id and keys. */
 export type Agreement = {
   readonly id: Uint8Array
   readonly sendKey: Uint8Array
@@ -69,12 +68,12 @@ export type Step =
   | { readonly type: 'send'; readonly bytes: Uint8Array }
   | { readonly type: 'proved'; readonly who: Proven }
   | { readonly type: 'open'; readonly agreement: Agreement }
-  /** `claimed` is what the other side says about itself without proof. `bytes` tell it the reason. */
+  /** `claimed` is the peer's unauthenticated identity. `bytes` is the rejection message to send. */
   | { readonly type: 'refuse'; readonly reason: Grounds; readonly claimed: Claimed; readonly bytes: Uint8Array }
   | { readonly type: 'refused'; readonly refusal: Refusal }
-  /** The other side has proved that it is a member and that this server was removed. */
+  /** An authenticated member reports that this server was removed from the cluster. */
   | { readonly type: 'removed' }
-  /** The member `by` has proved itself, and knows this server as another instance than it is now. */
+  /** The authenticated member `by` has pinned a different instance id for this server. */
   | { readonly type: 'changed'; readonly by: bigint }
   | { readonly type: 'malformed'; readonly message: string }
 
@@ -118,7 +117,7 @@ function choose(a: { lowest: number; highest: number }, b: { lowest: number; hig
   return protocol >= Math.max(a.lowest, b.lowest) ? protocol : undefined
 }
 
-/** Makes a message whose last field is the proof of everything before it. */
+/** Fills in a message's last field with the proof over the transcript up to that field. */
 function withProof(key: Uint8Array, label: string, said: readonly Uint8Array[], message: Uint8Array): Uint8Array {
   const proof = prove(key, label, [...said, message.subarray(0, -PROOF_BYTES)])
   message.set(proof, message.length - PROOF_BYTES)
@@ -149,7 +148,7 @@ function agree(
 /** Collects bytes until a message is complete. */
 function createInbox(): {
   take(bytes: Uint8Array, first: boolean): Decoded
-  /** Returns the bytes that were not used, and forgets them. */
+  /** Removes and returns the unconsumed bytes. */
   rest(): Uint8Array
 } {
   let waiting: Uint8Array = EMPTY
@@ -180,7 +179,7 @@ export interface DiallerHandshake {
   receive(bytes: Uint8Array): Step
   /** Call this or `disown` after `proved`. It returns the bytes to send. */
   finish(last: Uint8Array): Uint8Array
-  /** Returns bytes that prove to the acceptor that it is known here as another instance. */
+  /** Returns the authenticated `changed` message: the acceptor's instance id differs from the pinned one. */
   disown(): Uint8Array
 }
 
@@ -200,7 +199,7 @@ export function createDiallerHandshake(
   return {
     hello,
     receive(bytes) {
-      // The other side must wait for the owner's decision, and may only end the connection.
+      // While our decision is pending, the peer may only abort the handshake.
       const decoded = inbox.take(bytes, false)
       if (decoded.type === 'need-more') return WAIT
       if (decoded.type !== 'message') return malformed('what answers is no member')
@@ -251,9 +250,9 @@ export interface AcceptorHandshake {
    * Call this, `farewell` or `disown` after `proved`. It returns the bytes to send, and the session that is open now.
    */
   accept(): { readonly bytes: Uint8Array; readonly agreement: Agreement }
-  /** Returns bytes that prove to the dialler that it was removed from the cluster. */
+  /** Returns the authenticated `removed` message: the dialler is no longer a member. */
   farewell(): Uint8Array
-  /** Returns bytes that prove to the dialler that it is known here as another instance. */
+  /** Returns the authenticated `changed` message: the dialler's instance id differs from the pinned one. */
   disown(): Uint8Array
 }
 

@@ -1,7 +1,7 @@
 /**
- * The acceptor's side of the handshake, for connections that the port hands over. Nobody knows who the other side is
- * until the end of the handshake, so the number and the time of such connections are bounded. If there are too many,
- * the oldest is ended: a real member needs only two round trips, so it is hardly ever that one.
+ * The acceptor's side of the handshake, for connections handed over by the listener. Unauthenticated connections are
+ * bounded in number and time. At the limit the oldest is dropped, which is rarely a real member's: those need only two
+ * round trips.
  */
 import { failure, memberId } from '../base/index.ts'
 import type { Connection, ConnectionHandlers } from '../world/index.ts'
@@ -19,8 +19,7 @@ export interface Incoming {
 }
 
 /**
- * `find` returns the link of a member and lane. It returns undefined if the id is not a member, and `wasRemoved` says
- * if it was one.
+ * `find` returns the link for a member and lane, or undefined for a non-member. `wasRemoved` identifies former members.
  */
 export function createIncoming(
   context: Context,
@@ -28,7 +27,7 @@ export function createIncoming(
   wasRemoved: (member: bigint) => boolean,
 ): Incoming {
   const { world, options, party, refusals } = context
-  /** Connections that have not proved anything, in order of arrival. */
+  /** Unauthenticated connections, oldest first. */
   const unproven = new Set<() => void>()
   let closed = false
 
@@ -39,7 +38,7 @@ export function createIncoming(
     let session: ConnectionHandlers | undefined
     let withdraw = (): void => {}
 
-    /** Called when the handshake is decided. A connection that is refused counts until it has ended. */
+    /** Marks the handshake as decided. A rejected connection counts against the limit until it closes. */
     const decide = (): boolean => {
       if (over) return false
       over = true
@@ -74,7 +73,7 @@ export function createIncoming(
       if (remote === undefined && wasRemoved(who.member)) return refuse(handshake.farewell())
       if (remote === undefined && context.handlers.onStranger(memberId(who.member))) return admit(who)
       if (remote === undefined) return refuseProven('unknown-member', who, undefined)
-      // The dialler has proved itself, so a flood of strangers must not push it out any more.
+      // The dialler is authenticated, so a flood of unauthenticated connections must not evict it.
       unproven.delete(drop)
       withdraw = remote.admission.ask(who.instance, (admitted) => {
         if (over) return
@@ -82,7 +81,7 @@ export function createIncoming(
         const link = find(who)
         if (link === undefined) return refuseProven('unknown-member', who, undefined)
         if (!admitted) return refuseProven('instance', who, remote)
-        // This side may have raised its lowest protocol since it got the hello.
+        // Our minimum protocol version may have risen since the hello.
         if (who.protocol < party.lowest) return refuseProven('version', who, remote)
         if (considerDialler(link, who) === 'busy') return refuse(encodeRefusal(party, 'busy'))
         if (!decide()) return
@@ -102,7 +101,7 @@ export function createIncoming(
           return
         case 'send':
           connection.write(step.bytes)
-          // There is one such step. A distant peer needs nearly all of the time for each answer.
+          // Restart the timeout (this happens once): a distant peer may need nearly all of it for each reply.
           timer.cancel()
           timer = world.clock.setTimer(options.longestHandshakeMs, drop)
           askedMs = world.clock.monotonicMs()
@@ -137,7 +136,7 @@ export function createIncoming(
       drop()
     } else if (problem !== undefined) {
       drop()
-      // The handshake has no refusal for this reason, and older members would not understand a new one.
+      // The handshake has no rejection code for certificates, and older members would not understand a new one.
       refusals.report(undefined, certificateRefusal(address, problem))
     } else {
       const [oldest] = unproven

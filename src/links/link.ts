@@ -1,7 +1,6 @@
 /**
- * One lane to one peer. It dials until there is a connection, and carries frames over it.
- *
- * Both sides dial, the one with the lower id first. If their dials cross, crossing.ts decides which connection counts.
+ * A link: one lane to one peer. It redials until connected, then carries frames. Both sides dial, the lower member id
+ * first; `crossing.ts` resolves collisions.
  */
 import { failure } from '../base/index.ts'
 import type { Connection, ConnectionHandlers, Timer } from '../world/index.ts'
@@ -19,32 +18,32 @@ export type Link = {
   readonly context: Context
   readonly remote: Remote
   readonly lane: Lane
-  /** Called for each new connection, before the handlers of the member hear of it. */
+  /** Called for each new connection, before `LinksHandlers.onUp`. */
   readonly onUp: () => void
-  /** The side with the lower id dials first, so that dials rarely cross. */
+  /** The side with the lower id dials first, which makes collisions rare. */
   readonly isLower: boolean
-  /** The connection that carries frames now. */
+  /** The current connection. */
   open: Open | undefined
-  /** The dial that is under way. */
+  /** The dial in progress. */
   outgoing: Outgoing | undefined
   /**
-   * The last dial because of which the peer was refused with `busy`. If the peer dials again, it has not received the
-   * last message of that dial, which does not count any more then.
+   * Our dial that last made us answer the peer with `busy`. If the peer dials again, it never got that dial's last
+   * message, so the dial loses its priority.
    */
   awaited: Outgoing | undefined
   redial: Timer | undefined
   /** How many dials have failed since the last connection. */
   failures: number
-  /** How many of them have taken too long. */
+  /** How many of the failed dials timed out. */
   slow: number
-  /** How long the peer took for an answer when it connected last. Undefined if it has not connected yet. */
+  /** Round-trip time of the last handshake. Undefined before the first connection. */
   roundTripMs: number | undefined
   isStopped: boolean
-  /** When something last came over the connection before the present one. */
+  /** When the previous connection last received data. */
   heardMs: number
   lastSession: Uint8Array
   dials: number
-  /** What earlier connections have carried. */
+  /** Byte counts of earlier connections. */
   sentBefore: number
   receivedBefore: number
 }
@@ -72,12 +71,11 @@ export function createLink(context: Context, remote: Remote, lane: Lane, onUp: (
   }
 }
 
-/** Begins to dial. */
 export function startLink(link: Link): void {
   dialAfter(link, link.isLower ? 0 : link.context.options.redialMinMs + pauseMs(link))
 }
 
-/** Dials at once instead of after a pause, because the peer is known to answer or has a new address. */
+/** Skips the backoff and dials now, because the peer is known to be up or has a new address. */
 export function hurry(link: Link): void {
   if (link.redial === undefined && (link.open !== undefined || link.outgoing !== undefined)) return
   link.failures = 0
@@ -95,7 +93,7 @@ export function sendFrame({ open, context, remote, lane }: Link, frame: Parts): 
   return sendOn(open.session, frame)
 }
 
-/** Returns whether the peer, which has dialled and proved itself, may have the lane. */
+/** Decides whether an authenticated incoming connection may take over the lane. */
 export function considerDialler(link: Link, who: Proven): 'accept' | 'busy' {
   const committedTo = link.outgoing === link.awaited ? undefined : link.outgoing?.committedTo
   const answer = considerOffer(who, link.open, committedTo, link.isLower)
@@ -131,7 +129,7 @@ export function openLink(
       dialAfter(link, link.isLower ? pauseMs(link) / 2 : options.redialMinMs + pauseMs(link))
     },
   })
-  // The peer's first beat is on its way for as long as that.
+  // The peer's first heartbeat takes a round trip to arrive.
   session.heardMs += link.roundTripMs ?? 0
   link.open = { session, id: agreement.id, process, dialledBy, attempt, protocol }
   link.lastSession = agreement.id
@@ -143,7 +141,7 @@ export function openLink(
   return session.handlers
 }
 
-/** Ends the connection if its protocol is lower than what this side demands now. `onDown` follows. */
+/** Closes the connection if its protocol version is below our current minimum. `onDown` follows. */
 export function endIfTooOld(link: Link): void {
   const { open, context, remote, lane } = link
   if (open === undefined || open.protocol >= context.party.lowest) return
@@ -153,7 +151,7 @@ export function endIfTooOld(link: Link): void {
   dialAfter(link, context.options.redialMaxMs)
 }
 
-/** Ends the link for good. `onDown` follows if it was up and `isSilent` is false. */
+/** Stops the link permanently. `onDown` follows if it was up, unless `isSilent`. */
 export function stopLink(link: Link, isSilent: boolean): void {
   const { open, context, remote, lane } = link
   link.isStopped = true
@@ -175,9 +173,7 @@ export function statsOf({ remote, lane, open, sentBefore, receivedBefore, dials 
   }
 }
 
-/**
- * The pause doubles from redialMinMs to redialMaxMs. Its second half is random, so that peers do not dial in step.
- */
+/** Exponential backoff from `redialMinMs` to `redialMaxMs`, with jitter so that peers do not dial in lockstep. */
 function pauseMs({ context, failures }: Link, isLongest = false): number {
   const { redialMinMs, redialMaxMs } = context.options
   const wholeMs = isLongest ? redialMaxMs : Math.min(redialMaxMs, redialMinMs * 2 ** Math.min(failures, 30))
@@ -185,8 +181,8 @@ function pauseMs({ context, failures }: Link, isLongest = false): number {
 }
 
 /**
- * How long the next dial waits for each message. The peer may be far away, so now and then a dial waits longer, twice
- * as long each time. After a cut such a dial would only delay the next one, so it is rare if the peer was near.
+ * The next dial's per-message timeout. Some dials get an exponentially longer one, in case the peer is distant. That
+ * would delay recovery from a partition, so it is rarer once a round-trip time is known.
  */
 function patienceMs({ context, slow, roundTripMs }: Link): number {
   const { handshakeTimeoutMs, longestHandshakeMs } = context.options
@@ -242,7 +238,7 @@ function stopDialling(link: Link): void {
   link.outgoing = undefined
 }
 
-/** Forgets the open session, but keeps its counters. Ends it first if it has not ended by itself. */
+/** Retires the open session but keeps its counters. `how` closes it first. */
 function retire(link: Link, { session }: Open, how?: 'close' | 'reset'): void {
   link.heardMs = session.heardMs
   if (how !== undefined) endSession(session, how)
