@@ -6,10 +6,13 @@ import { ok, toBase64, toHex } from '../base/index.ts'
 import type { Answer, Fields } from './answer.ts'
 import { storedFields, xmlAnswer } from './answer.ts'
 import type { Ask } from './ask.ts'
-import { placeOf, renewed } from './ask.ts'
+import { renewed } from './ask.ts'
 import { changeObject } from './changing.ts'
+import type { ChecksumName } from './checksum-names.ts'
 import { checksumFields, CHECKSUMS, PREFIX, TYPE } from './checksum-names.ts'
 import { judgeRead } from './conditions.ts'
+import type { CopySource } from './copy-source.ts'
+import { parseCopySource } from './copy-source.ts'
 import type { Digests } from './digests.ts'
 import type { FoundObject } from './found-object.ts'
 import { contentOf, findObject } from './found-object.ts'
@@ -18,6 +21,7 @@ import type { Problem } from './problem.ts'
 import { problem } from './problem.ts'
 import type { Context, Operation } from './service-types.ts'
 import { isoDate } from './times.ts'
+import { checksumElements, declaredIn } from './uploads/checksums.ts'
 import { newVersionFields } from './versions/names.ts'
 import type { Change, Written } from './writing.ts'
 import { CHANGED, invocationOf, isOwn } from './writing.ts'
@@ -36,17 +40,24 @@ export function readSource(
   ask: Ask,
   done: (source: Result<Source, Problem>) => void,
 ): void {
-  const [, path = '', version] = /^([^?]*)(?:\?versionId=(.*))?$/.exec(ask.fields.get('x-amz-copy-source') ?? '') ?? []
-  const place = placeOf(path.startsWith('/') ? path : `/${path}`)
-  if (!place.ok) return done(place)
-  const from = { ...ask, ...place.value, right: 'read' } as const
-  return findObject({ store }, from, { version: version || undefined, withBytes: true }, (found) => {
-    if (!found.ok) return done(found.error.code === 'NoSuchKey' ? NO_SOURCE : found)
-    const judged = judgeRead(ask, found.value.head, 'x-amz-copy-source-')
-    if (!judged.ok || judged.value === 'not changed')
-      return done(problem('PreconditionFailed', 'The source of the copy does not meet the conditions.'))
-    return done(ok({ ...found.value, from, isNamed: version !== undefined && version !== '' }))
-  })
+  const named = parseCopySource(ask.fields.get('x-amz-copy-source') ?? '')
+  if (!named.ok) return done(named)
+  const { version } = named.value
+  const find = ([place, ...others]: CopySource['places']): void => {
+    if (place === undefined) return done(NO_SOURCE)
+    const from = { ...ask, ...place, right: 'read' } as const
+    return findObject({ store }, from, { version, withBytes: true }, (found) => {
+      if (!found.ok) {
+        const { code } = found.error
+        return code === 'NoSuchKey' || (code === 'NoSuchVersion' && others.length > 0) ? find(others) : done(found)
+      }
+      const judged = judgeRead(ask, found.value.head, 'x-amz-copy-source-')
+      if (!judged.ok || judged.value === 'not changed')
+        return done(problem('PreconditionFailed', 'The source of the copy does not meet the conditions.'))
+      return done(ok({ ...found.value, from, isNamed: version !== undefined }))
+    })
+  }
+  return find(named.value.places)
 }
 
 const NO_SOURCE = problem('NoSuchKey', 'The source of the copy does not exist.')
@@ -59,17 +70,25 @@ export const copyObject: Operation = (context, ask, reply) =>
   readSource(context, ask, (source) => {
     if (!source.ok) return reply(source)
     const { from, head: old, seen, bytes, version, isNamed } = source.value
-    const replaces = ask.fields.get('x-amz-metadata-directive')?.toUpperCase() === 'REPLACE'
+    const directive = ask.fields.get('x-amz-metadata-directive')?.toUpperCase() || 'COPY'
+    if (directive !== 'COPY' && directive !== 'REPLACE')
+      return reply(problem('InvalidArgument', 'x-amz-metadata-directive must be COPY or REPLACE.'))
+    const replaces = directive === 'REPLACE'
+    const declared = declaredIn(ask)
+    if (!declared.ok) return reply(declared)
+    const algorithm = CHECKSUMS.find((name) => name === declared.value.algorithm)
     const isSelf = from.bucket === ask.bucket && from.key === ask.key
     // People put an old version back by copying it onto the object.
-    if (isSelf && !replaces && !isNamed)
-      return reply(problem('InvalidRequest', 'A copy of an object onto itself must replace its metadata.'))
+    if (isSelf && !replaces && !isNamed && algorithm === undefined)
+      return reply(problem('InvalidRequest', 'A copy of an object onto itself must replace its metadata or checksum.'))
     const own = storedFields(ask)
     if (own === undefined) return reply(problem('MetadataTooLarge', 'The metadata of an object has at most 8 KiB.'))
     const metadata = replaces ? own : old.fields.filter(({ name }) => !name.startsWith(PREFIX))
     // Two versions never share their content, because each is deleted by itself.
-    const keepsContent = isSelf && version === undefined
-    const copying = keepsContent ? describedAs(old) : describing(context.digests, old)
+    const keepsContent = isSelf && version === undefined && algorithm === undefined
+    const copying = keepsContent ? describedAs(old) : describing(context.digests, old, algorithm)
+    // A copy of the current version onto itself is atomic: it must not undo a concurrent write or deletion.
+    const basis = isSelf && old.replacedMs === 0 ? { basis: seen } : {}
     const finish = (copied: Result<Partial<Change>, Problem>): void => {
       if (!copied.ok) return reply(copied)
       const { etag, checksums } = copying.end()
@@ -80,6 +99,7 @@ export const copyObject: Operation = (context, ask, reply) =>
         ...xmlAnswer('CopyObjectResult', [
           ['LastModified', isoDate(written.modifiedMs ?? modifiedMs)],
           ['ETag', `"${etag}"`],
+          ...checksumElements(checksumFields(checksums)),
         ]),
         fields: [
           ...sourceFields(source.value),
@@ -89,15 +109,17 @@ export const copyObject: Operation = (context, ask, reply) =>
       })
       // A large content may have taken long.
       const now = renewed(context, ask)
-      return changeObject(context, { ask: now, head, isDone: isOwn(head), ...copied.value }, (done) => {
+      return changeObject(context, { ask: now, head, isDone: isOwn(head), ...basis, ...copied.value }, (done) => {
         // Once its client has gone, a copy must not replace what others have written since then.
         if (done === CHANGED && ask.isGone?.() !== true) copyObject(context, now, reply)
         else reply(done.ok ? ok(answerFor(done.value)) : done)
       })
     }
-    // Onto itself only the head is written, and only if nobody has written another content since it was read.
-    if (keepsContent) return finish(ok({ basis: seen }))
-    if (seen.blobs.length === 0) return finish(ok({ content: { bytes } }))
+    if (keepsContent) return finish(ok({}))
+    if (seen.blobs.length === 0) {
+      copying.update(bytes)
+      return finish(ok({ content: { bytes } }))
+    }
     return copyContent(
       context,
       contentOf(context, source.value),
@@ -116,25 +138,28 @@ const describedAs = ({ etag, fields }: ObjectHead): CopyHasher => ({
 })
 
 /**
- * An object that came in parts has an ETag, and perhaps a checksum, that were made of those of its parts. Its copy has
- * one part, so both are made anew.
+ * The ETag and a composite checksum of a multipart object derive from its parts. Its copy has one part, so both are
+ * computed again. A requested `algorithm` replaces the checksums of the source.
  */
-function describing(digests: Digests, head: ObjectHead): CopyHasher {
-  if (!head.etag.includes('-')) return describedAs(head)
-  const md5 = digests.md5()
+function describing(digests: Digests, head: ObjectHead, algorithm: ChecksumName | undefined): CopyHasher {
+  const md5 = head.etag.includes('-') ? digests.md5() : undefined
+  if (md5 === undefined && algorithm === undefined) return describedAs(head)
   const known = checksumFields(head.fields)
-  const isWhole = known.every(({ name, value }) => name !== TYPE || value !== 'COMPOSITE')
-  const anew = CHECKSUMS.filter((name) => !isWhole && known.some((one) => one.name === PREFIX + name)).map((name) => ({
+  const isComposite = known.some(({ name, value }) => name === TYPE && value === 'COMPOSITE')
+  const inherited = CHECKSUMS.filter((name) => isComposite && known.some((one) => one.name === PREFIX + name))
+  const computed = (algorithm === undefined ? inherited : [algorithm]).map((name) => ({
     name: PREFIX + name,
     hasher: digests[name](),
   }))
   return {
     update(bytes) {
-      for (const hasher of [md5, ...anew.map((one) => one.hasher)]) hasher.update(bytes)
+      md5?.update(bytes)
+      for (const { hasher } of computed) hasher.update(bytes)
     },
     end: () => ({
-      etag: toHex(md5.digest()),
-      checksums: isWhole ? known : anew.map(({ name, hasher }) => ({ name, value: toBase64(hasher.digest()) })),
+      etag: md5 === undefined ? head.etag : toHex(md5.digest()),
+      checksums:
+        computed.length === 0 ? known : computed.map(({ name, hasher }) => ({ name, value: toBase64(hasher.digest()) })),
     }),
   }
 }

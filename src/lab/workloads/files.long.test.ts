@@ -28,6 +28,11 @@ test('one copy is enough for what is uploaded while there is only one server', a
   }
 })
 
+test('a copy onto itself does not bring back an object that is deleted beside it', async () => {
+  const { problems } = await runScenario(FILES, FILES.draw(33_000_001), { yieldMacrotask })
+  assert.deepEqual(problems, [])
+})
+
 test('clocks that are half an hour apart keep nobody from judging old versions', async () => {
   const { problems } = await runScenario(FILES, FILES.draw(933_030_001), { yieldMacrotask })
   assert.deepEqual(problems, [])

@@ -18,7 +18,7 @@ export type NameState = {
   readonly oldNull: string
   /** The blobs of the null version. */
   readonly nullBlobs: readonly StoredBlob[]
-  /** When each record of the name was written. */
+  /** When each record of the name was written. The first is the head of the current object. */
   readonly revisions: readonly number[]
 }
 

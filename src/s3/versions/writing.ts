@@ -55,7 +55,8 @@ function judge(context: Context, change: Change, state: NameState, done: Done<Wr
   // The write may have waited for others, and the client may have written something newer elsewhere.
   if (ask.isGone?.() === true) return done(CHANGED)
   // The content that the object keeps belongs to the version before. So the caller begins again, and copies it.
-  if (basis !== undefined) return done(CHANGED)
+  if (basis !== undefined && change.content === undefined) return done(CHANGED)
+  if (basis !== undefined && basis.modRevision !== state.revisions[0]) return done(CHANGED)
   const object = current?.isMarker === true ? undefined : current
   const isOwn =
     head === undefined
