@@ -73,6 +73,10 @@ export function bucket(parsed: Parsed, output: Output): Promise<number> {
   const [form, name, place = '', right = ''] = formOf('bucket', BUCKET_FORMS, parsed)
   const isDeep = parsed.flag('recursive')
   if (isDeep && form !== 'ls' && form !== 'rm') usage('--recursive can only be used with skein bucket ls and rm')
+  // An ignored --dry-run or --since would make `rm` delete what the operator meant to keep.
+  const misplaced = ['dry-run', 'expired', 'since'].find((one) => parsed.flag(one) || parsed.text(one) !== undefined)
+  if (misplaced !== undefined && !['undelete', 'list', 'ls', 'users'].includes(form))
+    usage(`--${misplaced} can only be used with skein bucket undelete`)
   return withClient(parsed, async (client, session) => {
     if (form === 'list') await listBuckets(client, output)
     else if (form === 'copy') return copyTo(client, session, { folder: name, place }, output)

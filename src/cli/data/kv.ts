@@ -144,6 +144,7 @@ export async function txn(client: Client, parsed: Parsed, output: Output): Promi
 export function rangeOf(command: string, parsed: Parsed): { key: Uint8Array; rangeEnd: Uint8Array } {
   const [key, end, ...rest] = parsed.positionals
   if (key === undefined || rest.length > 0) usage(`usage: ${commandName()} ${command} KEY [END]`)
+  if (command === 'del') checkDeletion(parsed)
   const prefix = parsed.flag('prefix')
   const fromKey = parsed.flag('from-key')
   if ([prefix, fromKey, end !== undefined].filter(Boolean).length > 1) {
@@ -154,6 +155,16 @@ export function rangeOf(command: string, parsed: Parsed): { key: Uint8Array; ran
   if (prefix) return { key: bytes.length === 0 ? ZERO : bytes, rangeEnd: prefixEnd(bytes) }
   if (fromKey) return { key: bytes.length === 0 ? ZERO : bytes, rangeEnd: ZERO }
   return { key: bytes, rangeEnd: end === undefined ? EMPTY : keyOf(end, parsed) }
+}
+
+/** Rejects typing errors that would make `del` delete other keys than were meant. */
+function checkDeletion(parsed: Parsed): void {
+  const { positionals, literals } = parsed
+  // `del --from_key a` would delete the range from "--from_key" to "a".
+  const misspelt = positionals.slice(0, positionals.length - literals).find((word) => /^(?:--|[–—])\p{L}/u.test(word))
+  if (positionals.length > 1 && misspelt !== undefined)
+    usage(`skein del has no option ${misspelt}; write -- before a KEY or END that looks like one`)
+  if (parsed.text('space') === '') usage('--space must not be empty; for the space default, write: --space default')
 }
 
 export function keyOf(word: string, parsed: Parsed): Uint8Array {

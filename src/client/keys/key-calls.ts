@@ -19,6 +19,7 @@ import { DO_PATH } from '../../wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
 import type { Call } from '../calls/calls.ts'
 import { leaseId } from '../lease.ts'
+import { checkDeletedRange } from './deleted-range.ts'
 import { writeMany } from './many.ts'
 import { createHistory } from './history.ts'
 import { createScan } from './scan.ts'
@@ -37,6 +38,7 @@ export function createKeyCalls(call: Call, leases: KeyLeases, clientOf: () => Ke
     return call(rpc, request.serializable === true ? { ...options, trustClocks: false } : options)
   }
   const deleteRange: KeyCalls['deleteRange'] = async (request, options) => {
+    checkDeletedRange(request, ['key', 'rangeEnd', 'prefix'])
     const message = encodeDeleteRangeRequest({ prevKv: request.prevKv ?? false, ...keysOf(request) })
     const rpc = { path: '/etcdserverpb.KV/DeleteRange', message, writes: true, decode: decodeDeleteRangeResponse }
     return written(await call(rpc, options))

@@ -5,6 +5,7 @@ import { RANGE_DEFAULTS } from '../../messages/index.ts'
 import type { Bytes, Interval } from '../bytes.ts'
 import type { Codec } from '../codec.ts'
 import { encodeValue } from '../codec.ts'
+import { deletedInterval } from './deleted-range.ts'
 import type { Entry } from './entry.ts'
 import { entryOf } from './entry.ts'
 import type { LeaseName } from '../lease.ts'
@@ -95,7 +96,7 @@ export function createOperations<T>(codec: Codec<T>, naming: Naming): Operations
       },
     }),
     delete: (key, options) => deletion({ key: naming.keyOf(key), rangeEnd: EMPTY }, options),
-    deleteRange: (range, options) => deletion(naming.intervalOf(range), options),
+    deleteRange: (range, options) => deletion(deletedInterval(naming.intervalOf, range), options),
   }
 }
 

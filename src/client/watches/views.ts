@@ -11,6 +11,7 @@ import type { Around } from './follow.ts'
 import { followKey, followRange } from './follow.ts'
 import { getMany } from '../keys/many.ts'
 import type { Naming, ViewRange } from '../keys/operations.ts'
+import { deletedInterval } from '../keys/deleted-range.ts'
 import { createOperations, putRequest } from '../keys/operations.ts'
 import type { KeyCalls } from '../keys/key-types.ts'
 import { createScan } from '../keys/scan.ts'
@@ -78,7 +79,7 @@ export function createFolderView<T>({ client, pause, warn }: BehindFolders, of: 
       return (await client.deleteRange({ key: keyOf(key) }, options)).deleted > 0
     },
     async deleteRange(range, options) {
-      return (await client.deleteRange(intervalOf(range), options)).deleted
+      return (await client.deleteRange(deletedInterval(intervalOf, range), options)).deleted
     },
     async update(key, change, options) {
       const attempts = options?.attempts ?? UPDATE_ATTEMPTS
