@@ -2,6 +2,7 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { BucketUser, BucketVersions, FilesCheck } from '../src/client/index.ts'
+import { describeRule } from '../src/client/index.ts'
 import { Action } from './action.tsx'
 import { HOME } from './cluster.ts'
 import { Command } from './command.tsx'
@@ -9,7 +10,7 @@ import { Many } from './many.tsx'
 import { spell } from './names.ts'
 import { usePage } from './page.tsx'
 import { useAnswers } from './poll.ts'
-import { count, size } from './units.ts'
+import { count, size, utcDay } from './units.ts'
 
 type About = { readonly users: readonly BucketUser[]; readonly versions: BucketVersions }
 
@@ -41,6 +42,9 @@ export function AboutBucket({ bucket }: { readonly bucket: string }): JSX.Elemen
       <h2>About this bucket</h2>
       <p>{usersIn(value.users)}</p>
       <p>{versionsIn(value.versions)}</p>
+      {value.versions.rules?.map((rule) => (
+        <p key={rule.id}>{spell(describeRule(rule, utcDay))}</p>
+      ))}
       <p class="actions">
         <Action run={check}>Look for damaged files</Action>
       </p>
@@ -57,9 +61,10 @@ function usersIn(users: readonly BucketUser[]): string {
   return `${each.join(', ')}.`
 }
 
-function versionsIn({ state, days }: BucketVersions): string {
+function versionsIn({ state, days, rules }: BucketVersions): string {
   if (state === 'never') return 'What is replaced or deleted is gone.'
-  const end = days === undefined ? '' : ` for ${count(days, 'day')}`
+  const unless = rules?.some(({ noncurrentDays }) => noncurrentDays > 0) ? ', unless a rule below applies earlier' : ''
+  const end = (days === undefined ? '' : ` for ${count(days, 'day')}`) + unless
   return state === 'on' ? `What is replaced or deleted is kept${end}.` : `Old versions from before are kept${end}.`
 }
 

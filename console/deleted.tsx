@@ -2,6 +2,8 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { utf8 } from '../src/base/index.ts'
+import type { Expiration } from '../src/client/index.ts'
+import { describeExpirations } from '../src/client/index.ts'
 import { Action } from './action.tsx'
 import { HOME } from './cluster.ts'
 import { Command } from './command.tsx'
@@ -9,7 +11,7 @@ import type { FolderPlace } from './listing.ts'
 import { Many } from './many.tsx'
 import { spell } from './names.ts'
 import { usePage } from './page.tsx'
-import { count } from './units.ts'
+import { count, utcDay } from './units.ts'
 
 const HOUR_MS = 3_600_000
 const SPANS = [
@@ -30,14 +32,21 @@ export function Deleted({ bucket, folder, onBack }: FolderPlace & { readonly onB
   }
   const putBack = async (prefix: string, { span }: Found): Promise<void> => {
     const { buckets } = cluster.client(HOME)
-    const keys = await buckets.undelete(bucket, span.ms, { prefix, dryRun: true })
+    const expirations: Expiration[] = []
+    const onExpiration = (one: Expiration): void => void expirations.push(one)
+    const keys = await buckets.undelete(bucket, span.ms, { prefix, dryRun: true, onExpiration })
     const question = {
       title: `Put back ${count(keys.length, 'file')}?`,
       action: 'Put back',
-      detail: <Names of={keys} />,
+      detail: (
+        <>
+          <Names of={keys} />
+          {expirations.length > 0 && <Names of={describeExpirations(expirations, utcDay)} />}
+        </>
+      ),
     }
     // The names of other files may begin with the whole name of this one.
-    if (keys.join() !== prefix && !(await ask(question))) return
+    if ((keys.join() !== prefix || expirations.length > 0) && !(await ask(question))) return
     await buckets.undelete(bucket, span.ms, { prefix })
     await find(span)
     onBack()

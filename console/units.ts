@@ -31,3 +31,5 @@ export function perSecond(value: number): string {
   const short = value < 0.095 ? value.toPrecision(1) : value.toFixed(1)
   return `${value < 9.95 ? Number(short) : Math.round(value).toLocaleString('en-US')}\u00a0/s`
 }
+
+export const utcDay = (ms: number): string => new Date(ms).toISOString().slice(0, 10)

@@ -3,7 +3,16 @@
  * with the AWS SDK and other programs for S3.
  */
 import { EMPTY, failure, SkeinError, text, utf8 } from '../base/index.ts'
-import type { BucketCounts, FilesEntry, FilesRequest, FilesServer, KeepRequest } from '../wire/index.ts'
+import type {
+  BucketCounts,
+  Expiration,
+  FilesEntry,
+  FilesRequest,
+  FilesServer,
+  KeepRequest,
+  RuleFlaw,
+  RuleSummary,
+} from '../wire/index.ts'
 import {
   decodeAddressResponse,
   decodeCheckFilesResponse,
@@ -78,8 +87,12 @@ export type FilesCheckOptions = CallOptions & {
 export type BucketVersions = {
   /** With `off` a bucket still has the versions from before. */
   readonly state: 'never' | 'on' | 'off'
-  /** After how many days they end. Left out if `keepVersions` has set no rule, or somebody has removed it. */
+  /** After how many days the earliest lifecycle rule for the whole bucket expires them. Left out if there is none. */
   readonly days?: number
+  /** The enabled lifecycle rules that expire objects or versions, besides that of `keepVersions`. Left out if there are none. */
+  readonly rules?: readonly RuleSummary[]
+  /** Rules that an older version has stored and that do not do what they say. Left out if there are none. */
+  readonly flaws?: readonly RuleFlaw[]
 }
 
 export type UndeleteOptions = CallOptions & {
@@ -89,6 +102,8 @@ export type UndeleteOptions = CallOptions & {
   readonly dryRun?: boolean
   /** Also files that a rule of the bucket has deleted. */
   readonly expired?: boolean
+  /** Called for each object that comes back and that a lifecycle rule will expire. */
+  readonly onExpiration?: (expiration: Expiration) => void
 }
 
 /** A file, or a folder whose name ends with a slash. */
@@ -209,15 +224,20 @@ async function keep(call: Call, request: KeepRequest, options: CallOptions | und
     throw new SkeinError(failure('invalid-request', `versions are kept for whole days, not ${request.days}`))
   const message = encodeKeepRequest(request)
   const rpc = { path: FILES_PATHS.keep, message, writes: request.act !== 'show', decode: decodeKeepResponse }
-  const { state, days } = await call(rpc, options)
-  return { state: state === 'on' || state === 'off' ? state : 'never', ...(days > 0 && { days }) }
+  const { state, days, rules, flaws } = await call(rpc, options)
+  return {
+    state: state === 'on' || state === 'off' ? state : 'never',
+    ...(days > 0 && { days }),
+    ...(rules.length > 0 && { rules }),
+    ...(flaws.length > 0 && { flaws }),
+  }
 }
 
 async function undelete(
   call: Call,
   bucket: string,
   withinMs: number,
-  { prefix = '', dryRun = false, expired = false, ...options }: UndeleteOptions,
+  { prefix = '', dryRun = false, expired = false, onExpiration, ...options }: UndeleteOptions,
 ): Promise<readonly string[]> {
   if (!(withinMs >= 0 && withinMs <= Number.MAX_SAFE_INTEGER))
     throw new SkeinError(failure('invalid-request', `files come back from a number of milliseconds, not ${withinMs}`))
@@ -239,6 +259,7 @@ async function undelete(
     }
     const answer = await call(rpc, options)
     keys.push(...answer.keys.map(text))
+    for (const expiration of answer.expirations) onExpiration?.(expiration)
     if (answer.next.length === 0) return keys
     after = answer.next
   }

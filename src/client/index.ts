@@ -69,6 +69,8 @@ export type {
   ListedFileInfo,
   LostFileInfo,
 } from './files.ts'
+export { describeExpirations, describeRule } from './retention-text.ts'
+export type { Expiration } from '../wire/index.ts'
 export type { SavingCalls } from './saving.ts'
 export { connectSaving } from './saving.ts'
 export type { SpaceCopyInfo, SpaceInfo } from './spaces.ts'

@@ -205,7 +205,7 @@ const BUCKETS: Table<Client['buckets']> = {
   disallow: [2, CALL],
   versions: [1, CALL],
   keepVersions: [2, CALL],
-  undelete: [2, { ...CALL, prefix: true, dryRun: true, expired: true }],
+  undelete: [2, { ...CALL, prefix: true, dryRun: true, expired: true, onExpiration: true }],
   files: [1, { ...CALL, prefix: true, after: true, limit: true }],
   size: [1, { ...CALL, prefix: true, quick: true }],
   address: [3, CALL],

@@ -168,7 +168,9 @@ test('a request that is wrong is refused by its code, changes nothing, and keeps
     [
       'PUT /photos?versioning',
       '501 NotImplemented',
-      switching('Enabled</Status><MfaDelete>Enabled</MfaDelete><Status>'),
+      {
+        body: '<VersioningConfiguration><Status>Enabled</Status><MfaDelete>Enabled</MfaDelete></VersioningConfiguration>',
+      },
     ],
     ['GET /photos?tagging', '404 NoSuchTagSet'],
     ['GET /photos?lifecycle', '404 NoSuchLifecycleConfiguration'],

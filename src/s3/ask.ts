@@ -87,6 +87,8 @@ export function askOf(
   const fields = new Map(request.fields)
   for (const [name, value] of target.parameters) {
     const own = latin1(name)
+    if (request.method === 'DELETE' && (parameters.get(own) ?? text(value)) !== text(value))
+      return problem('InvalidArgument', `The parameter ${own} has two different values.`)
     // These parameters become header fields of the answer.
     const isField = own.startsWith('response-')
     if (isField && /[^\t -~\u0080-\u00ff]/.test(latin1(value))) return BAD_FIELD

@@ -19,7 +19,10 @@ const SOURCE = /^(?:\/|%2[Ff])*([^/?%]+)(\/|%2[Ff])([^?]+)(?:\?versionId=([^&]*)
 export function parseCopySource(header: string): Result<CopySource, Problem> {
   const [, bucket, separator, key = '', version = ''] = SOURCE.exec(header) ?? []
   if (bucket === undefined)
-    return problem('InvalidArgument', 'x-amz-copy-source must be a URL-encoded BUCKET/KEY, with ?versionId=ID or without.')
+    return problem(
+      'InvalidArgument',
+      'x-amz-copy-source must be a URL-encoded BUCKET/KEY, with ?versionId=ID or without.',
+    )
   // AWS decodes a plus sign as a space, which is what Go's and Java's form encoders need. Skein up to 0.4.0 read it
   // literally, so that meaning comes first in the form that those versions accepted.
   const spaced = key.replaceAll('+', ' ')

@@ -159,7 +159,9 @@ function describing(digests: Digests, head: ObjectHead, algorithm: ChecksumName 
     end: () => ({
       etag: md5 === undefined ? head.etag : toHex(md5.digest()),
       checksums:
-        computed.length === 0 ? known : computed.map(({ name, hasher }) => ({ name, value: toBase64(hasher.digest()) })),
+        computed.length === 0
+          ? known
+          : computed.map(({ name, hasher }) => ({ name, value: toBase64(hasher.digest()) })),
     }),
   }
 }

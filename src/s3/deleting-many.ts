@@ -1,19 +1,22 @@
 /** DeleteObjects deletes up to a thousand objects or versions with one request, in several transactions. */
 import type { Done, Result } from '../base/index.ts'
-import { latin1, ok, utf8 } from '../base/index.ts'
+import { err, latin1, ok, utf8 } from '../base/index.ts'
 import type { RangeResponse, RequestOp } from '../messages/index.ts'
 import { xmlAnswer } from './answer.ts'
 import type { Ask } from './ask.ts'
-import { deleteOne } from './deleting.ts'
+import { isConditional } from './conditions.ts'
+import { deleteOne, EMPTY_VERSION } from './deleting.ts'
 import { guardCompares, guardRanges, judgeGuards, keepingOf, blobListOf } from './guard.ts'
 import type { Problem } from './problem.ts'
 import { problem, STATUS_OF } from './problem.ts'
 import type { BodyOperation, Context } from './service-types.ts'
-import type { Element, Tree } from './xml.ts'
+import type { Shape } from './xml-shape.ts'
+import { shapeProblem } from './xml-shape.ts'
+import type { Tree } from './xml.ts'
 import { NULL_VERSION } from './versions/names.ts'
 import type { Written } from './writing.ts'
 import { asKnown, CHANGED, KEPT, TRIES } from './writing.ts'
-import { readXml } from './xml.ts'
+import { childOf, readXml } from './xml.ts'
 import {
   contentKey,
   encodeBlobList,
@@ -40,6 +43,9 @@ const OPEN_AT_ONCE = 50
  */
 const MOST_LIST_BYTES = 1_048_576
 
+/** Conditions such as `ETag` are rejected: ignoring one would delete an object that the client wants to keep. */
+const SHAPE: Shape = { children: { Delete: ['Object', 'Quiet'], Object: ['Key', 'VersionId'] }, repeated: ['Object'] }
+
 /** An object, or one version of it. */
 type Deletion = { readonly key: string; readonly version: string | undefined }
 
@@ -48,20 +54,17 @@ export const deleteObjects: BodyOperation = (context, ask, content, reply) => {
   if (!asked.ok) return reply(asked)
   const { name, children } = asked.value
   const objects = children.filter((child) => child.name === 'Object')
-  const textIn = ({ children: own }: Element, wanted: string): string | undefined =>
-    own.find((one) => one.name === wanted)?.text
   const deletions = objects.map((one): Deletion => ({
-    key: textIn(one, 'Key') ?? '',
-    version: textIn(one, 'VersionId')?.trim() || undefined,
+    key: childOf(one, 'Key')?.text ?? '',
+    version: childOf(one, 'VersionId')?.text.trim(),
   }))
   if (name !== 'Delete' || deletions.length === 0 || deletions.length > MOST || deletions.some(({ key }) => key === ''))
     return reply(problem('MalformedXML', `The body must be a Delete with 1 to ${MOST} objects and their keys.`))
-  // The request has a condition. Ignoring it would delete an object that the client wants to keep.
-  const more = objects
-    .flatMap((one) => one.children)
-    .find((child) => child.name !== 'Key' && child.name !== 'VersionId')
-  if (more !== undefined)
-    return reply(problem('NotImplemented', `Objects are deleted by key and version, so ${more.name} must be left out.`))
+  const misshapen = shapeProblem(asked.value, SHAPE)
+  if (misshapen !== undefined) return reply(err(misshapen))
+  if (deletions.some(({ version }) => version === '')) return reply(EMPTY_VERSION)
+  if (isConditional(ask) || ask.fields.has('if-unmodified-since'))
+    return reply(problem('NotImplemented', 'DeleteObjects takes no conditions: delete each object with If-Match.'))
   const isQuiet = children.some((child) => child.name === 'Quiet' && child.text.trim() === 'true')
   const answer = (elements: Tree): void =>
     reply(ok(xmlAnswer('DeleteResult', isQuiet ? elements.filter(([kind]) => kind === 'Error') : elements)))

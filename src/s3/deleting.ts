@@ -17,6 +17,10 @@ const CONDITION_ON_VERSION = problem(
   'A deletion can name a version or have a condition, but not both: a version never changes.',
 )
 
+/** An empty id is usually an unset variable. Reading it as no id would delete the current version. */
+export const EMPTY_VERSION: Result<never, Problem> = problem('InvalidArgument', 'A version id must not be empty.')
+const CONDITION_ON_TIME = problem('NotImplemented', 'A deletion takes no If-Unmodified-Since: use If-Match.')
+
 /** Without a version, a bucket that keeps them gets a delete marker. */
 export function deleteOne(
   context: Context,
@@ -24,6 +28,8 @@ export function deleteOne(
   version: string | undefined,
   done: (deleted: Result<Written, Problem>) => void,
 ): void {
+  if (version === '') return done(EMPTY_VERSION)
+  if (ask.fields.has('if-unmodified-since')) return done(CONDITION_ON_TIME)
   if (version === undefined) return changeObject(context, { ask, isDone: () => false }, done)
   if (isConditional(ask)) return done(CONDITION_ON_VERSION)
   return removeVersion(context, ask, { version }, (removed) => {

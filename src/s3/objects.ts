@@ -95,7 +95,7 @@ function answerObject(context: Context, ask: Ask, found: FoundObject, reply: Rep
 }
 
 export const deleteObject: Operation = (context, ask, reply) =>
-  deleteOne(context, ask, versionIn(ask), (done) => {
+  deleteOne(context, ask, ask.parameters.get('versionId'), (done) => {
     if (!done.ok) return reply(done)
     const { version, isMarker } = done.value
     const marked: Fields = isMarker === true ? [['x-amz-delete-marker', 'true']] : []

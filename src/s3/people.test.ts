@@ -155,7 +155,9 @@ test('versions are switched on together with a rule that ends them, and other ru
   const service = Service.withBucket()
   const keep = (act: string, days = 0, bucket = 'photos'): string => {
     const told = service.call(FILES_PATHS.keep, wire.encodeKeepRequest({ bucket, act, days }))
-    return typeof told === 'string' ? told : Object.values(valueOf(wire.decodeKeepResponse(told))).join(' ')
+    if (typeof told === 'string') return told
+    const answer = valueOf(wire.decodeKeepResponse(told))
+    return `${answer.state} ${answer.days}`
   }
   for (const told of [
     keep('on', 0),

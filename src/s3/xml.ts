@@ -1,5 +1,5 @@
 /**
- * Writes and reads the XML of S3's API. It reads only what requests need: elements, text and comments. It ignores the
+ * Writes and reads the XML of S3's API. It reads only what requests need: elements, text, CDATA and comments. It ignores the
  * values of attributes and refuses document types, so a small body can never expand to a large one or refer to other
  * documents. Source: XML 1.0.
  */
@@ -59,6 +59,9 @@ export function xmlOf(root: string, tree: Tree): Uint8Array {
 
 export type Element = { readonly name: string; readonly text: string; readonly children: readonly Element[] }
 
+export const childOf = ({ children }: Element, name: string): Element | undefined =>
+  children.find((one) => one.name === name)
+
 type Open = { readonly name: string; text: string; readonly children: Element[] }
 
 export function readXml(bytes: Uint8Array): Result<Element, Problem> {
@@ -66,18 +69,20 @@ export function readXml(bytes: Uint8Array): Result<Element, Problem> {
   if (text === undefined) return malformed('it is not UTF-8')
   const root: Open = { name: '', text: '', children: [] }
   const open: Open[] = [root]
-  const pieces = /<\?[^>]*\?>|<!--[\s\S]*?-->|<(\/?)([\w.:-]+)[^<>]*?(\/?)>|([^<]+)/y
+  const pieces =
+    /<\?[^>]*\?>|<!--[\s\S]*?-->|<(\/?)([\w.:-]+)(?:\s+[\w.:-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*\s*(\/?)>|([^<]+)|<!\[CDATA\[([\s\S]*?)\]\]>/y
   while (pieces.lastIndex < text.length) {
     const at = pieces.lastIndex
     const piece = pieces.exec(text)
     if (piece === null) return malformed(`there is something unexpected at character ${at}`)
-    const [, closes, name, isEmpty, plain] = piece
+    const [, closes, name, isEmpty, plain, literal] = piece
     const inner = open.at(-1) ?? root
     if (plain !== undefined) {
       const meant = unescaped(plain)
-      if (meant === undefined) return malformed('it has an unknown entity')
+      if (meant === undefined) return malformed('it has an invalid entity')
       inner.text += meant
-    } else if (name === undefined) continue
+    } else if (literal !== undefined) inner.text += literal.replaceAll('\r\n', '\n')
+    else if (name === undefined) continue
     else if (closes === '/') {
       if (inner === root || inner.name !== localName(name)) return malformed(`</${name}> closes nothing`)
       open.pop()
@@ -101,14 +106,16 @@ function localName(name: string): string {
 /** Replaces entities by their characters. Returns undefined if the text has an entity that XML does not define. */
 function unescaped(text: string): string | undefined {
   let isKnown = true
-  const meant = text.replaceAll('\r\n', '\n').replaceAll(/&([^;&]{0,10});?/g, (_, name: string) => {
+  const meant = text.replaceAll('\r\n', '\n').replaceAll(/&([^;&]{0,10});?/g, (whole, name: string) => {
     const [, hex, decimal] = /^#(?:x([0-9a-f]{1,6})|(\d{1,7}))$/i.exec(name) ?? []
     const code = hex === undefined ? Number(decimal ?? 'none') : Number.parseInt(hex, 16)
-    const character = ENTITIES[name] ?? (code <= 0x10ffff ? String.fromCodePoint(code) : undefined)
-    isKnown &&= character !== undefined
+    const numbered = code <= 0x10ffff ? String.fromCodePoint(code) : undefined
+    const character = Object.hasOwn(ENTITIES, name) ? ENTITIES[name] : numbered
+    isKnown &&= character !== undefined && whole.endsWith(';')
     return character ?? ''
   })
-  return isKnown ? meant : undefined
+  // UTF-8 would turn a lone surrogate into U+FFFD, which names another object.
+  return isKnown && !/\p{Surrogate}/u.test(meant) ? meant : undefined
 }
 
 function malformed(why: string): Result<never, Problem> {

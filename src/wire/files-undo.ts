@@ -16,9 +16,54 @@ export type KeepRequest = {
 export type KeepResponse = {
   /** `never`, `on` or `off`. */
   readonly state: string
-  /** 0 if no rule of this call ends them. */
+  /** After how many days the earliest rule for the whole bucket expires them. 0 if there is none. */
   readonly days: number
+  /** The enabled lifecycle rules that expire objects or versions, except that of this call if `days` says it all. */
+  readonly rules: readonly RuleSummary[]
+  readonly flaws: readonly RuleFlaw[]
 }
+
+/** What a lifecycle rule expires. A number is 0 if the rule does not have it. */
+export type RuleSummary = {
+  readonly id: string
+  readonly prefix: string
+  readonly hasSizeFilter: boolean
+  /** Current objects expire at this age, or from this date on. */
+  readonly days: number
+  readonly dateMs: number
+  /** Noncurrent versions expire after this many days, except for the newest `newerNoncurrentVersions`. */
+  readonly noncurrentDays: number
+  readonly newerNoncurrentVersions: number
+}
+
+/** A lifecycle rule that an older version has stored and that does not do what it says. */
+export type RuleFlaw = { readonly id: string; readonly flaw: string }
+
+const RULE_SUMMARY: MessageCodec<RuleSummary> = message<RuleSummary>(
+  'RuleSummary',
+  () => ({
+    id: '',
+    prefix: '',
+    hasSizeFilter: false,
+    days: 0,
+    dateMs: 0,
+    noncurrentDays: 0,
+    newerNoncurrentVersions: 0,
+  }),
+  {
+    id: stringField(1),
+    prefix: stringField(2),
+    hasSizeFilter: boolField(3),
+    days: uint64Field(4),
+    dateMs: uint64Field(5),
+    noncurrentDays: uint64Field(6),
+    newerNoncurrentVersions: uint64Field(7),
+  },
+)
+const RULE_FLAW: MessageCodec<RuleFlaw> = message<RuleFlaw>('RuleFlaw', () => ({ id: '', flaw: '' }), {
+  id: stringField(1),
+  flaw: stringField(2),
+})
 
 const KEEP_REQUEST: MessageCodec<KeepRequest> = message<KeepRequest>(
   'KeepRequest',
@@ -27,10 +72,12 @@ const KEEP_REQUEST: MessageCodec<KeepRequest> = message<KeepRequest>(
 )
 const KEEP_RESPONSE: MessageCodec<KeepResponse> = message<KeepResponse>(
   'KeepResponse',
-  () => ({ state: '', days: 0 }),
+  () => ({ state: '', days: 0, rules: [], flaws: [] }),
   {
     state: stringField(1),
     days: uint64Field(2),
+    rules: repeatedField(3, RULE_SUMMARY),
+    flaws: repeatedField(4, RULE_FLAW),
   },
 )
 
@@ -51,7 +98,28 @@ export type UndeleteRequest = {
   readonly after: Uint8Array
 }
 /** `next` is not empty if there may be more. */
-export type UndeleteResponse = { readonly keys: readonly Uint8Array[]; readonly next: Uint8Array }
+export type UndeleteResponse = {
+  readonly keys: readonly Uint8Array[]
+  readonly next: Uint8Array
+  /** For each of `keys` that a lifecycle rule covers. */
+  readonly expirations: readonly Expiration[]
+}
+
+/** When a lifecycle rule expires an object that was put back. */
+export type Expiration = {
+  readonly key: string
+  /** The id of the rule. */
+  readonly rule: string
+  readonly atMs: number
+  /** The object is already old enough, so the next daily pass expires it, at `atMs` or before. */
+  readonly isDue: boolean
+}
+
+const EXPIRATION: MessageCodec<Expiration> = message<Expiration>(
+  'Expiration',
+  () => ({ key: '', rule: '', atMs: 0, isDue: false }),
+  { key: stringField(1), rule: stringField(2), atMs: uint64Field(3), isDue: boolField(4) },
+)
 
 const UNDELETE_REQUEST: MessageCodec<UndeleteRequest> = message<UndeleteRequest>(
   'UndeleteRequest',
@@ -74,8 +142,8 @@ const UNDELETE_REQUEST: MessageCodec<UndeleteRequest> = message<UndeleteRequest>
 )
 const UNDELETE_RESPONSE: MessageCodec<UndeleteResponse> = message<UndeleteResponse>(
   'UndeleteResponse',
-  () => ({ keys: [], next: new Uint8Array(0) }),
-  { keys: repeatedField(1, BYTES), next: bytesField(2) },
+  () => ({ keys: [], next: new Uint8Array(0), expirations: [] }),
+  { keys: repeatedField(1, BYTES), next: bytesField(2), expirations: repeatedField(3, EXPIRATION) },
 )
 
 export const decodeUndeleteRequest: MessageCodec<UndeleteRequest>['decode'] = UNDELETE_REQUEST.decode

@@ -18,8 +18,8 @@ export const FILES_COMMANDS: readonly Command[] = [
       'A bucket can only be deleted when it is empty.',
       'open ends the wait for a restore that was interrupted, if it cannot be repeated. Only the files that have come back are in the bucket.',
       'In a cluster with users, root says who else may read or write a bucket.',
-      'versions photos 30d keeps what is replaced or deleted for 30 days. off keeps nothing new, and NAME alone tells how it is.',
-      'undelete puts back the files that were deleted since then. A file that somebody has written again stays as it is.',
+      'versions photos 30d keeps what is replaced or deleted for 30 days, unless another lifecycle rule expires it earlier. off keeps nothing new. NAME alone shows the state and the rules.',
+      'undelete puts back the files that were deleted since then. A file that somebody has written again stays as it is. An object keeps its age, so undelete says when a lifecycle rule will expire it.',
       'check says whether every file has all its copies, and names those that are damaged or lost. It exits with 0 if every file has them, and with 1 if not. With --without it says which files would be lost if these servers were, and exits with 1 if there are any.',
     ],
     examples: [

@@ -32,6 +32,7 @@ import type { Finding, KnownPast, Live } from '../../health/index.ts'
 import { diskSpaceOf } from '../../world/node/index.ts'
 import { examineFileSystem, examineSpace } from './doctor-disk.ts'
 import { examineLog, isTold } from './doctor-history.ts'
+import { examineLifecycle } from './doctor-lifecycle.ts'
 import type { ServerLog } from './doctor-logs.ts'
 import { isDirectory, readLogs } from './doctor-logs.ts'
 import { EXIT, usage } from '../exit.ts'
@@ -140,8 +141,13 @@ async function examineSpacesOf(
   // Other findings say then what is wrong.
   if (endpoints.length === 0 || standing.leader === undefined) return []
   try {
-    const spaces = await connect({ ...options, endpoints }).spaces.list({ timeoutMs: SCRAPE_MS })
-    return [...examineSpaces(spaces, commands), ...examineLeaving(standing.asked, spaces, commands)]
+    const client = connect({ ...options, endpoints })
+    const spaces = await client.spaces.list({ timeoutMs: SCRAPE_MS })
+    return [
+      ...examineSpaces(spaces, commands),
+      ...examineLeaving(standing.asked, spaces, commands),
+      ...(await examineLifecycle(client)),
+    ]
   } catch (error) {
     // etcd has no spaces.
     if (error instanceof SkeinError && error.code === 'unimplemented') return []

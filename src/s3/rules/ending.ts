@@ -15,7 +15,7 @@ import { uploadPrefix } from '../uploads/records.ts'
 import { countsKey, encodeCounts } from './counts.ts'
 import { dayKey, DAYS, RULES } from './keys.ts'
 import type { Moment, Rule } from './rules.ts'
-import { endMs, storedRules } from './rules.ts'
+import { abortDaysOf, endMs, storedRules } from './rules.ts'
 import { walkBucket } from './walk.ts'
 
 const PATIENCE_MS = 15_000
@@ -80,10 +80,10 @@ export function applyRules({ world: { clock }, tasks, context, leads }: RulesCon
     done: Done<void, Problem>,
   ): void => {
     if (rule === undefined) return done(ok())
-    const { uploadDays, isOn, prefix } = rule
-    if (uploadDays === undefined || !isOn) return endUploadsBy(bucket, others, moment, done)
+    const uploadDays = abortDaysOf(rule)
+    if (uploadDays === undefined) return endUploadsBy(bucket, others, moment, done)
     const which = {
-      prefix: uploadPrefix(bucket) + prefix,
+      prefix: uploadPrefix(bucket) + rule.prefix,
       isOver: ({ createdMs, etag }: { readonly createdMs: number; readonly etag: string }) =>
         etag === '' && moment.nowMs >= endMs(createdMs, uploadDays, dayMs),
       untilMs: () => clock.monotonicMs() + PATIENCE_MS,

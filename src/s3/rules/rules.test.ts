@@ -1,9 +1,18 @@
 /** Which rules a bucket takes, and what they end as days go by. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { utf8 } from '../../base/index.ts'
 import { encodeObjectHead, headKey } from '../../files/index.ts'
 import { createTasks } from '../../tasks/index.ts'
-import { type Sent, Service, switching, textsIn } from '../service.testkit.ts'
+import {
+  decodeKeepResponse,
+  decodeUndeleteResponse,
+  encodeKeepRequest,
+  encodeUndeleteRequest,
+  FILES_PATHS,
+  type KeepResponse,
+} from '../../wire/index.ts'
+import { type Sent, Service, switching, textsIn, valueOf } from '../service.testkit.ts'
 import { DAY_MS } from '../surroundings.testkit.ts'
 import { endOldUploads } from '../uploads/ending.ts'
 import { encodeUpload, uploadKey } from '../uploads/records.ts'
@@ -47,6 +56,20 @@ test('rules that could end something else than was meant are refused, and others
         rules(one),
       ),
       rules(tag('Expiration', tag('Days', 1) + tag('Date', '2030-01-01'))),
+      ...[
+        tag('Filter', 'tmp/'),
+        tag('Filter', tag('And', 'tmp/')),
+        tag('Prefix', tag('Value', 'tmp/')),
+        tag('Prefix', '') + tag('Prefix', 'tmp/'),
+        tag('Filter', '') + tag('Filter', tag('Prefix', 'tmp/')),
+        tag('Prefix', 'a') + tag('Filter', tag('Prefix', 'b')),
+        tag('Filter', tag('ObjectSizeLessThan', 5) + tag('And', tag('ObjectSizeLessThan', 9))),
+        tag('Status', 'Enabled') + OFF,
+        days(30),
+        ...['&amp', '&valueOf;', '&#xD800;'].map((entity) => tag('Prefix', entity)),
+        tag('NoncurrentVersionExpiration', tag('NewerNoncurrentVersions', 1)),
+      ].map((one) => rules(days(1) + one)),
+      rules(tag('Expiration', tag('ExpiredObjectDeleteMarker', 'True'))),
       rules(tag('Expiration', tag('Days', 1) + tag('ExpiredObjectDeleteMarker', 'true'))),
     ],
     '400 InvalidArgument': [
@@ -54,8 +77,19 @@ test('rules that could end something else than was meant are refused, and others
       rules(date('2030-01-01T01:00:00Z')),
       rules(date('2030-02-30')),
       rules(id(1), id(1)),
+      rules(days(1) + tag('Prefix', '&#1;')),
+      rules(days(1) + tag('Filter', tag('And', tag('ObjectSizeGreaterThan', 9) + tag('ObjectSizeLessThan', 5)))),
     ],
-    '501 NotImplemented': [rules(tag('Transition', '')), rules(tag('Filter', tag('And', tag('Tag', ''))))],
+    '400 InvalidRequest': [
+      rules(tag('Prefix', 'a')),
+      rules(tag('Expiration', '')),
+      rules(tag('Filter', tag('ObjectSizeGreaterThan', 9)) + uploads(1)),
+    ],
+    '501 NotImplemented': [
+      { body: tag('LifecycleConfiguration', tag('Prefix', 'a') + tag('Rule', OFF + days(1))) },
+      rules(tag('Transition', '')),
+      rules(tag('Filter', tag('And', tag('Tag', '')))),
+    ],
   }
   for (const [outcome, all] of Object.entries(refused))
     for (const sent of all)
@@ -244,4 +278,132 @@ test('a server knows the rules that others write and delete', () => {
   assert.deepEqual(ending(), ['b'])
   known.follower.onChange({ stored: stored('b'), isDeleted: true, before: undefined })
   assert.deepEqual(ending(), [])
+})
+
+function keep(service: Service, act: string, count = 0): KeepResponse {
+  const answer = service.call(FILES_PATHS.keep, encodeKeepRequest({ bucket: 'photos', act, days: count }))
+  return typeof answer === 'string' ? assert.fail(answer) : valueOf(decodeKeepResponse(answer))
+}
+
+const NAMES = ['Copy of', 'Copyright', 'tmp/&large', 'tmp/small']
+
+/** Returns which of `NAMES` the bucket's rules expire within three days. */
+function expired(service: Service): readonly string[] {
+  for (const name of NAMES)
+    service.must(`PUT /photos/${encodeURIComponent(name)}`, { body: name.endsWith('large') ? 'large' : '' })
+  service.nowMs += 3 * DAY_MS
+  applying(service)
+  service.pass(HOUR_MS + 120_000)
+  return NAMES.filter((name) => !namesIn(service, 'o').includes(name))
+}
+
+const TMP = tag('Prefix', 'tmp/')
+const IN_TMP = ['tmp/&large', 'tmp/small']
+/** Filters of which versions up to 0.4.0 read only a part. */
+const SPREAD: readonly (readonly [filter: string, selected: readonly string[]])[] = [
+  [TMP + tag('Filter', ''), IN_TMP],
+  [TMP + tag('Filter', tag('Prefix', '')), IN_TMP],
+  [tag('Filter', TMP + tag('And', '')), IN_TMP],
+  [TMP + tag('Filter', tag('ObjectSizeLessThan', 3)), ['tmp/small']],
+  [tag('Filter', tag('ObjectSizeGreaterThan', 3) + tag('And', TMP)), ['tmp/&large']],
+]
+
+test('every condition of a new rule counts exactly as it was sent', () => {
+  for (const [filter, selected] of [
+    ...SPREAD,
+    [tag('Filter', `\n  ${tag('Prefix', 'Copy ')}\n`), ['Copy of']],
+    [tag('Prefix', ' '), []],
+    [tag('Prefix', '<![CDATA[tmp/&]]>'), ['tmp/&large']],
+    ['<Prefix note=">">tmp/&#38;</Prefix>', ['tmp/&large']],
+  ] as const) {
+    const service = Service.withBucket()
+    service.must('PUT /photos?lifecycle', rules(tag('ID', '') + filter + days(1)))
+    // `bucket versions` writes all rules again. Without flaws, an older server reads them in the same way.
+    assert.deepEqual(keep(service, 'on', 30).flaws, [], filter)
+    assert.deepEqual(expired(service), selected, filter)
+    assert.equal(textsIn(service.must('GET /photos?lifecycle'), 'Rule/ID').length, 2)
+  }
+})
+
+test('a rule that an older version has stored never expires more than it did, and is reported', () => {
+  for (const [filter, selected] of [
+    ...SPREAD,
+    [tag('Prefix', 'Copy') + tag('Filter', TMP), IN_TMP],
+    [tag('Filter', tag('Prefix', '') + TMP), IN_TMP],
+    [tag('Filter', '') + tag('Filter', TMP), IN_TMP],
+    [tag('Filter', 'tmp/'), []],
+    [tag('Prefix', tag('Value', 'tmp/')), []],
+  ] as const) {
+    const service = Service.withBucket()
+    const stored = rules(tag('ID', 'old') + filter + days(1), tag('ID', 'fine') + tag('ID', '') + TMP + days(9))
+    service.plant(rulesKey('photos'), utf8(String(stored.body)))
+    assert.deepEqual(
+      keep(service, 'show').flaws.map(({ id }) => id),
+      ['old'],
+      filter,
+    )
+    assert.deepEqual(expired(service), selected, filter)
+  }
+})
+
+test('a stored rule with NewerNoncurrentVersions alone stays without effect, and is reported', () => {
+  const service = Service.withBucket()
+  service.must('PUT /photos?versioning', switching('Enabled'))
+  const stored = rules(tag('ID', 'few') + tag('NoncurrentVersionExpiration', tag('NewerNoncurrentVersions', 1)))
+  service.plant(rulesKey('photos'), utf8(String(stored.body)))
+  for (let i = 0; i < 4; i++) service.must('PUT /photos/a')
+  assert.deepEqual([expired(service), namesIn(service, 'v')], [[], ['a', 'a', 'a']])
+  const flaws = [{ id: 'few', flaw: 'NewerNoncurrentVersions has no effect without NoncurrentDays.' }]
+  assert.deepEqual(keep(service, 'show'), { state: 'on', days: 0, rules: [], flaws })
+})
+
+test('the retention of a bucket takes all its rules into account', () => {
+  const service = Service.withBucket()
+  const retention = (...each: readonly string[]): readonly unknown[] => {
+    service.must('PUT /photos?lifecycle', rules(...each))
+    const { days: count, rules: listed } = keep(service, 'on', 30)
+    return [count, ...listed.map(({ id }) => id)]
+  }
+  assert.deepEqual(retention(OFF + old(1), uploads(1)), [30])
+  assert.deepEqual(retention(tag('ID', 'all') + old(2)), [2, 'all', 'skein-versions'])
+  assert.deepEqual(retention(tag('ID', 'tmp') + TMP + old(2), tag('ID', 'few') + old(1, '3')), [30, 'tmp', 'few'])
+  assert.deepEqual(retention(tag('ID', 'current') + days(5)), [30, 'current'])
+})
+
+test('undelete says when a rule will expire each object again, and it does so then', () => {
+  const service = Service.withBucket()
+  service.must('PUT /photos?versioning', switching('Enabled'))
+  service.must(
+    'PUT /photos?lifecycle',
+    rules(tag('ID', 'tidy') + TMP + days(1), tag('ID', 'late') + tag('Prefix', 'Copyr') + days(9)),
+  )
+  assert.deepEqual(expired(service), IN_TMP)
+  for (const name of ['Copy%20of', 'Copyright']) service.must(`DELETE /photos/${name}`)
+  const asked = { bucket: 'photos', prefix: utf8(''), after: utf8(''), withinMs: DAY_MS, withExpired: true }
+  for (const isDryRun of [true, false]) {
+    const answer = service.call(FILES_PATHS.undelete, encodeUndeleteRequest({ ...asked, isDryRun }))
+    assert.deepEqual(valueOf(decodeUndeleteResponse(answer as Uint8Array)).expirations, [
+      { key: 'Copyright', rule: 'late', atMs: Date.UTC(2026, 0, 11), isDue: false },
+      ...IN_TMP.map((key) => ({ key, rule: 'tidy', atMs: Date.UTC(2026, 0, 5), isDue: true })),
+    ])
+  }
+  service.pass(Date.UTC(2026, 0, 5) - service.world.clock.wallMs() - 1)
+  assert.deepEqual(namesIn(service, 'o'), NAMES)
+  service.pass(120_000)
+  assert.deepEqual(namesIn(service, 'o'), ['Copy of', 'Copyright'])
+})
+
+test('a multipart upload lasts as long as its rule says, and its object names its expiration', () => {
+  const service = Service.withBucket()
+  service.must('PUT /photos?lifecycle', rules(TMP + uploads(30) + days(1)))
+  const upload = textsIn(service.must('POST /photos/tmp/a?uploads'), 'UploadId').join()
+  service.must('POST /photos/other?uploads')
+  service.nowMs += 8 * DAY_MS
+  endOldUploads(service.world, createTasks(service.world), service.store, () => true)
+  service.pass(2 * HOUR_MS)
+  assert.deepEqual(namesIn(service, 'u'), ['tmp/a'])
+  const { etag = '' } = service.must(`PUT /photos/tmp/a?uploadId=${upload}&partNumber=1`, { body: 'part' }).fields
+  const body = tag('CompleteMultipartUpload', tag('Part', tag('PartNumber', 1) + tag('ETag', etag)))
+  const { fields } = service.must(`POST /photos/tmp/a?uploadId=${upload}`, { body })
+  assert.match(fields['x-amz-expiration'] ?? '', /11 Jan 2026/)
 })

@@ -1,6 +1,6 @@
 /**
- * Reads the rules that end objects of a bucket, and says when an object ends by them. `r/BUCKET` keeps the rules in the form in which they came,
- * because programs compare what they read with what they have written. Source: AWS, "Elements to describe lifecycle actions".
+ * Reads the stored lifecycle rules of a bucket, and says when an object expires by them. `configuration.ts` validates new rules.
+ * Source: AWS, "Elements to describe lifecycle actions".
  */
 import type { Result } from '../../base/index.ts'
 import { latin1, ok, utf8 } from '../../base/index.ts'
@@ -8,8 +8,9 @@ import type { ObjectHead } from '../../files/index.ts'
 import type { Problem } from '../problem.ts'
 import { problem } from '../problem.ts'
 import { parseBasicDate } from '../times.ts'
-import type { Element, Tree } from '../xml.ts'
-import { readXml, xmlOf } from '../xml.ts'
+import type { Element } from '../xml.ts'
+import { childOf, readXml } from '../xml.ts'
+import { conditionsOf, isUnreadable, prefixesOf } from './filter.ts'
 
 export type Rule = {
   readonly id: string
@@ -29,77 +30,15 @@ export type Rule = {
   readonly uploadDays: number | undefined
 }
 
-const MOST_RULES = 1_000
-const MOST_ID = 255
 const MOST_KEPT = 100
-const NAME = 'LifecycleConfiguration'
 
 const invalid = (message: string): Result<never, Problem> => problem('InvalidArgument', message)
 const malformed = (message: string): Result<never, Problem> => problem('MalformedXML', message)
 
-const child = ({ children }: Element, name: string): Element | undefined => children.find((one) => one.name === name)
-const textOf = (element: Element | undefined, name: string): string | undefined =>
-  element === undefined ? undefined : child(element, name)?.text.trim()
+export const textOf = (element: Element | undefined, name: string): string | undefined =>
+  element === undefined ? undefined : childOf(element, name)?.text.trim()
 
-/** What is left out of this table would change when objects end, so it is refused by name. */
-const KNOWN: Readonly<Record<string, readonly string[]>> = {
-  Rule: [
-    'ID',
-    'Status',
-    'Prefix',
-    'Filter',
-    'Expiration',
-    'NoncurrentVersionExpiration',
-    'AbortIncompleteMultipartUpload',
-  ],
-  Filter: ['Prefix', 'And', 'ObjectSizeGreaterThan', 'ObjectSizeLessThan'],
-  And: ['Prefix', 'ObjectSizeGreaterThan', 'ObjectSizeLessThan'],
-  Expiration: ['Days', 'Date', 'ExpiredObjectDeleteMarker'],
-  NoncurrentVersionExpiration: ['NoncurrentDays', 'NewerNoncurrentVersions'],
-  AbortIncompleteMultipartUpload: ['DaysAfterInitiation'],
-}
-
-function unknownIn(element: Element): string | undefined {
-  const known = KNOWN[element.name]
-  if (known === undefined) return undefined
-  const own = element.children.find(({ name }) => !known.includes(name))
-  if (own !== undefined) return own.name
-  return element.children.map(unknownIn).find((name) => name !== undefined)
-}
-
-const withId = ({ name, text, children }: Element, id: string): Element => ({
-  name,
-  text,
-  children: [{ name: 'ID', text: id, children: [] }, ...children],
-})
-
-/** Reads the rules from a request, and gives an id to those that have none. */
-export function readRules(bytes: Uint8Array, random: () => string): Result<Uint8Array, Problem> {
-  const xml = readXml(bytes)
-  if (!xml.ok) return xml
-  const rules = xml.value.children.filter(({ name }) => name === 'Rule')
-  if (xml.value.name !== NAME || rules.length === 0 || rules.length > MOST_RULES)
-    return malformed(`The body must be a ${NAME} with 1 to ${MOST_RULES} rules.`)
-  const unknown = rules.map(unknownIn).find((name) => name !== undefined)
-  if (unknown !== undefined)
-    return problem('NotImplemented', `Rules with ${unknown} are not served, so it must be left out.`)
-  const named = rules.map((rule) => (textOf(rule, 'ID') ? rule : withId(rule, random())))
-  const ids = named.map((rule) => textOf(rule, 'ID') ?? '')
-  if (ids.some((id) => id.length > MOST_ID)) return invalid(`The id of a rule has at most ${MOST_ID} characters.`)
-  if (new Set(ids).size < ids.length) return invalid('Two rules have the same id.')
-  for (const rule of named) {
-    const read = ruleOf(rule)
-    if (!read.ok) return read
-  }
-  return ok(xmlOf(NAME, named.map(treeOf)))
-}
-
-const treeOf = ({ name, text, children }: Element): Tree[number] => [
-  name,
-  children.length === 0 ? text.trim() : children.map(treeOf),
-]
-
-/** Reads what `readRules` has made. */
+/** Reads what `readRules` of this or an older version has stored. No rule selects more than it did in that version. */
 export function storedRules(bytes: Uint8Array): readonly Rule[] {
   const xml = readXml(bytes)
   return (xml.ok ? xml.value.children : []).flatMap((element) => {
@@ -108,21 +47,20 @@ export function storedRules(bytes: Uint8Array): readonly Rule[] {
   })
 }
 
-function ruleOf(element: Element): Result<Rule, Problem> {
+export function ruleOf(element: Element): Result<Rule, Problem> {
   const status = textOf(element, 'Status')
   if (status !== 'Enabled' && status !== 'Disabled') return malformed('The status of a rule is Enabled or Disabled.')
-  const filter = child(element, 'Filter')
-  const within = filter === undefined ? element : (child(filter, 'And') ?? filter)
-  const [above, below] = [textOf(within, 'ObjectSizeGreaterThan'), textOf(within, 'ObjectSizeLessThan')]
-  const expiration = child(element, 'Expiration')
-  const old = child(element, 'NoncurrentVersionExpiration')
+  const above = conditionsOf(element, 'ObjectSizeGreaterThan').map(({ text }) => text.trim())
+  const below = conditionsOf(element, 'ObjectSizeLessThan').map(({ text }) => text.trim())
+  const expiration = childOf(element, 'Expiration')
+  const old = childOf(element, 'NoncurrentVersionExpiration')
   const [days, date] = [textOf(expiration, 'Days'), textOf(expiration, 'Date')]
   const endsMarkers = textOf(expiration, 'ExpiredObjectDeleteMarker') === 'true'
   if ([days, date, endsMarkers || undefined].filter((one) => one !== undefined).length > 1)
     return malformed('An Expiration has either Days, a Date, or ExpiredObjectDeleteMarker.')
   const [oldDays, mostOld] = [textOf(old, 'NoncurrentDays'), textOf(old, 'NewerNoncurrentVersions')]
-  const uploadDays = textOf(child(element, 'AbortIncompleteMultipartUpload'), 'DaysAfterInitiation')
-  const numbers = [above, below, days, oldDays, mostOld, uploadDays]
+  const uploadDays = textOf(childOf(element, 'AbortIncompleteMultipartUpload'), 'DaysAfterInitiation')
+  const numbers = [...above, ...below, days, oldDays, mostOld, uploadDays]
   if (numbers.some((one) => one !== undefined && !/^\d{1,12}$/.test(one)))
     return malformed('Days and sizes must be whole numbers.')
   if ([days, oldDays, uploadDays].some((one) => one !== undefined && Number(one) === 0))
@@ -134,9 +72,9 @@ function ruleOf(element: Element): Result<Rule, Problem> {
   const numberOf = (one: string | undefined): number | undefined => (one === undefined ? undefined : Number(one))
   return ok({
     id: textOf(element, 'ID') ?? '',
-    isOn: status === 'Enabled',
-    prefix: latin1(utf8(child(within, 'Prefix')?.text ?? '')),
-    sizes: [numberOf(above) ?? -1, numberOf(below) ?? Number.POSITIVE_INFINITY],
+    isOn: status === 'Enabled' && !isUnreadable(element),
+    prefix: latin1(utf8(prefixesOf(element)[0] ?? '')),
+    sizes: [Math.max(-1, ...above.map(Number)), Math.min(...below.map(Number))],
     days: numberOf(days),
     dateMs,
     endsMarkers,
@@ -210,28 +148,8 @@ export function hasMarkerEnded(rules: readonly Rule[], key: string, head: Object
   return isNeedless || hasEnded(rules, key, { ...head, sizeBytes: 1 }, moment)
 }
 
-/** The rule that `skein bucket versions` writes. Others stay as they are. */
-const OWN_RULE = 'skein-versions'
-const UPLOAD_DAYS = 7
+export const hasSizeFilter = ({ sizes: [above, below] }: Rule): boolean => above >= 0 || Number.isFinite(below)
 
-/** Adds or changes the own rule: versions end so many days after they were replaced or deleted, and markers once nothing is below them. */
-export function withOwnRule(stored: Uint8Array | undefined, days: number): Uint8Array {
-  const xml = stored === undefined ? undefined : readXml(stored)
-  const others = (xml?.ok === true ? xml.value.children : []).filter((rule) => textOf(rule, 'ID') !== OWN_RULE)
-  const own: Tree[number] = [
-    'Rule',
-    [
-      ['ID', OWN_RULE],
-      ['Status', 'Enabled'],
-      ['Filter', [['Prefix', '']]],
-      ['Expiration', [['ExpiredObjectDeleteMarker', true]]],
-      ['NoncurrentVersionExpiration', [['NoncurrentDays', days]]],
-      ['AbortIncompleteMultipartUpload', [['DaysAfterInitiation', UPLOAD_DAYS]]],
-    ],
-  ]
-  return xmlOf(NAME, [...others.map(treeOf), own])
-}
-
-/** Returns undefined if there is no such rule. */
-export const daysOfOwn = (stored: Uint8Array | undefined): number | undefined =>
-  stored === undefined ? undefined : storedRules(stored).find(({ id, isOn }) => isOn && id === OWN_RULE)?.oldDays
+/** After how many days a rule aborts incomplete uploads. An upload has no size yet, so a size filter selects none. */
+export const abortDaysOf = (rule: Rule): number | undefined =>
+  rule.isOn && !hasSizeFilter(rule) ? rule.uploadDays : undefined

@@ -9,9 +9,9 @@ import { guardCompares, guardRanges, judgeGuards } from '../guard.ts'
 import type { Problem } from '../problem.ts'
 import { problem } from '../problem.ts'
 import type { BodyOperation, Context, Operation } from '../service-types.ts'
+import { readRules } from './configuration.ts'
 import { notingDay } from './ending.ts'
 import { rulesKey } from './keys.ts'
-import { readRules } from './rules.ts'
 
 const RANDOM_BYTES = 12
 /** Terraform waits for minutes and then fails if an answer lacks this field. */

@@ -1,7 +1,7 @@
 /** CompleteMultipartUpload: makes an object of the parts that the client names, in one transaction. */
 import type { Result } from '../../base/index.ts'
 import { concatBytes, fromHex, ok, toHex } from '../../base/index.ts'
-import { type Reply, xmlAnswer } from '../answer.ts'
+import { type Fields, type Reply, xmlAnswer } from '../answer.ts'
 import { type Ask, nameOf } from '../ask.ts'
 import type { RequestOp } from '../../messages/index.ts'
 import { changeObject } from '../changing.ts'
@@ -100,7 +100,8 @@ function complete(context: Context, ask: Ask, named: readonly NamedPart[], reply
       checksums: first === undefined ? [] : chosen.value.map((part) => valueOf(part.checksums, first.name) ?? ''),
     }
     return changeObject(context, { ask, head, content, besides, notes, isDone: () => false }, (done) => {
-      if (done.ok) return reply(answerOf(ask, finishedAs(done.value)))
+      if (done.ok)
+        return reply(answerOf(ask, finishedAs(done.value), context.rules.fieldsFor(ask, { ...head, ...done.value })))
       // The upload is not any more as it was read: another attempt may have finished it, or a part has come.
       if (done === OUTDATED) return complete(context, ask, named, reply)
       if (!isConditional(ask)) return reply(done)
@@ -137,6 +138,7 @@ function etagOf({ digests }: Context, parts: readonly NumberedPart[]): string {
 function answerOf(
   { bucket, key, origin, path }: Ask,
   { etag, fields, version }: Pick<UploadRecord, 'etag' | 'fields' | 'version'>,
+  expiration: Fields = [],
 ): Parameters<Reply>[0] {
   const answer = xmlAnswer('CompleteMultipartUploadResult', [
     // Programs store this address as that of the object, so it must be whole.
@@ -146,5 +148,5 @@ function answerOf(
     ['ETag', `"${etag}"`],
     ...checksumElements(fields),
   ])
-  return ok({ ...answer, fields: newVersionFields({ version: version || undefined }) })
+  return ok({ ...answer, fields: [...newVersionFields({ version: version || undefined }), ...expiration] })
 }

@@ -8,8 +8,10 @@ import type { KeyValue } from '../../messages/index.ts'
 import type { Task, Tasks } from '../../tasks/index.ts'
 import type { World } from '../../world/index.ts'
 import type { Problem } from '../problem.ts'
+import { RULES } from '../rules/keys.ts'
+import { abortDaysOf, storedRules } from '../rules/rules.ts'
 import type { UploadRecord } from './records.ts'
-import { ALL_UPLOADS, decodeUpload, idIn, partsPrefix } from './records.ts'
+import { ALL_UPLOADS, decodeUpload, idIn, partsPrefix, uploadPrefix } from './records.ts'
 import { partsIn } from './reading.ts'
 import { freeing } from '../writing.ts'
 import type { Store } from '../store.ts'
@@ -19,12 +21,12 @@ const PAGE = 100
 const PATIENCE_MS = 15_000
 const LOOK_MS = 3_600_000
 const DAY_MS = 86_400_000
-/** Open uploads end after a week, and the answer of a finished one is kept for a day. */
+/** Open uploads end after a week unless a lifecycle rule gives them longer, and the answer of a finished one is kept for a day. */
 const LASTS_MS = { open: 7 * DAY_MS, finished: DAY_MS } as const
 
 type UploadFilter = {
   readonly prefix: string
-  readonly isOver: (upload: UploadRecord) => boolean
+  readonly isOver: (upload: UploadRecord, key: Uint8Array) => boolean
   readonly untilMs: () => number
 }
 
@@ -55,7 +57,7 @@ function endEach(
 ): void {
   if (first === undefined) return done(ok())
   const upload = decodeUpload(first.value)
-  if (upload.ok && !which.isOver(upload.value)) return endEach(store, which, others, done)
+  if (upload.ok && !which.isOver(upload.value, first.key)) return endEach(store, which, others, done)
   const parts = partsPrefix(idIn(first.key))
   return store.read([under(parts)], which.untilMs(), (answers) => {
     const seen = answers.ok ? partsIn(answers.value[0]) : answers
@@ -78,12 +80,23 @@ function endEach(
 
 /** Ends old uploads from time to time, as long as this server leads the space. */
 export function endOldUploads({ clock }: Pick<World, 'clock'>, tasks: Tasks, store: Store, leads: () => boolean): Task {
-  const isOver = ({ createdMs, etag }: UploadRecord): boolean =>
-    clock.wallMs() - createdMs > LASTS_MS[etag === '' ? 'open' : 'finished']
-  const which = { prefix: ALL_UPLOADS, isOver, untilMs: () => clock.monotonicMs() + PATIENCE_MS }
-  return tasks.begin({
-    name: 'end-old-uploads',
-    everyMs: LOOK_MS,
-    step: (ended) => (leads() ? endUploads(store, which, ended) : ended()),
-  })
+  const untilMs = (): number => clock.monotonicMs() + PATIENCE_MS
+  const step = (ended: Done<void, Problem>): void =>
+    store.read([under(RULES)], untilMs(), (answers) => {
+      if (!answers.ok) return ended(answers)
+      const spared = (answers.value[0]?.kvs ?? []).flatMap(sparedPrefixes)
+      const isOver = ({ createdMs, etag }: UploadRecord, key: Uint8Array): boolean => {
+        const ageMs = clock.wallMs() - createdMs
+        if (etag !== '') return ageMs > LASTS_MS.finished
+        return ageMs > LASTS_MS.open && !spared.some((prefix) => latin1(key).startsWith(prefix))
+      }
+      return endUploads(store, { prefix: ALL_UPLOADS, isOver, untilMs }, ended)
+    })
+  return tasks.begin({ name: 'end-old-uploads', everyMs: LOOK_MS, step: (ended) => (leads() ? step(ended) : ended()) })
+}
+
+/** The key prefixes of the uploads that a bucket's rules abort later than the default would. */
+function sparedPrefixes({ key, value }: KeyValue): readonly string[] {
+  const longer = storedRules(value).filter((rule) => (abortDaysOf(rule) ?? 0) * DAY_MS > LASTS_MS.open)
+  return longer.map(({ prefix }) => uploadPrefix(latin1(key).slice(RULES.length)) + prefix)
 }

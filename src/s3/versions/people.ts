@@ -16,9 +16,10 @@ import type { FileUsers } from '../access.ts'
 import { serverAsk } from '../ask.ts'
 import { failureOf } from '../handlers.ts'
 import type { Context } from '../service-types.ts'
+import { withOwnRule } from '../rules/configuration.ts'
 import { notingDay } from '../rules/ending.ts'
 import { rulesKey } from '../rules/keys.ts'
-import { daysOfOwn, withOwnRule } from '../rules/rules.ts'
+import { retentionOf } from '../rules/retention.ts'
 import { switchVersions } from './settings.ts'
 import { undelete } from './undelete.ts'
 
@@ -38,8 +39,7 @@ export function undoHandlers(context: Context, users: FileUsers): ReadonlyMap<st
       if (found === undefined || found.kvs.length === 0) return call.fail(toStatus(MISSING))
       const keeping = keepingIn(found)
       const state = keeping === undefined ? STATES.never : keeping.isOn ? STATES.on : STATES.off
-      const days = daysOfOwn(rules?.kvs[0]?.value) ?? 0
-      return call.respond([encodeKeepResponse({ state, days } satisfies KeepResponse)])
+      return call.respond([encodeKeepResponse({ state, ...retentionOf(rules?.kvs[0]?.value) } satisfies KeepResponse)])
     })
 
   /** The rule comes first, because without it old versions would fill the disks if the second step failed. */
@@ -97,8 +97,8 @@ export function undoHandlers(context: Context, users: FileUsers): ReadonlyMap<st
     const asked = { prefix: latin1(prefix), after: latin1(after), sinceMs, withExpired, isDryRun }
     return undelete(context, ask, asked, (done) => {
       if (!done.ok) return call.fail(toStatus(failureOf(done.error)))
-      const { keys, next } = done.value
-      const answer = { keys: keys.map(fromLatin1), next: next === undefined ? EMPTY : fromLatin1(next) }
+      const { keys, next, expirations } = done.value
+      const answer = { keys: keys.map(fromLatin1), next: next === undefined ? EMPTY : fromLatin1(next), expirations }
       return call.respond([encodeUndeleteResponse(answer)])
     })
   }

@@ -1,6 +1,6 @@
 /** Switches versions on and off, and says whether they are on. */
 import type { Done, Failure, Result } from '../../base/index.ts'
-import { ok } from '../../base/index.ts'
+import { err, ok } from '../../base/index.ts'
 import {
   bucketKey,
   bucketRange,
@@ -21,6 +21,7 @@ import type { Problem } from '../problem.ts'
 import { problem } from '../problem.ts'
 import type { BodyOperation, Context, Operation } from '../service-types.ts'
 import type { Store } from '../store.ts'
+import { shapeProblem } from '../xml-shape.ts'
 import { readXml } from '../xml.ts'
 
 /** According to S3, an answer without a status means that versions were never switched on. */
@@ -35,6 +36,9 @@ export const getVersioning: Operation = ({ store }, ask, reply) =>
 
 const ONLY_ROOT = problem('AccessDenied', 'Only root may say whether a bucket keeps versions.')
 
+/** The S3 API reference spells the second element in both ways. */
+const SHAPE = { children: { VersioningConfiguration: ['Status', 'MfaDelete', 'MFADelete'] }, repeated: [] }
+
 export const putVersioning: BodyOperation = (context, ask, { bytes }, reply) => {
   const xml = readXml(bytes)
   if (!xml.ok) return reply(xml)
@@ -44,7 +48,9 @@ export const putVersioning: BodyOperation = (context, ask, { bytes }, reply) => 
     return reply(
       problem('MalformedXML', 'The body must be a VersioningConfiguration with the status Enabled or Suspended.'),
     )
-  if (find('MfaDelete') === 'Enabled')
+  const misshapen = shapeProblem(xml.value, SHAPE)
+  if (misshapen !== undefined) return reply(err(misshapen))
+  if (find('MfaDelete') === 'Enabled' || find('MFADelete') === 'Enabled')
     return reply(problem('NotImplemented', 'Deletions cannot ask for a second factor, so MfaDelete must be left out.'))
   return context.store.read(guardRanges(ask), ask.untilMs, (answers) => {
     const rest = answers.ok ? judgeGuards(ask, answers.value) : answers

@@ -7,10 +7,15 @@ import { fromLatin1, latin1, ok } from '../../base/index.ts'
 import type { ObjectHead } from '../../files/index.ts'
 import { behind, deleting, markerKey, markerPrefix, range, unchanged, versionsOf } from '../../files/index.ts'
 import type { KeyValue } from '../../messages/index.ts'
+import type { Expiration } from '../../wire/index.ts'
 import type { Ask } from '../ask.ts'
+import { nameOf } from '../ask.ts'
 import { guardCompares, guardRanges, headOf, judgeGuards, keepingOf } from '../guard.ts'
 import type { Problem } from '../problem.ts'
 import { problem } from '../problem.ts'
+import { rulesKey } from '../rules/keys.ts'
+import type { Rule } from '../rules/rules.ts'
+import { endMs as dayEndMs, endOf, storedRules } from '../rules/rules.ts'
 import type { Context } from '../service-types.ts'
 import { endingCurrent } from './steps.ts'
 
@@ -27,7 +32,11 @@ export type Undeletion = {
 }
 
 /** `next` is the name after which to go on. Undefined if this was all. */
-export type Undeleted = { readonly keys: readonly string[]; readonly next: string | undefined }
+export type Undeleted = {
+  readonly keys: readonly string[]
+  readonly next: string | undefined
+  readonly expirations: readonly Expiration[]
+}
 
 const MARKERS_AT_ONCE = 100
 const VERSIONS_AT_ONCE = 100
@@ -42,22 +51,30 @@ export function undelete(context: Context, ask: Ask, asked: Undeletion, done: Do
   const start = after === '' ? prefix : `${after}\0`
   const [from, to] = [`${markerPrefix(bucket)}${start}`, behind(`${markerPrefix(bucket)}${prefix}`)]
   const markers = range(fromLatin1(from), fromLatin1(to), MARKERS_AT_ONCE)
-  store.read([...guardRanges(ask), markers], ask.untilMs, (answers) => {
+  store.read([...guardRanges(ask), markers, range(rulesKey(bucket))], ask.untilMs, (answers) => {
     const rest = answers.ok ? judgeGuards(ask, answers.value) : answers
     if (!answers.ok || !rest.ok) return done(rest.ok ? NOTHING_KEPT : rest)
     if (keepingOf(answers.value) === undefined) return done(NOTHING_KEPT)
     const found = rest.value[0]?.kvs ?? []
+    const stored = rest.value[1]?.kvs[0]?.value
+    const rules = stored === undefined ? [] : storedRules(stored)
     const keys: string[] = []
+    const expirations: Expiration[] = []
     const endMs = clock.monotonicMs() + LONGEST_MS
     const next = (at: number): void => {
       const marker = found[at]
       const last = found[at - 1]
       const passed = last === undefined ? undefined : keyOf(bucket, last)
-      if (marker === undefined) return done(ok({ keys, next: found.length < MARKERS_AT_ONCE ? undefined : passed }))
-      if (clock.monotonicMs() >= endMs && passed !== undefined) return done(ok({ keys, next: passed }))
-      return putBack(context, { ...ask, key: keyOf(bucket, marker) }, marker, asked, (isBack) => {
-        if (!isBack.ok) return done(isBack)
-        if (isBack.value) keys.push(keyOf(bucket, marker))
+      if (marker === undefined)
+        return done(ok({ keys, expirations, next: found.length < MARKERS_AT_ONCE ? undefined : passed }))
+      if (clock.monotonicMs() >= endMs && passed !== undefined) return done(ok({ keys, expirations, next: passed }))
+      const key = keyOf(bucket, marker)
+      return putBack(context, { ...ask, key }, marker, asked, (back) => {
+        if (!back.ok) return done(back)
+        if (back.value !== undefined) {
+          keys.push(key)
+          expirations.push(...expirationOf(context, rules, key, back.value))
+        }
         return next(at + 1)
       })
     }
@@ -67,15 +84,40 @@ export function undelete(context: Context, ask: Ask, asked: Undeletion, done: Do
 
 const keyOf = (bucket: string, { key }: KeyValue): string => latin1(key).slice(markerPrefix(bucket).length)
 
-function putBack(context: Context, ask: Ask, marker: KeyValue, asked: Undeletion, done: Done<boolean, Problem>): void {
+/** An object keeps its age when it is put back, so a rule that has expired it once expires it again. */
+function expirationOf(
+  { clock, dayMs }: Context,
+  rules: readonly Rule[],
+  key: string,
+  head: ObjectHead,
+): readonly Expiration[] {
+  const end = endOf(rules, key, head, dayMs)
+  if (end === undefined) return []
+  const nowMs = clock.wallMs()
+  const atMs = Math.min(Math.max(end.atMs, dayEndMs(nowMs, 0, dayMs)), Number.MAX_SAFE_INTEGER)
+  return [{ key: nameOf(key), rule: end.rule.id, atMs, isDue: end.atMs <= nowMs }]
+}
+
+/** Calls back with the head of the object if it is back, or would be without a dry run. */
+function putBack(
+  context: Context,
+  ask: Ask,
+  marker: KeyValue,
+  asked: Undeletion,
+  done: Done<ObjectHead | undefined, Problem>,
+): void {
   const head = headOf(marker)
   if (!head.ok) return done(head)
   const isWanted = head.value.modifiedMs >= asked.sinceMs && (asked.withExpired || !head.value.isByRule)
-  if (!isWanted) return done(ok(false))
+  if (!isWanted) return done(ok(undefined))
   return findNewest(context, ask, asked, (found) => {
     if (!found.ok) return done(found)
-    if (found.value === undefined || asked.isDryRun) return done(ok(found.value !== undefined))
-    return restore(context, ask, { marker, head: head.value, ...found.value }, done)
+    if (found.value === undefined) return done(ok(undefined))
+    const object = headOf(found.value.object)
+    if (!object.ok || asked.isDryRun) return done(object)
+    return restore(context, ask, { marker, head: head.value, ...found.value }, (isBack) =>
+      done(isBack.ok ? ok(isBack.value ? object.value : undefined) : isBack),
+    )
   })
 }
 

@@ -1,0 +1,35 @@
+/** Finds lifecycle rules that an older version has stored and that do not do what they say. */
+import { SkeinError } from '../../base/index.ts'
+import type { Client } from '../../client/index.ts'
+import type { Finding } from '../../health/index.ts'
+import { inOneLine } from '../printable.ts'
+
+const TIMEOUT_MS = 2_000
+const BUCKETS_AT_ONCE = 16
+
+export async function examineLifecycle({ buckets }: Pick<Client, 'buckets'>): Promise<readonly Finding[]> {
+  const options = { timeoutMs: TIMEOUT_MS }
+  const examine = async (bucket: string): Promise<readonly Finding[]> => {
+    const versions = await buckets.versions(bucket, options).catch(skip)
+    return (versions?.flaws ?? []).map(({ id, flaw }) => ({
+      code: 'lifecycle-rule',
+      severity: 'warning',
+      what: inOneLine(`Lifecycle rule ${JSON.stringify(id)} of bucket ${bucket} does not do what it says`),
+      evidence: [inOneLine(flaw)],
+      fix: `Correct the rule, and store the configuration of ${bucket} again with PutBucketLifecycleConfiguration.`,
+    }))
+  }
+  const all = (await buckets.list(options).catch(skip)) ?? []
+  const findings: Finding[] = []
+  for (let at = 0; at < all.length; at += BUCKETS_AT_ONCE) {
+    const some = await Promise.all(all.slice(at, at + BUCKETS_AT_ONCE).map(({ name }) => examine(name)))
+    findings.push(...some.flat())
+  }
+  return findings
+}
+
+/** etcd has no buckets, only root may read rules, and other findings report a group that does not answer. */
+function skip(error: unknown): undefined {
+  if (error instanceof SkeinError) return undefined
+  throw error
+}

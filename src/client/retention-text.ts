@@ -1,0 +1,37 @@
+/** Describes lifecycle rules and their effects in words, for the command and the console. */
+import type { Expiration, RuleSummary } from '../wire/index.ts'
+
+const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
+/** The caller formats dates, because the client does not use `Date`. */
+type FormatDay = (ms: number) => string
+/** `Date` cannot print the end of a rule that counts millions of days. */
+const YEAR_10000_MS = 253_402_300_800_000
+
+export function describeRule(rule: RuleSummary, dayOf: FormatDay): string {
+  const { id, prefix, hasSizeFilter, days, dateMs, noncurrentDays, newerNoncurrentVersions: kept } = rule
+  const actions = [
+    days > 0 && `objects after ${counted(days, 'day')}`,
+    dateMs > 0 && `objects from ${dayOf(dateMs)} on`,
+    noncurrentDays > 0 &&
+      `old versions after ${counted(noncurrentDays, 'day')}${kept > 0 ? `, except the newest ${kept}` : ''}`,
+  ]
+  const filters = [prefix !== '' && `prefix ${JSON.stringify(prefix)}`, hasSizeFilter && 'size filter']
+  const filter = filters.filter(Boolean).join(', ')
+  return `Lifecycle rule ${JSON.stringify(id)}${filter && ` (${filter})`} expires ${actions.filter(Boolean).join(' and ')}.`
+}
+
+/** One sentence for each rule and day on which restored objects expire, the earliest first. */
+export function describeExpirations(expirations: readonly Expiration[], dayOf: FormatDay): readonly string[] {
+  const groups = new Map<string, { readonly first: Expiration; count: number }>()
+  for (const one of expirations.filter(({ atMs }) => atMs < YEAR_10000_MS).sort((a, b) => a.atMs - b.atMs)) {
+    const name = `${one.isDue ? 'due' : dayOf(one.atMs)} ${one.rule}`
+    const group = groups.get(name) ?? { first: one, count: 0 }
+    group.count++
+    groups.set(name, group)
+  }
+  return Array.from(groups.values(), ({ first: { key, rule, atMs, isDue }, count }) => {
+    const what = count === 1 ? key : `${key} and ${counted(count - 1, 'other object')}`
+    const when = isDue ? 'again by the next midnight UTC, unless the rule is changed' : `on ${dayOf(atMs)} at 00:00 UTC`
+    return `Lifecycle rule ${JSON.stringify(rule)} will expire ${what} ${when}.`
+  })
+}

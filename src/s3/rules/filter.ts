@@ -1,0 +1,49 @@
+/**
+ * Reads which objects a lifecycle rule selects. Conditions can stand in the rule itself, in its `Filter` and in the
+ * filter's `And`, and clients such as older versions of minio-go use several of these at once. All of them count.
+ */
+import type { Element } from '../xml.ts'
+import { childOf } from '../xml.ts'
+
+export const CONDITIONS = ['Prefix', 'ObjectSizeGreaterThan', 'ObjectSizeLessThan'] as const
+const CONTAINERS: ReadonlySet<string> = new Set(['Filter', 'And'])
+
+/** The rule, its `Filter` and the filter's `And`, outermost first. */
+const containersOf = (element: Element): readonly Element[] => [
+  element,
+  ...element.children.filter(({ name }) => CONTAINERS.has(name)).flatMap(containersOf),
+]
+
+/** Every occurrence of a condition in a rule. */
+export const conditionsOf = (rule: Element, name: (typeof CONDITIONS)[number]): readonly Element[] =>
+  containersOf(rule).flatMap(({ children }) => children.filter((child) => child.name === name))
+
+/** The only container that versions up to 0.4.0 read. */
+function innermostOf(rule: Element): Element {
+  const filter = childOf(rule, 'Filter')
+  return filter === undefined ? rule : (childOf(filter, 'And') ?? filter)
+}
+
+/** Whether a rule has conditions that versions up to 0.4.0 ignore. */
+export const hasOuterConditions = (rule: Element): boolean =>
+  CONDITIONS.some((name) => conditionsOf(rule, name).some((one) => one !== childOf(innermostOf(rule), name)))
+
+/** The distinct prefixes of a rule that are not empty. The first applies: the innermost, as it did up to 0.4.0. */
+export function prefixesOf(rule: Element): readonly string[] {
+  const all = [childOf(innermostOf(rule), 'Prefix'), ...conditionsOf(rule, 'Prefix')]
+  return Array.from(new Set(all.map((one) => one?.text ?? ''))).filter((prefix) => prefix !== '')
+}
+
+/** Whether a stored rule has a filter whose meaning is unknown, such as `<Filter>tmp/</Filter>`. */
+export const isUnreadable = (rule: Element): boolean =>
+  containersOf(rule).some(({ text }) => text.trim() !== '') ||
+  conditionsOf(rule, 'Prefix').some(({ children }) => children.length > 0)
+
+/** The same rule with all conditions in one container, so that an older server that applies it selects the same objects. */
+export function withOneFilter(rule: Element): Element {
+  if (!hasOuterConditions(rule)) return rule
+  const conditions = CONDITIONS.flatMap((name) => conditionsOf(rule, name).find(({ text }) => text !== '') ?? [])
+  const children = conditions.length > 1 ? [{ name: 'And', text: '', children: conditions }] : conditions
+  const others = rule.children.filter(({ name }) => name !== 'Filter' && name !== 'Prefix')
+  return { ...rule, children: [...others, { name: 'Filter', text: '', children }] }
+}

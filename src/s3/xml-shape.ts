@@ -1,0 +1,32 @@
+/**
+ * Checks the structure of a request body that selects what is deleted. A reader that skips what it does not expect
+ * would drop a condition, and so delete more than was asked.
+ */
+import type { Problem } from './problem.ts'
+import type { Element } from './xml.ts'
+
+export type Shape = {
+  /** The children that each container may have. All other elements hold text only. */
+  readonly children: Readonly<Record<string, readonly string[]>>
+  /** The elements that may occur more than once in their container. */
+  readonly repeated: readonly string[]
+}
+
+const malformed = (message: string): Problem => ({ code: 'MalformedXML', message })
+
+/** Returns the first place where an element departs from the shape. */
+export function shapeProblem({ name, text, children }: Element, shape: Shape): Problem | undefined {
+  const allowed = shape.children[name]
+  if (allowed === undefined) return children.length === 0 ? undefined : malformed(`${name} must contain only text.`)
+  if (text.trim() !== '') return malformed(`${name} must contain only elements, not text.`)
+  const seen = new Set<string>()
+  for (const child of children) {
+    if (!allowed.includes(child.name))
+      return { code: 'NotImplemented', message: `${child.name} in ${name} is not supported, so it must be left out.` }
+    if (seen.has(child.name)) return malformed(`${name} has more than one ${child.name}.`)
+    if (!shape.repeated.includes(child.name)) seen.add(child.name)
+    const found = shapeProblem(child, shape)
+    if (found !== undefined) return found
+  }
+  return undefined
+}
