@@ -18,6 +18,7 @@ import { withTemporaryDirectory } from '../temporary.ts'
 import { unwritable } from '../unwritable.ts'
 import { createDiskSorter } from './disk-sorter.ts'
 import { firstMissing } from './etcd-log.ts'
+import { claimScratchPrefix } from './scratch-directory.ts'
 
 const DIGEST_BYTES = 32
 const READ_BYTES = 1024 * 1024
@@ -42,7 +43,7 @@ export async function withBackup<T>(path: string, use: (file: string, etcd?: Fro
   try {
     const head = Buffer.alloc(HEAD_BYTES)
     if (isBolt(head.subarray(0, readSync(file, head, 0, HEAD_BYTES, 0)))) {
-      return await withTemporaryDirectory('skein-', async (directory) => {
+      return await withTemporaryDirectory(claimScratchPrefix(), async (directory) => {
         const target = join(directory, 'backup')
         const etcd = await convert(file, isDirectory ? path : undefined, target).catch((error: unknown) => {
           if (!(error instanceof SkeinError) || error.code === 'disk-full') throw error

@@ -15,6 +15,7 @@ import { inOneLine } from '../printable.ts'
 import { sizeText } from '../size.ts'
 import { temporaryDirectory } from '../temporary.ts'
 import { count, SUFFIX, withDisk } from './backup-file.ts'
+import { claimScratchPrefix } from './scratch-directory.ts'
 import type { OpenTarget } from './targets.ts'
 
 export type Chosen = { readonly name: string; readonly moment: Moment }
@@ -74,7 +75,7 @@ export async function withSavedSpaces(
       `the backup ${chosen.name} has no such space`,
       `It has: ${chosen.moment.spaces.map(({ name }) => name).join(', ')}`,
     )
-  const { path: directory, remove } = temporaryDirectory('skein-restore-')
+  const { path: directory, remove } = temporaryDirectory(claimScratchPrefix())
   try {
     const damaged: string[] = []
     await withDisk(async (world) => {
