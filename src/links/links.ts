@@ -1,4 +1,4 @@
-/** All connections of one member with the others: two lanes to each peer, and what they share. */
+/** Manages all peer connections of one member: two lanes per peer, and their shared state. */
 import { equalBytes, invariant, type MemberId, type Writable } from '../base/index.ts'
 import type { Timer } from '../world/index.ts'
 import { createAdmission, type PeerAdmission } from './admission.ts'

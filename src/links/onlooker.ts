@@ -1,6 +1,6 @@
 /**
- * Reads one direction of a connection between members without the cluster key. The lab draws the frames that it finds.
- * Nothing is authenticated, so nothing may depend on the result.
+ * Passively decodes one direction of a peer connection, so that the lab can display its frames. Nothing is
+ * authenticated, so nothing may depend on the result.
  */
 import { concatBytes, EMPTY } from '../base/index.ts'
 import { recordLength } from '../wire/index.ts'
@@ -15,12 +15,12 @@ export type Overheard =
   | { readonly type: 'handshake'; readonly what: string }
   /** The bytes of a frame, for `decodePeerFrame`. */
   | { readonly type: 'frame'; readonly bytes: Uint8Array }
-  /** A record without bytes. */
+  /** A heartbeat: an empty record. */
   | { readonly type: 'beat' }
 
 /**
- * Takes bytes as they come, and returns what is complete with them. After malformed bytes it returns nothing more.
- * `isDialler` is true for the direction from the side that has dialled.
+ * Returns a decoder that takes bytes and yields the messages they complete; malformed input silences it. `isDialler`
+ * selects the direction from the dialler.
  */
 export function createOnlooker(isDialler: boolean): (bytes: Uint8Array) => readonly Overheard[] {
   let left = EMPTY

@@ -1,4 +1,4 @@
-/** One attempt to reach a peer: the dial and the dialler's side of the handshake, with a time limit for each answer. */
+/** One outgoing connection attempt: the dial and the dialler's side of the handshake, with a timeout per message. */
 import { failure, type Failure, tlsHintFor } from '../base/index.ts'
 import type { Connection, ConnectionHandlers, Timer } from '../world/index.ts'
 import { connect, type Way } from './connecting.ts'
@@ -9,24 +9,18 @@ import { ourRefusal, theirRefusal } from './refusals.ts'
 import type { Lane } from './types.ts'
 
 export interface OutgoingEvents {
-  /** Returns the last session of this lane. It is asked for when the peer has proved itself and is admitted. */
+  /** Returns this lane's last session id. Called once the peer is authenticated and admitted. */
   last(): Uint8Array
-  /**
-   * Takes over the connection, and returns the handlers of its events. `roundTripMs` is how long the peer took for
-   * an answer.
-   */
+  /** Takes over the authenticated connection and returns its event handlers. */
   onOpen(connection: Connection, who: Proven, agreement: Agreement, roundTripMs: number): ConnectionHandlers
-  /** `refused` is true if another attempt will not help soon. */
+  /** `refused` means that an immediate retry will not help. */
   onFailed(reason: Failure, refused: boolean): void
 }
 
 export interface Outgoing {
-  /**
-   * The peer's process, if this side has sent its last message of the handshake. The peer may open the session at any
-   * moment then.
-   */
+  /** The peer's incarnation id, set once our last handshake message is sent and the peer may open the session. */
   readonly committedTo: Uint8Array | undefined
-  /** Ends the attempt without calling a handler. */
+  /** Cancels the attempt without calling a handler. */
   abandon(): void
 }
 
@@ -72,7 +66,7 @@ export function dialOut(context: Context, remote: Remote, lane: Lane, way: Way, 
       fail(failure('unreachable', `${address} has not gone on with a handshake in ${timeoutMs} ms`), false),
     )
   let timer = limit()
-  /** A distant peer needs nearly all of this time for each answer. */
+  /** Restart the timeout per message: a distant peer may need nearly all of it for each reply. */
   const renew = (): void => {
     timer.cancel()
     timer = limit()
@@ -105,8 +99,7 @@ export function dialOut(context: Context, remote: Remote, lane: Lane, way: Way, 
         return admit(step.who)
       case 'open':
         if (connection === undefined || who === undefined) return
-        // This side may have raised its lowest protocol since it sent the hello. The next dial is refused with the full
-        // reason.
+        // Our minimum protocol version may have risen since the hello. The next dial reports the full reason.
         if (who.protocol < party.lowest) {
           return fail(failure('version-mismatch', `${address} speaks only protocol ${who.protocol}`), true)
         }
@@ -142,7 +135,7 @@ export function dialOut(context: Context, remote: Remote, lane: Lane, way: Way, 
     address = reached
     if (!dialled.ok) {
       const why = dialled.error
-      // It does not pass by itself, and nobody would look for it in the log of a server that works.
+      // Report TLS errors: they are not transient, and would go unnoticed in a working server's log.
       if (!over && tlsHintFor(why.message) !== undefined)
         refusals.report(remote.id, { ...why, code: 'certificate-refused' })
       fail(why, false)

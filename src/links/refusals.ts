@@ -1,24 +1,19 @@
-/**
- * The errors of refused connections, on the side that refuses and on the side that is refused, and a limit on how often
- * they are reported.
- */
+/** Errors for rejected peer connections, on both sides, and rate limiting of their reports. */
 import { failure, type Failure, levelOf, type MemberId, VERSION, versionKnowing, withTlsHint } from '../base/index.ts'
 import type { World } from '../world/index.ts'
 import type { Claimed, Party } from './handshake.ts'
 import { type Refusal, REFUSAL_CODES, type Grounds } from './handshake-messages.ts'
 
-/** The same refusal of the same peer is reported again after this time. */
+/** Minimum interval between identical reports about one peer. */
 const REPEAT_MS = 60_000
-/** The most different refusals that are reported in that time, for each peer and for all strangers together. */
+/** Maximum distinct reports per `REPEAT_MS`, for each peer and for all unknown hosts together. */
 const MOST_TOLD = 64
 
 const hex = (id: bigint | undefined): string => (id === undefined ? 'unknown' : id.toString(16))
 const range = (of: { readonly lowest?: number; readonly highest?: number }): string =>
   of.lowest === undefined ? 'unknown protocols' : `protocols ${of.lowest} to ${of.highest}`
 
-/**
- * Says which of the two servers is too old, and what to do. Operators read this sentence without any hint beside it.
- */
+/** Says which server is too old and what to do. Operators see this message without a separate hint. */
 function versions(theirs: Claimed, party: Party): string {
   const ranges = `that server speaks ${range(theirs)}, this one ${range(party)}`
   if (theirs.highest === undefined || theirs.lowest === undefined) return `${ranges}: install the same version on both`
@@ -27,7 +22,7 @@ function versions(theirs: Claimed, party: Party): string {
     : `this server is too old for what the cluster uses (it runs ${VERSION}; ${ranges}): install the cluster's version here`
 }
 
-/** The error if this side refuses the other one at `address`. `expected` is the member that this side has dialled. */
+/** The error for a peer that we reject. `expected` is the member that we dialled. */
 export function ourRefusal(
   reason: Grounds,
   address: string,
@@ -63,19 +58,13 @@ export function ourRefusal(
   }
 }
 
-/**
- * The error if the other side speaks as a member but has not shown a member's certificate. `problem` is the end of a
- * sentence about it.
- */
+/** The error for a peer without a valid member certificate. `problem` completes the message. */
 export function certificateRefusal(address: string, problem: string): Failure {
   const details = { address, by: 'us', reason: 'certificate' }
   return withTlsHint(failure('certificate-refused', `the member at ${address} ${problem}`, details))
 }
 
-/**
- * The error if the other side refuses this one. Nothing of what it says is proved, except for `instance` if it has said
- * `changed`.
- */
+/** The error for a peer rejecting us. Unauthenticated, except for `instance` in a `changed` message. */
 export function theirRefusal(
   refusal: Claimed & Pick<Refusal, 'member'> & { readonly reason: Grounds },
   address: string,
@@ -104,14 +93,11 @@ export function theirRefusal(
 
 export interface Refusals {
   report(peer: MemberId | undefined, reason: Failure): void
-  /** Lets the next refusal of this peer be reported at once. Call it when the peer is connected. */
+  /** Resets a peer's rate limit. Call when it connects. */
   forget(peer: MemberId): void
 }
 
-/**
- * Reports each refusal once a minute for each peer, or for each host of a stranger. The number of remembered hosts is
- * bounded.
- */
+/** Reports each rejection at most once a minute per peer or unknown host, in bounded memory. */
 export function createRefusals(world: World, tell: (peer: MemberId | undefined, reason: Failure) => void): Refusals {
   const toldMs = new Map<MemberId | undefined, Map<string, number>>()
 
@@ -129,7 +115,7 @@ export function createRefusals(world: World, tell: (peer: MemberId | undefined, 
   return {
     report(peer, reason) {
       const { address, by } = reason.details ?? {}
-      // The port is left out, because every connection has another one.
+      // Strip the ephemeral port.
       const host = peer === undefined ? String(address).replace(/:\d+$/, '') : ''
       if (isNews(peer, `${reason.code} ${String(by)} ${host}`, world.clock.monotonicMs())) tell(peer, reason)
     },

@@ -1,6 +1,6 @@
 /**
- * Values made from the cluster key: the proofs of a handshake, the two keys of a session, and the tags of its records.
- * Each purpose has a label of its own, so that a value made for one is never valid for another. HMAC-SHA256 (RFC 2104).
+ * Secrets derived from the cluster key with HMAC-SHA256 (RFC 2104): handshake proofs, session keys and record tags.
+ * Each purpose has its own label, for domain separation.
  */
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
@@ -15,42 +15,36 @@ export const TAG_BYTES = 16
 const SECRET_BYTES = 20
 const SEPARATOR: Uint8Array = Uint8Array.of(0)
 
-/** The HMAC of a label and some parts. It must be clear from the parts themselves where each one ends. */
+/** HMAC of a label and `parts`, which must be self-delimiting. */
 export function prove(key: Uint8Array, label: string, parts: readonly Uint8Array[]): Uint8Array {
   const mac = hmac.create(sha256, key).update(utf8(label)).update(SEPARATOR)
   for (const part of parts) mac.update(part)
   return mac.digest()
 }
 
-/**
- * Proves that this member holds the cluster key, to a server that has not joined yet and asks with a nonce. Both parts
- * have a fixed length.
- */
+/** Answers a joining server's nonce with proof of the cluster key. Both inputs have a fixed length. */
 export function proveKey(key: Uint8Array, nonce: Uint8Array, cluster: bigint): Uint8Array {
   const of = new Uint8Array(8)
   new DataView(of.buffer).setBigUint64(0, cluster)
   return prove(key, 'skein key check', [nonce, of])
 }
 
-/** Signs what a server says about a user, so that every other server can check it. */
+/** Signs a user's auth token, so that any server can verify it. */
 export function signToken(key: Uint8Array, token: Uint8Array): Uint8Array {
   return prove(key, 'skein user token', [token])
 }
 
-/** Signs what a device may read and write. Such a signature is never valid for a login. */
+/** Signs an offline client's access token. Never valid as a user's auth token. */
 export function signForDevice(key: Uint8Array, token: Uint8Array): Uint8Array {
   return prove(key, 'skein device token', [token])
 }
 
-/** Makes the secret of an access key for S3's API, which every server can compute, so that it is stored nowhere. */
+/** Derives the secret of an S3 access key. Every server can compute it, so it is never stored. */
 export function accessKeySecret(key: Uint8Array, id: string): string {
   return toHex(prove(key, 'skein access key', [utf8(id)]).subarray(0, SECRET_BYTES))
 }
 
-/**
- * Compares two proofs in a time that does not depend on where they differ. Otherwise the time would show an attacker
- * how much of a guess is right.
- */
+/** Constant-time comparison, to prevent timing attacks. */
 export function equalProofs(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false
   let difference = 0
@@ -58,13 +52,10 @@ export function equalProofs(a: Uint8Array, b: Uint8Array): boolean {
   return difference === 0
 }
 
-/** Makes the tag of the record with this number. The number is not sent, so a record is valid only in its place. */
+/** Computes a record's MAC. The implicit sequence number prevents replay and reordering. */
 export type Tagger = (sequence: number, body: Uint8Array) => Uint8Array
 
-/**
- * `native` is the faster function of the world, if it has one. Every byte between members is authenticated on both
- * sides, so this matters.
- */
+/** `native` is the World's faster HMAC, if any. This is hot: all peer traffic is authenticated on both sides. */
 export function createTagger(key: Uint8Array, native: World['authenticate']): Tagger {
   const digest = native === undefined ? portableDigest(key) : (parts: readonly Uint8Array[]) => native(key, parts)
   const head = new Uint8Array(12)

@@ -1,7 +1,6 @@
 /**
- * One open, authenticated connection. It sends frames in one write a turn, receives them with back-pressure, and sends
- * beats so that the other side knows that this one is there. If nothing was heard for SILENCE_MS, the other side counts
- * as gone, even if TCP still takes its connection for open. A stall of this process does not count as silence.
+ * An open, authenticated peer connection: one write per turn, receive backpressure, and heartbeats. A peer silent for
+ * `SILENCE_MS` is considered dead even if TCP is still open. Stalls of this process do not count as silence.
  */
 import { failure, type Failure } from '../base/index.ts'
 import type { Connection, ConnectionHandlers, World } from '../world/index.ts'
@@ -18,18 +17,18 @@ import { createTagger } from './secrets.ts'
 
 /** How often `tick` is called. */
 export const TICK_MS = 250
-/** If a side has sent nothing for this long, it sends a beat. */
+/** Idle time after which a heartbeat is sent. */
 const BEAT_MS = 500
-/** A session ends at the latest SILENCE_MS + 2 TICK_MS after the other side was last heard. */
+/** A session closes at most `SILENCE_MS` + 2 `TICK_MS` after the peer was last heard. */
 export const SILENCE_MS = 3_000
 /** One turn writes at most this much, unless a single frame is larger, so that no turn takes long. */
 const WRITE_BYTES = 1_048_576
 
 export interface SessionEvents {
   onFrame(frame: Uint8Array): void
-  /** There is room again after `sendOn` has returned 'full'. */
+  /** The session is writable again after `sendOn` returned 'full'. */
   onDrain(): void
-  /** The session has ended by itself, not by `endSession`. */
+  /** The session closed other than through `endSession`. */
   onEnd(reason: Failure | undefined): void
 }
 
@@ -42,7 +41,7 @@ export type LinkSession = {
   readonly events: SessionEvents
   readonly writer: RecordWriter
   readonly reader: FrameReader
-  /** They get everything that happens on the connection. */
+  /** Handlers for the underlying connection's events. */
   readonly handlers: ConnectionHandlers
   sentBytes: number
   receivedBytes: number
@@ -50,12 +49,12 @@ export type LinkSession = {
   pending: Parts[]
   pendingBytes: number
   isFlushPlanned: boolean
-  /** True while the byte stream is full. What it holds counts as queued. */
+  /** True while the socket applies backpressure. Its buffered bytes then count as queued. */
   isBlocked: boolean
-  /** A frame was refused because the queue was full, so `onDrain` has to follow. */
+  /** A frame was rejected because the queue was full, so `onDrain` is due. */
   wantsDrain: boolean
   isPaused: boolean
-  /** Frames are being handed over. A handler that resumes the session must not begin a second time. */
+  /** Guards against re-entrant delivery when a frame handler resumes the session. */
   isDelivering: boolean
   isEnded: boolean
   heardMs: number
@@ -127,20 +126,18 @@ export function queuedBytes({ isEnded, pendingBytes, connection }: LinkSession):
   return isEnded ? 0 : pendingBytes + connection.bufferedBytes()
 }
 
-/**
- * Ends the session if the other side is silent, and sends a beat if this one was. `stalledMs` is how late the call is.
- */
+/** Closes the session if the peer is silent, and sends a heartbeat if idle. `stalledMs` is how late this tick is. */
 export function tick(session: LinkSession, nowMs: number, stalledMs: number): void {
   if (session.isEnded) return
   session.heardMs += stalledMs
-  // A side that does not read cannot hear the other one.
+  // A paused session reads nothing, so it cannot detect silence.
   if (session.isPaused) session.heardMs = nowMs
   const silentMs = nowMs - session.heardMs
   if (silentMs > SILENCE_MS) {
     const who = session.connection.remoteAddress
     return fail(session, failure('connection-lost', `${who} has been silent for ${Math.round(silentMs)} ms`))
   }
-  // If the byte stream is full, a beat would only wait as well. The bytes before it show that this side is alive.
+  // Under backpressure a heartbeat would only queue; the pending bytes already show liveness.
   const isIdle = session.pending.length === 0 && !session.isBlocked
   if (isIdle && nowMs - session.sentMs >= BEAT_MS) write(session, session.writer.beat())
 }
@@ -164,7 +161,7 @@ export function resume(session: LinkSession): void {
   })
 }
 
-/** Ends the session without calling `onEnd`. `close` sends the queue first, and `reset` drops it. */
+/** Closes the session without calling `onEnd`. `close` flushes the queue first; `reset` drops it. */
 export function endSession(session: LinkSession, how: 'close' | 'reset'): void {
   if (session.isEnded) return
   if (how === 'close') while (session.pending.length > 0) writePending(session)
@@ -180,7 +177,7 @@ function receive(session: LinkSession, bytes: Uint8Array): void {
   deliver(session)
 }
 
-/** Hands over the frames that have arrived, until one of them makes its receiver pause or end the session. */
+/** Delivers received frames until a handler pauses or closes the session. */
 function deliver(session: LinkSession): void {
   if (session.isDelivering) return
   session.isDelivering = true
@@ -197,7 +194,7 @@ function isHeld({ isEnded, isPaused }: LinkSession): boolean {
   return isEnded || isPaused
 }
 
-/** Writes as much of the queue as one turn may. */
+/** Writes up to `WRITE_BYTES` of queued frames. */
 function writePending(session: LinkSession): void {
   const { pending } = session
   let sizeBytes = 0

@@ -1,6 +1,6 @@
 /**
- * The interface of connections between members. The server says which members there are. The code in `links/` dials,
- * accepts and authenticates, keeps two connections for each pair, and hands over whole frames.
+ * The peer transport's interface. The server supplies the member list; the transport dials, accepts, authenticates,
+ * keeps two connections per peer, and delivers whole frames.
  */
 import type { ClusterId, Failure, MemberId } from '../base/index.ts'
 import type { Address, Connection, ConnectionHandlers, TlsOptions, World } from '../world/index.ts'
@@ -24,32 +24,25 @@ export type Peer = {
 export type LinksOptions = {
   readonly cluster: ClusterId
   readonly self: MemberId
-  /** 16 bytes that were drawn at the first start and are on disk. */
+  /** This server's instance id: 16 random bytes, persisted at first start. */
   readonly instance: Uint8Array
   /** The shared secret of the cluster, 32 bytes. */
   readonly clusterKey: Uint8Array
   readonly tls: TlsOptions | undefined
   readonly lowestProtocol: number
   readonly highestProtocol: number
-  /** The limit of one frame. */
   readonly maxFrameBytes: number
   /**
-   * The limit of frames that wait on one lane to one peer. A control frame beyond it is lost, from which Raft recovers.
-   * The sender of a bulk frame tries again after `onDrain`.
+   * Send queue limit per peer and lane. Excess control frames are dropped, which Raft tolerates; senders of bulk frames
+   * retry after `onDrain`.
    */
   readonly maxQueuedBytes: number
-  /** The first and the longest pause before another dial. */
+  /** Minimum and maximum redial backoff. */
   readonly redialMinMs: number
   readonly redialMaxMs: number
-  /**
-   * If the next message of a handshake takes longer, the dial is ended. Some dials wait longer, because the peer may be
-   * far away.
-   */
+  /** Timeout per handshake message. Some dials wait longer, in case the peer is distant. */
   readonly handshakeTimeoutMs: number
-  /**
-   * No dial waits longer for a message. The side that was dialled always waits so long, because it cannot know how far
-   * the other is.
-   */
+  /** Upper bound of the handshake timeout. The acceptor always uses it, not knowing the peer's latency. */
   readonly longestHandshakeMs: number
 }
 
@@ -57,32 +50,26 @@ export interface LinksHandlers {
   /** Called with each whole authenticated frame. The receiver may keep the bytes. */
   onFrame(from: MemberId, lane: Lane, frame: Uint8Array): void
   onUp(peer: MemberId, lane: Lane, protocol: number): void
-  /** `heardMs` is when something last came from the peer, by the monotonic clock. */
+  /** `heardMs` is the monotonic time at which the peer last sent anything. */
   onDown(peer: MemberId, lane: Lane, reason: Failure | undefined, heardMs: number): void
-  /** Called when there is room again on this lane after `send` has returned 'full'. */
+  /** The lane is writable again after `send` returned 'full'. */
   onDrain(peer: MemberId, lane: Lane): void
   /**
-   * Called at the first handshake with a peer whose instance is not known. Store its id and then call `done`. Nothing
-   * of the peer is handed over before. If storing it failed, this is called again. A peer with another instance id than
-   * the known one is refused without a question (wrong-instance).
+   * Asks to persist a peer's instance id at its first handshake. No frame is delivered before `done(true)`; after a
+   * failure this is called again. A peer whose id differs from the stored one is rejected (wrong-instance).
    */
   onInstance(peer: MemberId, instance: Uint8Array, done: (isPersisted: boolean) => void): void
-  /** Called when a member has proved itself that is not among the peers. Return true if it is one of them now. */
+  /** An authenticated member is not in the peer list. Return true if it has now been added. */
   onStranger(id: MemberId): boolean
-  /** Called when the peer has proved that it is a member, and says that this server was removed for good. */
+  /** An authenticated peer reports that this server was permanently removed from the cluster. */
   onRemoved(by: MemberId): void
-  /**
-   * Called when a member has proved itself, and knows another instance of this server. `onRefused` is called as well.
-   */
+  /** An authenticated peer has a different instance id stored for this server. `onRefused` is called as well. */
   onChanged(by: MemberId): void
-  /**
-   * Called when one side has refused the other, and another attempt will not help by itself: wrong cluster, instance,
-   * version or key.
-   */
+  /** Either side rejected the other, and retrying will not help: wrong cluster, instance, version or key. */
   onRefused(peer: MemberId | undefined, reason: Failure): void
 }
 
-/** Numbers for metrics about one lane to one peer. */
+/** Metrics of one lane to one peer. */
 export type LinkStats = {
   readonly peer: MemberId
   readonly lane: Lane
@@ -94,18 +81,14 @@ export type LinkStats = {
 }
 
 export interface Links {
-  /** Sets the peers. Connections to all others end. Members in `removed` are told of it when they connect. */
+  /** Sets the peer list and closes all other connections. Members in `removed` are notified when they connect. */
   setPeers(peers: readonly Peer[], removed?: ReadonlySet<MemberId>): void
   /**
-   * Queues one frame. Its parts are joined, and the arrays must not change. 'sent' means that it is queued while the
-   * connection is up, 'full' that it was dropped because of the limit, and 'down' that it was dropped because there is
-   * no connection. Frames of one turn leave in one write.
+   * Queues one frame, whose parts must not be modified afterwards. The frame is dropped if the queue is 'full' or the
+   * link is 'down'. The frames of one turn are sent in one write.
    */
   send(to: MemberId, lane: Lane, parts: readonly Uint8Array[]): 'sent' | 'full' | 'down'
-  /**
-   * From now on, peers that speak only lower protocols are refused, and connections with such peers end at once.
-   * Nothing that was queued for them is sent any more. This replaces `lowestProtocol`.
-   */
+  /** Raises the minimum protocol version. Older peers are rejected, and their connections closed without flushing. */
   requireProtocol(lowest: number): void
   isUp(peer: MemberId, lane: Lane): boolean
   stats(): readonly LinkStats[]
@@ -115,7 +98,7 @@ export interface Links {
   close(): void
 }
 
-/** `accept` takes over a connection that `recognisePeer` has recognised, with the bytes that were read from it. */
+/** `accept` takes over a connection detected by `recognisePeer`, with the bytes already read from it. */
 export type CreateLinks = (
   world: World,
   options: LinksOptions,

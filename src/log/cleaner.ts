@@ -1,8 +1,7 @@
 /**
- * Copies the entries of idle groups out of old segments, which could otherwise never be removed. It starts when more
- * than half of the log, and at least a few segments, is no longer needed. The entries of the oldest segment that are
- * still needed are then added in chunks to batches that are written anyway, and the segment can be removed. Each pass
- * frees more than it writes, so the log writes at most about twice what was appended.
+ * The WAL cleaner: relocates live entries of idle groups out of the oldest segment, so that it can be deleted. It runs
+ * when more than half of the WAL, and at least a few segments, is garbage, and piggybacks on regular batches. Each pass
+ * frees more than it writes, so write amplification stays below about 2.
  */
 import type { GroupId } from '../base/index.ts'
 import type { World } from '../world/index.ts'
@@ -12,9 +11,9 @@ import { type LogRecord, recordBytes } from './records.ts'
 import type { Segments } from './segments.ts'
 import type { LogEntry } from './types.ts'
 
-/** The limit of copied bytes in one batch. The first place may exceed it. */
+/** Maximum relocated bytes per batch. The first extent may exceed it. */
 const CHUNK_BYTES = 256 * 1024
-/** Cleaning does not start for less unneeded space than this many segments. */
+/** Minimum garbage, in segments, before cleaning starts. */
 const SPARE_SEGMENTS = 4
 
 type Piece = { readonly log: GroupLog; readonly place: LogPart; readonly entries: readonly LogEntry[] }
@@ -65,7 +64,7 @@ export class Cleaner {
     this.places = []
     for (const log of this.groups.values())
       for (const place of log.places) if (place.segment === segment) this.places.push({ log, place })
-    // Places are taken from the end of this list, so this order reads the file from its beginning.
+    // Extents are popped from the end, so descending order reads the file sequentially.
     this.places.sort((a, b) => b.place.offset - a.place.offset)
   }
 
@@ -85,8 +84,7 @@ export class Cleaner {
         return this.read(bytes + place.liveBytes)
       }
       if (this.isLive(chosen)) {
-        // Entries that are still needed cannot be read. The segment stays, and the error is reported again to whoever
-        // reads them.
+        // Live entries are unreadable. Keep the segment; later readers of those entries get the error too.
         this.isBroken = true
         this.world.diagnostics.log('error', 'log-not-cleaned', { message: read.error.message })
       }
@@ -103,8 +101,8 @@ export class Cleaner {
   }
 
   /**
-   * Returns the entries to copy, without those that are no longer needed since they were read. The caller must write
-   * them at the front of the batch that it is making now.
+   * Returns the records to relocate, minus entries that became garbage since they were read. The caller must put them
+   * at the front of its current batch.
    */
   take(): { readonly records: LogRecord[]; readonly sizeBytes: number } {
     const records: LogRecord[] = []

@@ -1,6 +1,6 @@
 /**
- * Knows where each group's log will end once all requested writes are done. It checks each append while its caller is
- * still on the stack, so that an error points to the caller and nothing wrong reaches the disk.
+ * Tracks where each group's log will end after all queued writes, and validates appends synchronously, so that a
+ * violation points at the caller and never reaches the disk.
  */
 import type { GroupId } from '../base/index.ts'
 import { invariant } from '../base/index.ts'

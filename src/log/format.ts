@@ -1,16 +1,16 @@
 /**
- * The log's format on disk. A log is a directory of segments named `<number, 16 digits>.log`. A segment begins with a
- * header sector, and batches follow, each on a sector boundary. The rest is filled with zeros in advance, so that an
- * fdatasync need not change the file's size. The first batch of a segment contains the state of every group and nothing
- * else, so that the log can be read without the segments before it. All numbers are little-endian.
+ * The WAL's on-disk format, little-endian. The WAL is a directory of segments named `<number, 16 digits>.log`. A
+ * segment has a header sector followed by sector-aligned batches, and is pre-filled with zeros so that fdatasync need
+ * not update the file size. Its first batch holds only the state of every group, so earlier segments can be deleted.
  *
- * Segment header: magic u64, crc u32 (of what follows it), format u32, number f64, salt 8 bytes. Headers of all formats
- * begin like this. Batch header: magic u32, crc u32 (of the rest of the header), salt 8 bytes, number f64, synced f64,
- * payload length u32, payload crc u32. The payload consists of records (records.ts).
+ * Segment header (the same prefix in all formats): magic u64, crc u32 (of the rest), format u32, number f64, salt 8
+ * bytes.
+ * Batch header: magic u32, crc u32 (of the rest of the header), salt 8 bytes, number f64, synced f64, payload length
+ * u32, payload crc u32. The payload is a sequence of records (`records.ts`).
  *
- * `synced` is the highest batch that was known to be durable when this one was written. The header has its own
- * checksum, so that even a torn batch proves that earlier ones were durable. The salt is random for each segment. It
- * keeps old content of the disk, and values that a client has made to look like a batch, from being taken for one.
+ * `synced` is the highest batch known to be durable when this one was written. The header has its own checksum, so even
+ * a torn batch proves that. The random per-segment salt keeps stale disk content, or a crafted client value, from
+ * passing as a batch.
  */
 import { SECTOR_BYTES } from '../world/index.ts'
 

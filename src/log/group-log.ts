@@ -1,10 +1,12 @@
-/** The log's state of one group in memory: its first and last entry, its terms, and where its entries are on disk. */
+/**
+ * The WAL's in-memory index for one Raft group: its first and last entry, its terms, and where its entries are on disk.
+ */
 import type { GroupId, LogIndex, Term } from '../base/index.ts'
 import { logIndex, term } from '../base/index.ts'
 import { recordBytes, type LogRecord } from './records.ts'
 import type { LogBase, LogEntry, LogHardState, RecoveredGroup } from './types.ts'
 
-/** One file of the log, as far as it is durable. */
+/** The durable state of one WAL segment file. */
 export type Segment = {
   readonly number: number
   readonly salt: Uint8Array
@@ -12,21 +14,18 @@ export type Segment = {
   endBytes: number
   /** The file's size. It is filled with zeros from `endBytes` on. */
   fileBytes: number
-  /** Bytes of entry records that some group still needs. This is an upper bound. */
+  /** An upper bound on the bytes of entry records that are still needed. */
   liveBytes: number
 }
 
 /** The position of a batch. */
 export type Spot = { readonly segment: Segment; readonly offset: number; readonly sizeBytes: number }
 
-/**
- * Consecutive entries of one group that are in one part of a segment. One place covers many entries, so that this index
- * stays small.
- */
+/** An extent: consecutive entries of one group within one byte range of a segment. Keeps the index small. */
 export type LogPart = {
   first: LogIndex
   last: LogIndex
-  /** Whether the cleaner has copied these entries here. */
+  /** Whether the cleaner relocated these entries here. */
   readonly isMoved: boolean
   readonly segment: Segment
   readonly offset: number
@@ -38,7 +37,7 @@ type Run = { readonly term: Term; readonly firstIndex: LogIndex }
 type StateRecord = LogRecord & { readonly type: 'state' }
 type EntriesRecord = LogRecord & { readonly type: 'entries' | 'moved' }
 
-/** A place grows over consecutive batches up to this size. Reading one entry may have to read all of it. */
+/** Maximum size to which an extent grows across batches. Reading one entry may read the whole extent. */
 const SPAN_BYTES = 64 * 1024
 
 export class GroupLog {
@@ -47,7 +46,7 @@ export class GroupLog {
   hardState: LogHardState
   lastIndex: LogIndex
   lastTerm: Term
-  /** Counts how often entries were replaced or removed at the end. A reader that notices a change must start again. */
+  /** Counts truncations of the log's tail. A read in progress must restart when it changes. */
   cuts = 0
   /** Sorted by index, without overlaps. */
   places: LogPart[] = []
@@ -62,10 +61,7 @@ export class GroupLog {
     this.lastTerm = base.term
   }
 
-  /**
-   * Makes the state that the first batch of a segment describes. The entries before it may be removed, or be in earlier
-   * segments.
-   */
+  /** Rebuilds a group from a segment's state record. Its entries are compacted or in earlier segments. */
   static resume({ group, base, hardState, lastIndex, lastTerm }: StateRecord): GroupLog {
     const resumed = new GroupLog(group, base)
     resumed.hardState = hardState
@@ -97,7 +93,7 @@ export class GroupLog {
     this.places = []
   }
 
-  /** Cuts the log before the first of these entries and appends them. Returns false if that would leave a gap. */
+  /** Appends entries, first truncating any conflicting suffix. Returns false if that would leave a gap. */
   append(record: EntriesRecord, { segment, offset, sizeBytes }: Spot): boolean {
     const { entries } = record
     const first = (entries[0] as LogEntry).index
@@ -163,8 +159,7 @@ export class GroupLog {
   }
 
   /**
-   * Records that the cleaner has copied entries here. If recovery starts in a later segment than the originals, it
-   * learns of these entries only in this way.
+   * Indexes entries relocated by the cleaner. Once their original segment is deleted, recovery finds them only here.
    */
   fill(record: EntriesRecord, { segment, offset, sizeBytes }: Spot): void {
     const live = record.entries.filter((entry) => entry.index > this.base.index && entry.index <= this.lastIndex)
@@ -177,8 +172,7 @@ export class GroupLog {
       if (place.last < first) left.push(place)
       else if (place.first > last) right.push(place)
       else {
-        // The rest of a partly replaced place stays and counts with its whole size, because `liveBytes` is only an
-        // upper bound.
+        // The remainder of a partly replaced extent keeps its full size, since `liveBytes` is only an upper bound.
         if (place.first < first) left.push({ ...place, last: logIndex(first - 1) })
         if (place.last > last) right.push({ ...place, first: logIndex(last + 1) })
         const pieces = (place.first < first ? 1 : 0) + (place.last > last ? 1 : 0)
@@ -214,11 +208,11 @@ export class GroupLog {
       else high = middle - 1
     }
     const place = this.places[low]
-    // The places cover all entries above the base.
+    // The extents cover all entries above the base.
     return place !== undefined && index <= place.last && index > this.base.index ? place : undefined
   }
 
-  /** The first entry above the base that has no place, or undefined if none is missing. */
+  /** The first entry above the base that no extent covers, if any. */
   firstMissing(): LogIndex | undefined {
     let next = this.base.index + 1
     for (const place of this.places) {

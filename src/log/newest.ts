@@ -1,7 +1,6 @@
 /**
- * Notes in a file beside the segments which of them is the newest. Without it, a log that has lost its newest segment
- * looks whole, and the server would take part without what it has acknowledged there. Earlier versions leave the file
- * alone, so its number may be lower than that of the newest segment, but never higher.
+ * A file that records the newest WAL segment. Without it, a WAL that lost its newest segment would look intact, and the
+ * server would rejoin without acknowledged entries. Older versions do not update it, so it may lag but is never ahead.
  */
 import type { Done, Result } from '../base/index.ts'
 import { ok, strictText, utf8 } from '../base/index.ts'
@@ -11,15 +10,15 @@ import { segmentName, segmentNumber } from './format.ts'
 
 const NAME = 'newest'
 const MOST_BYTES = 1_024
-/** Without its only segment the log is empty, which the server notices by itself. */
+/** The first segment to be recorded. Losing segment 1 leaves an empty WAL, which the server detects anyway. */
 export const FIRST_NOTED = 2
 
-/** `done` is called when the note is durable. */
+/** Durably records `number` as the newest segment. */
 export function noteNewest(world: World, directory: string, number: number, done: Done<void>): void {
   world.disk.replace(`${directory}/${NAME}`, [utf8(segmentName(number))], done)
 }
 
-/** Returns the number in the note, or 0 if there is none. `names` are the files of the directory. */
+/** Returns the recorded newest segment, or 0. `names` is the directory listing. */
 export function readNewest(
   world: World,
   directory: string,

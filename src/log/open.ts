@@ -44,9 +44,8 @@ export function openLog(world: World, options: LogOptions, done: (result: Result
 }
 
 /**
- * Makes the end of the log durable, and notes the newest segment: a crash may have come between its beginning and its
- * note, or an earlier version has begun it. If the disk has no room for the note now, the server starts all the same,
- * and notes the next segment.
+ * Makes the WAL's tail durable and records the newest segment, which a crash or an older version may have left
+ * unrecorded. On a full disk the server starts anyway and records the next segment.
  */
 function settleEnd(world: World, directory: string, file: DiskFile, found: RecoveredLog, done: Done<void>): void {
   const last = found.segments.at(-1)?.number ?? 0
@@ -64,7 +63,7 @@ function removeUnfinished(world: World, directory: string, { unfinished }: Recov
   world.disk.remove(`${directory}/${segmentName(unfinished)}`, done)
 }
 
-/** Cuts a torn tail, writes the last batch again (recovery.ts says why), and syncs. */
+/** Truncates a torn tail, rewrites the last batch (`recovery.ts` says why), and syncs. */
 function settleTail(world: World, file: DiskFile, found: RecoveredLog, done: Done<void>): void {
   const { rewrite, isTorn, segments } = found
   const last = segments.at(-1)
@@ -72,7 +71,7 @@ function settleTail(world: World, file: DiskFile, found: RecoveredLog, done: Don
   const settle = (): void => {
     file.read(rewrite.offset, rewrite.sizeBytes, (read) => {
       if (!read.ok) return done(read)
-      // Recovery found the batch valid. It is checked again, because a disk's reading error must not be written back.
+      // Verify the batch again, so that a read error is not written back to disk.
       const at = rewrite.offset === 0 ? SECTOR_BYTES : 0
       if (payloadAt(world, read.value, at, last.salt) === undefined)
         return done(

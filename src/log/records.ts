@@ -1,13 +1,12 @@
 /**
- * Encodes the records of a batch. Each begins with type u8, group u32 and the length u32 of the rest, which depends on
- * the type:
- *   base        index f64, term f64, config: the group's log starts here and is empty
- *   compacted   the same fields: entries up to here are removed, the others stay
- *   hardState   term f64, vote u64 (0: none), commit f64, and promise u32 unless it is 0, which older versions ignore
- *   entries     first index f64, count u32, then for each entry term f64, type u8, length u32, data: replaces entries from there on
- *   moved       the same fields: entries that were copied from an old segment, so that it can be removed
- *   state       hard state as above without a promise, last index f64, last term f64, base as above: a group's state at the start of a segment
- *   removed     no fields: the group is removed
+ * Encodes the records of a WAL batch: type u8, group u32, body length u32, and a body by type:
+ *   base        index f64, term f64, config: the group's log starts here, empty
+ *   compacted   as base: entries up to here are removed
+ *   hardState   term f64, vote u64 (0: none), commit f64, optional leader lease u32 (older versions ignore it)
+ *   entries     first index f64, count u32, then each: term f64, type u8, length u32, data. Replaces the suffix
+ *   moved       as entries: relocated from an old segment by the cleaner
+ *   state       hardState without lease, last index f64, last term f64, base: a group's state at segment start
+ *   removed     empty: the group is removed
  */
 import type { GroupId, LogIndex, MemberId, Term } from '../base/index.ts'
 import { groupId, logIndex, memberId, term } from '../base/index.ts'
@@ -126,13 +125,12 @@ function writeHardState(view: DataView, at: number, { term, vote, commit }: LogH
   return at + HARD_STATE_BYTES
 }
 
-/** Signals bytes that are no record. It is thrown and caught only in this file. */
+/** A malformed record. Thrown and caught only in this file. */
 class Nonsense extends Error {}
 
 /**
- * Decodes the records of a payload, all or those of one group. The payload's checksum must be valid; if the bytes are
- * still no records, the result is undefined. The data of entries shares memory with `payload`, while configurations are
- * copies.
+ * Decodes the records of a checksum-verified payload, optionally for one group. Returns undefined if malformed. Entry
+ * data is a view of `payload`; configurations are copied.
  */
 export function decodeRecords(payload: Uint8Array, only?: GroupId): LogRecord[] | undefined {
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)

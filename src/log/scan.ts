@@ -14,7 +14,7 @@ const WINDOW_BYTES = 1024 * 1024
 export type ScanEnd = {
   readonly offset: number
   readonly fileBytes: number
-  /** The highest batch that a header from `offset` on calls durable, or -1 if there is no such header. */
+  /** The highest batch that any header from `offset` on records as synced, or -1. */
   readonly witnessed: number
   /** The number of the batch at `offset`, if its header is valid. */
   readonly numberThere: number | undefined

@@ -1,7 +1,6 @@
 /**
- * Manages the segments of the log: their list, open files for reading, and their removal. Segments are removed one
- * after another from the oldest on, and each removal is durable before the next begins. So the segments that a crash
- * leaves have no gaps. The file of a removed segment is closed after its last reader has finished.
+ * Manages WAL segment files: the list, open read handles, and deletion. Segments are deleted oldest first, each durably
+ * before the next, so a crash leaves no gaps. A deleted file stays open until its last reader finishes.
  */
 import type { Result } from '../base/index.ts'
 import { ok } from '../base/index.ts'
@@ -9,7 +8,7 @@ import type { DiskFile, World } from '../world/index.ts'
 import { segmentName } from './format.ts'
 import type { Segment } from './group-log.ts'
 
-/** The limit of files that are open for reading. Above it, the one that was unused for the longest time is closed. */
+/** Maximum number of open read handles, evicted in LRU order. */
 const MAX_OPEN = 8
 
 type Use = (file: Result<DiskFile>, release: () => void) => void

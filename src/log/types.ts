@@ -1,4 +1,4 @@
-/** The interface of the write-ahead log. A server has one, which all its groups share (ARCHITECTURE.md, law 6). */
+/** The interface of the write-ahead log (WAL), which all Raft groups of a server share (architecture rule 6). */
 import type { HistogramReader } from '../base/index.ts'
 import type { GroupId, LogIndex, MemberId, Result, Term } from '../base/index.ts'
 
@@ -25,9 +25,9 @@ export type LogBase = { readonly index: LogIndex; readonly term: Term; readonly 
 /** One group's part of a batch. It is applied in the order base, entries, hardState. */
 export type LogWrite = {
   readonly group: GroupId
-  /** Removes all entries of the group and lets its log begin here, for a new group or a received snapshot. */
+  /** Discards all entries of the group and restarts its log here, for a new group or a received snapshot. */
   readonly base?: LogBase
-  /** New entries without gaps. The group's log is first cut so that it ends just before `entries[0].index`. */
+  /** Consecutive entries. Existing entries from `entries[0].index` on are truncated first. */
   readonly entries?: readonly LogEntry[]
   readonly hardState?: LogHardState
 }
@@ -48,12 +48,10 @@ export interface WriteAheadLog {
   /** All groups in the log, as they were when it was opened. */
   readonly recovered: readonly RecoveredGroup[]
   /**
-   * Appends all of `writes` atomically: after a crash either all of it is there or none. `done` is called in the order
-   * of calls, once the batch is durable. All calls during a sync share the next one, up to 8 MiB. If the disk is full,
-   * the batch waits and is tried again until there is space (see `onFull`). Any other error of the disk ends in
-   * world.fail. Invalid writes, such as a gap or an unknown group, throw here. `writes` must not change until `done` is
-   * called. The log does not limit how much waits: its callers limit the open writes of each group, and
-   * `stats().waitingBytes` shows the sum.
+   * Appends `writes` atomically and calls `done`, in call order, once they are durable. Appends during a sync share the
+   * next batch, up to 8 MiB. On a full disk the batch is retried until there is space (see `onFull`); other disk errors
+   * go to `world.fail`. A gap or unknown group throws synchronously. Do not modify `writes` before `done`. The queue is
+   * unbounded: callers limit each group's writes, and `stats().waitingBytes` shows the total.
    */
   append(writes: readonly LogWrite[], done: () => void): void
   /**
@@ -69,14 +67,13 @@ export interface WriteAheadLog {
     done: (result: Result<readonly LogEntry[]>) => void,
   ): void
   /**
-   * Says that entries up to `base.index` are no longer needed, which must not be above the group's last entry. This is
-   * written with the next batch or marker. A segment is removed once no group needs it, and entries of idle groups are
-   * copied to newer segments to make that possible.
+   * Marks entries up to `base.index` (at most the group's last index) as garbage. Written with the next batch or sync
+   * marker. A segment is deleted once no group needs it.
    */
   compact(group: GroupId, base: LogBase): void
   /** Removes a group and its entries. */
   removeGroup(group: GroupId, done: () => void): void
-  /** Numbers for metrics and for tests. Batches, syncs and entries are counted since the log was opened. */
+  /** Metrics. Counters start when the WAL is opened. */
   stats(): {
     readonly sizeBytes: number
     readonly segments: number
@@ -103,9 +100,9 @@ export type LogOptions = {
   readonly directory: string
   /** The size at which a segment is finished and a new one begins. */
   readonly segmentBytes: number
-  /** How long after its last sync an idle log writes the marker that says how far it is synced. */
+  /** How long an idle WAL waits before writing the marker that records its last batch as synced. */
   readonly markerDelayMs: number
-  /** How often the waiting batch is tried again while the disk is full. */
+  /** Retry interval while the disk is full. */
   readonly fullRetryMs: number
   /** Called with true when the disk is full, and with false once the waiting batch is durable. */
   readonly onFull: (full: boolean) => void

@@ -1,5 +1,5 @@
 /**
- * The messages of etcd's Auth service. Answers are encoded without their header, which `etcd/call.ts` puts before them.
+ * The messages of etcd's Auth service. Responses are encoded without their header, which `etcd/call.ts` prepends.
  * Source: etcd 3.5 `etcdserverpb/rpc.proto`, `authpb/auth.proto`.
  */
 import type { Result } from '../base/index.ts'
@@ -33,7 +33,6 @@ export type UserAddRequest = {
   readonly hashedPassword?: string
 }
 
-/** The numbers on the wire. */
 export const PERMISSION_TYPE = { read: 0, write: 1, readWrite: 2 } as const
 
 /** `rangeEnd` is empty for one key, and a zero byte for all keys from `key` on, as in a range request. */

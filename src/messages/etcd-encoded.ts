@@ -1,7 +1,6 @@
 /**
- * Makes responses from parts that are encoded already, which saves work on the path of every call. A range copies its
- * pairs as they are stored, and the header, which is field 1 of every response, is put before a body that was encoded
- * without it.
+ * Builds responses from pre-encoded parts, for the hot path. A range copies its pairs as stored, and the header (field
+ * 1 of every response) is prepended to an encoded body.
  */
 import { concatBytes, EMPTY } from '../base/index.ts'
 import { KEY_VALUE, RESPONSE_HEADER } from './etcd-kv.ts'
@@ -69,7 +68,7 @@ export function encodeDeleteRangeBody(deleted: number, prevKvs: readonly Uint8Ar
   return prevKvs.length === 0 ? head : concatBytes([head, ...prevKvs])
 }
 
-/** Encodes a TakeResponse. The jobs, and what is known about them, are encoded KeyValues. */
+/** Encodes a TakeResponse. Each job and its attempt record (`about`) are encoded KeyValues. */
 export function encodeTakeBody(
   jobs: readonly { readonly job: Uint8Array; readonly about: Uint8Array | undefined }[],
   rest: Omit<TakeResponse, 'jobs'>,
@@ -157,7 +156,7 @@ const MOD_TAG = 0x18
 const VERSION_TAG = 0x20
 const VALUE_TAG = 0x2a
 
-/** The positions of the parts of an encoded KeyValue, and its numbers. Reading them makes no other objects. */
+/** The field offsets and numeric fields of an encoded KeyValue, readable without further allocation. */
 export type KeyValueLayout = {
   readonly keyFrom: number
   readonly keyEnd: number

@@ -45,7 +45,7 @@ export const ETCD_ERRORS: Readonly<Record<string, EtcdError>> = {
   ErrTimeout: unavailable('request timed out'),
   ErrTimeoutDueToLeaderFail: unavailable('request timed out, possibly due to previous leader failure'),
   ErrTimeoutDueToConnectionLost: unavailable('request timed out, possibly due to connection lost'),
-  // etcd's list of errors does not have this one, so it is sent with the code unknown.
+  // Not in etcd's error table, so it is sent with gRPC code Unknown.
   ErrTimeoutLeaderTransfer: {
     code: GRPC_STATUS.unknown,
     message: 'etcdserver: request timed out, leader transfer took too long',
@@ -63,12 +63,12 @@ export const ETCD_ERRORS: Readonly<Record<string, EtcdError>> = {
   ErrRoleNotFound: refused('role name not found'),
   ErrRoleEmpty: invalid('role name is empty'),
   ErrAuthFailed: invalid('authentication failed, invalid user ID or password'),
-  // etcd's list of errors does not have this one either.
+  // Not in etcd's error table, so it is sent with gRPC code Unknown.
   ErrNoPasswordUser: {
     code: GRPC_STATUS.unknown,
     message: 'auth: authentication failed, password was given for no password user',
   },
-  // This one is from Go's library for bcrypt, in versions of etcd that do not cut such a password.
+  // From Go's bcrypt library, in etcd versions that do not truncate long passwords.
   ErrPasswordTooLong: { code: GRPC_STATUS.unknown, message: 'bcrypt: password length exceeds 72 bytes' },
   ErrVerifyOnly: { code: GRPC_STATUS.unknown, message: 'auth: token signing attempted with verify-only key' },
   ErrPermissionNotGiven: invalid('permission not given'),
@@ -83,6 +83,6 @@ export const ETCD_ERRORS: Readonly<Record<string, EtcdError>> = {
   ErrWrongDowngradeVersionFormat: invalid('wrong downgrade target version format'),
   ErrInvalidDowngradeTargetVersion: invalid('invalid downgrade target version'),
   ErrNoInflightDowngrade: refused('no inflight downgrade job'),
-  // etcd's list of errors does not have this one either.
+  // Not in etcd's error table, so it is sent with gRPC code Unknown.
   ErrUnknownMethod: { code: GRPC_STATUS.unknown, message: 'etcdserver: unknown method' },
 }

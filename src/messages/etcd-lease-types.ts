@@ -2,8 +2,8 @@
 import type { ResponseHeader } from './etcd-types.ts'
 
 /**
- * If `id` is 0 the server chooses one. `ttl` may be any number of 64 bits. The server refuses one that is too long.
- * `name` is that of the client. Only Skein knows this field, here and in the answers below.
+ * `id` 0 lets the server choose. `ttl` is any int64; the server rejects one that is too large. `name` is the client's
+ * name, a Skein extension here and in the responses.
  */
 export type LeaseGrantRequest = { readonly ttl: bigint; readonly id: bigint; readonly name?: string }
 /** etcd 3.4 never sets `error`. */

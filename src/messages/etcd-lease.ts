@@ -24,7 +24,7 @@ import {
   stringField,
 } from './protobuf-message.ts'
 
-/** The number of Skein's own field in these messages. etcd has none from 16 on. */
+/** The field number of Skein's `name` extension. etcd uses none from 16 on. */
 const NAME = 16
 
 export const LEASE_GRANT_REQUEST: MessageCodec<LeaseGrantRequest> = message<LeaseGrantRequest>(

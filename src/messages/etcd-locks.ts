@@ -5,13 +5,13 @@ import type { KeyValue, ResponseHeader } from './etcd-types.ts'
 import type { MessageCodec } from './protobuf-message.ts'
 import { bigInt64Field, bytesField, int64Field, message, messageField } from './protobuf-message.ts'
 
-/** Without a lease the server grants one of 60 seconds, which nobody renews. */
+/** Without a lease, the server grants a 60-second one that is never renewed. */
 export type LockRequest = { readonly name: Uint8Array; readonly lease: bigint }
 /** The key exists as long as the lock is held. */
 export type LockResponse = { readonly header?: ResponseHeader; readonly key: Uint8Array }
 export type UnlockRequest = { readonly key: Uint8Array }
 
-/** Names one leadership. `rev` is the revision at which the key was created. */
+/** Identifies one leadership of an election. `rev` is the key's create revision. */
 export type LeaderKey = {
   readonly name: Uint8Array
   readonly key: Uint8Array
@@ -25,7 +25,7 @@ export type ProclaimRequest = { readonly leader?: LeaderKey; readonly value: Uin
 /** The requests of Leader and Observe. */
 export type LeaderRequest = { readonly name: Uint8Array }
 export type LeaderResponse = { readonly header?: ResponseHeader; readonly kv?: KeyValue }
-/** The answers to Unlock, Proclaim and Resign. */
+/** The response of Unlock, Proclaim and Resign. */
 export type HeaderResponse = { readonly header?: ResponseHeader }
 
 export const LOCK_REQUEST: MessageCodec<LockRequest> = message<LockRequest>(

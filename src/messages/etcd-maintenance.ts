@@ -15,7 +15,7 @@ import {
   uint64Field,
 } from './protobuf-message.ts'
 
-/** One of the texts in `errors` of a status: the disk of this server is full, so it stores nothing. */
+/** Appears in `StatusResponse.errors` while the server's disk is full. */
 export const DISK_FULL_TEXT = 'skein: the disk is full'
 
 export const ALARM_ACTION = { get: 0, activate: 1, deactivate: 2 } as const
@@ -26,11 +26,10 @@ export type AlarmRequest = { readonly action: number; readonly memberId: bigint;
 export type AlarmMember = { readonly memberId: bigint; readonly alarm: number }
 export type AlarmResponse = { readonly header?: ResponseHeader; readonly alarms: readonly AlarmMember[] }
 
-/** The numbers on the wire. */
 export const DOWNGRADE_ACTION = { validate: 0, enable: 1, cancel: 2 } as const
-/** `version` is the one to go back to. */
+/** `version` is the downgrade target. */
 export type DowngradeRequest = { readonly action: number; readonly version: string }
-/** `version` is the cluster's. */
+/** `version` is the cluster version. */
 export type DowngradeResponse = { readonly header?: ResponseHeader; readonly version: string }
 
 export type DefragmentResponse = { readonly header?: ResponseHeader }

@@ -1,9 +1,7 @@
 /**
- * Finds transactions that change nothing, whichever of their branches runs. They need no entry in the log and may be
- * repeated.
- * Source: etcd 3.4 `isTxnReadonly` and `isTxnSerializable` in `etcdserver/v3_server.go`. etcd differs in two points: it
- * looks only at the first branch to decide if the answer may be old, and it always lets the answer to a transaction
- * without ranges be old.
+ * Detects read-only transactions, which need no log entry and are safe to retry.
+ * Source: etcd 3.4 `isTxnReadonly` and `isTxnSerializable` in `etcdserver/v3_server.go`. Unlike Skein, etcd looks only
+ * at the first branch for serializability, and treats a transaction without ranges as serializable.
  */
 import type { RequestOp, TxnRequest } from './etcd-types.ts'
 
@@ -12,10 +10,7 @@ export function readsOnly({ success, failure }: TxnRequest): boolean {
   return success.every(reads) && failure.every(reads)
 }
 
-/**
- * Whether a transaction that only reads may be answered from the state of any server, which may be old. That is so if
- * it has ranges and all of them allow it.
- */
+/** Whether a read-only transaction allows a serializable (possibly stale) read: it has ranges, and all allow it. */
 export function isSerializable(request: TxnRequest): boolean {
   const ranges = rangesOf(request)
   return ranges.length > 0 && ranges.every(({ serializable }) => serializable)

@@ -142,7 +142,7 @@ const TAKE_REQUEST: MessageCodec<TakeRequest> = message<TakeRequest>(
     ttl: int64Field(5),
     spare: int64Field(6),
   },
-  // A server that does not know an option would carry out something else than the others.
+  // Skipping an unknown option would make replicas diverge.
   { refusesUnknown: true },
 )
 
@@ -150,8 +150,8 @@ const TAKE_REQUEST: MessageCodec<TakeRequest> = message<TakeRequest>(
 export const TAKE_FIELD = 16
 
 /**
- * RequestOp is a oneof of messages. The last one counts, and two of the same kind are merged. Only with `isOwn` are
- * Skein's own operations known, and then unknown ones are refused. Otherwise both are skipped, as etcd does.
+ * RequestOp is a oneof: the last field wins, and repeats of one kind merge. With `isOwn`, Skein's operations are
+ * accepted and unknown ones rejected. Otherwise both are skipped, as in etcd.
  */
 function requestOpCodec(isOwn: boolean, txnCodec: () => MessageCodec<TxnRequest>): MessageCodec<RequestOp> {
   return framed<RequestOp>('RequestOp', {

@@ -1,8 +1,8 @@
 /**
- * etcd v3's messages as TypeScript values. Names are those of the .proto in camel case. Revisions, limits and counts
- * are numbers below 2^53. The decoder refuses larger ones, or takes the nearest number if they are only compared. Ids
- * of leases, members and clusters are bigint, those of leases signed. Enums have the numbers of the .proto. Source:
- * etcd 3.4 `etcdserverpb/rpc.proto`, `mvccpb/kv.proto`.
+ * etcd v3's messages as TypeScript values, with the .proto's names in camel case and its enum numbers. Revisions,
+ * limits and counts are numbers below 2^53; the decoder rejects larger ones, or clamps those that are only compared.
+ * Lease (signed), member and cluster ids are `bigint`.
+ * Source: etcd 3.4 `etcdserverpb/rpc.proto`, `mvccpb/kv.proto`.
  */
 
 export type KeyValue = {
@@ -38,10 +38,7 @@ export type RangeRequest = {
   readonly maxModRevision: number
   readonly minCreateRevision: number
   readonly maxCreateRevision: number
-  /**
-   * Skein's own field, which etcd skips. If the range has more keys than were asked for, `count` may be too low, which
-   * saves counting them.
-   */
+  /** Skein extension: do not count keys beyond the limit, so `count` may be too low. */
   readonly withoutCount?: boolean
 }
 export type RangeResponse = {
@@ -106,21 +103,20 @@ export type ResponseOp =
 export type TakeRequest = {
   /** The name of the queue. Its keys begin with this name and a slash. */
   readonly queue: Uint8Array
-  /** The claims end with this lease. */
+  /** The lease to which the job claims are attached. */
   readonly lease: bigint
-  /** A text in the claims that tells them from those of others with the same lease. It has no spaces. */
+  /** A token without spaces that distinguishes these claims from others under the same lease. */
   readonly mark: string
-  /** The largest number of jobs to claim. */
+  /** Maximum number of jobs to claim. */
   readonly most: number
   /**
-   * The number of further jobs to claim, which the worker begins only after the others. Only jobs without a record are
-   * taken for this. If the worker is lost, each of these jobs counts an attempt that never began, and a job with few
-   * attempts could become dead because of that.
+   * Number of extra jobs to prefetch. Only jobs without an attempt record qualify: losing the worker costs each an
+   * attempt, which could dead-letter a job that has few left.
    */
   readonly spare: number
   /**
-   * If the lease does not exist, it is granted for this many seconds. Otherwise a full store grants no leases, but
-   * workers need one to make it emptier. 0 means that the lease must exist.
+   * If nonzero, a missing lease is granted with this TTL in seconds. A full store rejects normal grants, but workers
+   * need a lease to drain it.
    */
   readonly ttl: number
 }
@@ -130,16 +126,13 @@ export type TakenJob = { readonly job?: KeyValue; readonly about?: KeyValue }
 
 export type TakeResponse = {
   readonly jobs: readonly TakenJob[]
-  /**
-   * True if the queue cannot be served yet, because its index is being made or the cluster has no time. Nothing was
-   * claimed then.
-   */
+  /** Nothing was claimed, because the queue's index is being built or the cluster time is not known yet. */
   readonly isPreparing: boolean
   /** The number of further free jobs, counted up to a limit. */
   readonly waiting: number
-  /** When the next delayed job may begin, by the cluster's time in milliseconds. 0 if there is none. */
+  /** When the next delayed job is due, in cluster time (ms), or 0. */
   readonly nextDueMs: number
-  /** The cluster's time when this was carried out. */
+  /** The cluster time at which the operation was applied. */
   readonly timeMs: number
   /** The settings of the queue, as clients have written them. Empty if there are none. */
   readonly settings: Uint8Array
@@ -165,21 +158,16 @@ export type Member = {
   readonly peerUrls: readonly string[]
   readonly clientUrls: readonly string[]
   readonly isLearner: boolean
-  /** Skein's own field: the member becomes a voter once it has caught up. */
+  /** Skein extension: the learner is promoted automatically once it has caught up. */
   readonly joining?: boolean
-  /** Skein's own field: the new member takes the place of this one. */
+  /** Skein extension: the id of the member that this one replaces. */
   readonly replaces?: bigint
-  /**
-   * Skein's own field: the member's server has never run. The members with which a cluster was created have a name
-   * before they run.
-   */
+  /** Skein extension: the member has never started. Unlike later members, founders have a name before they start. */
   readonly unstarted?: boolean
-  /**
-   * Skein's own field: another member has this one's vote, and it leaves once it has no copies of spaces and no files.
-   */
+  /** Skein extension: the member was replaced, and leaves once it holds no replicas or blobs. */
   readonly leaves?: boolean
 }
-/** `replaces` is Skein's own field: the new member takes the place of this one once it has caught up. */
+/** `replaces` is a Skein extension: the id of the member to replace once the new one has caught up. */
 export type MemberAddRequest = {
   readonly peerUrls: readonly string[]
   readonly isLearner: boolean
@@ -211,42 +199,39 @@ export type StatusResponse = {
   readonly errors: readonly string[]
   readonly dbSizeInUse: number
   readonly isLearner: boolean
-  /**
-   * The levels that the cluster uses and that this server knows (base/levels.ts). etcd and older versions leave them
-   * out.
-   */
+  /** The cluster's feature level, and the highest this server supports. Absent in etcd and older versions. */
   readonly level?: number
   readonly knownLevel?: number
   /** The version of Skein that the server runs. etcd, 0.1.0 and 0.2.0 leave it out. */
   readonly skeinVersion?: string
-  /** What the server does in the background and has been doing for some time, and what it tries in vain. */
+  /** Background tasks that are long-running or failing. */
   readonly tasks?: readonly BackgroundTask[]
-  /** Only while the cluster follows an etcd, and refuses clients. */
+  /** Set only while the cluster replicates from an etcd and rejects clients. */
   readonly following?: Following
 }
 
-/** How far a cluster is that is to take the place of an etcd. */
+/** Progress of a live migration from etcd. */
 export type Following = {
   /** `following`, `equal` or `cancelled`. */
   readonly phase: string
-  /** The id of the etcd's cluster, or 0n if nobody has begun to follow one. */
+  /** The source etcd's cluster id, or 0n if the migration has not started. */
   readonly etcd: bigint
-  /** The newest revision of the etcd that the follower has seen. */
+  /** The latest source etcd revision seen by the `skein follow` process. */
   readonly seen: number
-  /** For how long the phase has lasted. */
+  /** Time spent in the current phase. */
   readonly lastsMs: number
-  /** How long ago the follower was heard. */
+  /** Time since the `skein follow` process last reported. */
   readonly silentMs: number
-  /** The member of the alarm by which `skein follow finish` may have stopped the etcd's writes, or 0n. */
+  /** The member id of the alarm with which `skein follow finish` may have blocked etcd's writes, or 0n. */
   readonly alarm: bigint
 }
 
 export type BackgroundTask = {
   /** A few words, such as `move copies`. */
   readonly name: string
-  /** How long the present step has taken so far, or 0 if there is none. */
+  /** Duration of the current step so far, or 0 if idle. */
   readonly runningMs: number
-  /** For how long the task has failed again and again, and why it did so last. */
+  /** How long the task has been failing; `problem` is its last error. */
   readonly failingMs: number
   readonly problem: string
 }

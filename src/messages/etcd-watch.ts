@@ -62,7 +62,7 @@ const CANCEL: MessageCodec<WatchCancelRequest> = message<WatchCancelRequest>(
 
 const PROGRESS: MessageCodec<object> = message<object>('WatchProgressRequest', () => ({}), {})
 
-/** WatchRequest is a oneof of messages. The last one counts, and two of the same kind are merged. */
+/** WatchRequest is a oneof: the last field wins, and repeats of one kind merge. */
 export const WATCH_REQUEST: MessageCodec<WatchRequest> = framed<WatchRequest>('WatchRequest', {
   make: () => ({ type: 'none' }),
   readFields(reader, before) {

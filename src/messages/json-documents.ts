@@ -46,10 +46,7 @@ export class JsonDocuments {
     this.#heldBytes += bytes.length - from
   }
 
-  /**
-   * The stream has ended. Returns the rest, if there is any: a value without an end mark, such as `5`, or one that is
-   * cut off.
-   */
+  /** Call at end of stream. Returns any remaining text: an undelimited value such as `5`, or a truncated one. */
   end(): string | undefined {
     return this.#isOpen ? this.#take(new Uint8Array(0)) : undefined
   }

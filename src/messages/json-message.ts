@@ -14,7 +14,7 @@ import { ProtobufWriter } from './protobuf-writer.ts'
 /** The protobuf decoder, which reads the result, has the same limit. */
 const MAX_DEPTH = 100
 
-/** Says what is wrong with a value. It is thrown and caught only in this file. */
+/** An invalid JSON value. Thrown and caught only in this file. */
 class Refusal {
   readonly where: string
   readonly why: string
@@ -50,8 +50,8 @@ export function parseJson(text: string): unknown {
 }
 
 /**
- * A string that does not end is taken up to the end of the text. Otherwise the search would begin anew at each quote in
- * it, which takes minutes for a text of some megabytes.
+ * An unterminated string matches to the end of the input. Otherwise the search would restart at each quote, which takes
+ * minutes on a few megabytes.
  */
 const STRING_OR_LONG_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*(?:"|\\?$)|(?<![\d.eE+-])-?\d{16,}(?![\d.eE])/gs
 
@@ -142,8 +142,8 @@ function integerOf(name: string, value: unknown, kind: keyof typeof RANGES): big
 }
 
 /**
- * Writes a message as JSON in several parts, because the server could do nothing else while it writes a large answer in
- * one piece. Fields that are not in the schema, such as Skein's own, are left out.
+ * Encodes a message as JSON incrementally, so that a large response does not block the event loop. Fields outside the
+ * schema, such as Skein's extensions, are omitted.
  */
 export class JsonWriter {
   readonly #reader: ProtobufReader

@@ -1,7 +1,7 @@
 /**
- * The names, types and numbers of the fields of the messages that are sent as JSON: etcd's, and those of devices. From
- * them `json-message.ts` translates between JSON and protobuf. Each message lists its fields as `NAME TYPE NUMBER`. A
- * type with `[]` is repeated, and one that is neither a scalar nor an enum is another message.
+ * The schema from which `json-message.ts` translates between JSON and protobuf, for etcd's messages and those of
+ * offline clients. Fields are `NAME TYPE NUMBER`; `[]` means repeated, and a type that is no scalar or enum is a
+ * message.
  * Source: etcd 3.5 `rpc.proto`, `kv.proto`, `auth.proto`, `v3lock.proto`, `v3election.proto`.
  */
 
@@ -114,7 +114,7 @@ const MESSAGES: Readonly<Record<string, string>> = {
   LeaderResponse: `${HEADER}, kv KeyValue 2`,
   ResignRequest: 'leader LeaderKey 1',
 
-  // Skein's own calls for devices, which browsers make (docs/skein.proto).
+  // Skein's sync calls for offline clients in browsers (docs/skein.proto).
   WriteName: 'run uint64 1, number uint64 2',
   DeviceWrite: `type ValueType 1, name bytes 2, map bytes 3, action WriteAction 4, value bytes 5, amount int64 6,
     time_ms uint64 7, seen WriteName[] 8, own uint64[] 9`,
@@ -134,7 +134,7 @@ const SCALARS = ['bool', 'bytes', 'string', 'int64', 'uint64', 'uint32'] as cons
 export type Scalar = (typeof SCALARS)[number]
 
 export type JsonField = {
-  /** The name in the .proto file, which answers use. */
+  /** The name in the .proto file, used in responses. */
   readonly name: string
   /** The name in camel case, which requests may use as well. */
   readonly camelName: string

@@ -1,8 +1,7 @@
 /**
- * Protobuf messages described by tables. A message is its name, its empty value, and one line for each field. Decoding
- * follows proto3: unknown fields are skipped, the last value of a scalar counts, a message that comes twice is merged,
- * and repeated scalars may be packed or not. A known field with another wire type is refused. Encoding leaves out zeros
- * and writes fields in order.
+ * Table-driven protobuf codecs. Decoding follows proto3: unknown fields are skipped, the last scalar wins, repeated
+ * occurrences of a message merge, and repeated scalars may be packed or not. A known field with the wrong wire type is
+ * rejected. Encoding omits zero values and writes fields in order.
  */
 import type { Result } from '../base/index.ts'
 import { err, ok } from '../base/index.ts'
@@ -95,10 +94,7 @@ export const boolField: (number: number) => Field<boolean> = scalar(BOOL)
 export const enumField: (number: number) => Field<number> = scalar(ENUM)
 /** An int64, as a number. */
 export const int64Field: (number: number) => Field<number> = scalar(INT64)
-/**
- * An int64 that is a limit or a revision of a request, as a number. Clients say "no limit" and "any revision" with the
- * largest int64. It becomes the largest exact number, which no revision reaches.
- */
+/** An int64 limit or revision, clamped to a safe integer. Clients send the maximum int64 for "unlimited". */
 export const boundField: (number: number) => Field<number> = scalar(BOUND)
 /** A uint64, as a number. */
 export const uint64Field: (number: number) => Field<number> = scalar(UINT64)
@@ -145,8 +141,8 @@ export function repeatedField<T>(number: number, codec: ValueCodec<T>): Field<re
 }
 
 /**
- * Makes a message type. `empty` returns a new message without fields. Its arrays are filled in place. With
- * `refusesUnknown` a message that has another field is refused.
+ * Defines a message type. `empty` returns a fresh default message, whose arrays are filled in place. `refusesUnknown`
+ * rejects unknown fields.
  */
 export function message<T extends object>(
   name: string,
@@ -186,12 +182,12 @@ export function message<T extends object>(
   })
 }
 
-/** Refuses a known field that comes with another wire type. */
+/** Rejects a known field that has the wrong wire type. */
 export function wrongType(reader: ProtobufReader, where: string, expected: number): void {
   reader.refuse('protocol-error', where, `wire type ${reader.wireType} instead of ${expected}`)
 }
 
-/** Refuses a field that this version does not know and that must not be skipped. */
+/** Rejects an unknown field that must not be skipped. */
 export function unknownField(reader: ProtobufReader, where: string): void {
   reader.refuse('protocol-error', where, `the field ${reader.fieldNumber}, which this version does not know`)
 }

@@ -102,20 +102,20 @@ export class ProtobufReader {
     return this.#varint(where) ? this.#low | 0 : 0
   }
 
-  /** Reads a signed number. One beyond ±2^53 is refused. */
+  /** Reads an int64, rejecting values beyond ±2^53. */
   int64(where: string): number {
     if (!this.#varint(where)) return 0
     return this.#safe((this.#high | 0) * TWO_32 + this.#low, where)
   }
 
-  /** Reads a signed number that is only compared. One beyond ±2^53 becomes the nearest exact number. */
+  /** Reads an int64 that is only compared, clamping it to a safe integer. */
   clampedInt64(where: string): number {
     if (!this.#varint(where)) return 0
     const value = (this.#high | 0) * TWO_32 + this.#low
     return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, value))
   }
 
-  /** Reads an unsigned number. 2^53 and above is refused. */
+  /** Reads a uint64, rejecting 2^53 and above. */
   uint64(where: string): number {
     if (!this.#varint(where)) return 0
     return this.#safe(this.#high * TWO_32 + this.#low, where)

@@ -7,10 +7,10 @@ import { varintSize, writeVarint } from './protobuf-writer.ts'
 const KVS_TAG = 0x12
 const MORE_TAG = 0x18
 const COUNT_TAG = 0x20
-/** The most bytes that `more` and `count` take. */
+/** Maximum encoded size of `more` and `count`. */
 const TAIL_BYTES = 2 + 1 + 8
 const LARGEST_CHUNK = 1024 * 1024
-/** For fewer bytes a loop is faster than the engine's own copy. */
+/** Up to this size, a loop copies faster than `TypedArray.set`. */
 const SHORT_COPY = 48
 
 export class RangeBody {

@@ -1,7 +1,7 @@
 /**
- * Decodes the responses of one watch stream. If many watches have the same keys, their responses have the same events.
- * So the bytes before and behind a response's own fields are compared with those of the last one, and decoded only if
- * they differ. The result equals that of `decodeWatchResponse`, but parts of it may be shared with earlier results.
+ * A caching decoder for one watch stream. Watches on the same keys get identical events, so the header and event bytes
+ * are decoded only if they differ from the previous response's. Equivalent to `decodeWatchResponse`, but results may
+ * share objects.
  */
 import type { Result } from '../base/index.ts'
 import { EMPTY, equalBytes, ok } from '../base/index.ts'
@@ -17,7 +17,7 @@ export function createWatchDecoder(): (message: Uint8Array) => Result<WatchRespo
   return (message) => {
     const headerEnd = message[0] === HEADER_TAG ? fieldEnd(message, 0) : 0
     const eventsAt = headerEnd < 0 ? -1 : findEvents(message, headerEnd)
-    // The response has no events, or is not in the order in which servers write. It is decoded alone.
+    // No events, or an unusual field order: decode without the cache.
     if (eventsAt < 0) return WATCH_RESPONSE.decode(message)
     const own = WATCH_RESPONSE.decode(message.subarray(headerEnd, eventsAt))
     const before = headers(message.subarray(0, headerEnd))
@@ -43,7 +43,7 @@ function lastDecoded(): (part: Uint8Array) => Result<WatchResponse> {
 function findEvents(message: Uint8Array, from: number): number {
   let eventsAt = -1
   for (let at = from; at < message.length; at = fieldEnd(message, at)) {
-    // Servers do not write such a field here.
+    // `fieldEnd` met a field that servers never write here.
     if (at < 0) return -1
     if (message[at] === EVENTS_TAG) {
       if (eventsAt < 0) eventsAt = at

@@ -1,15 +1,14 @@
 /**
- * Limits what clients have not read yet of their answers, over all connections of a port. A limit for each connection
- * alone would allow thousands of them to take all memory.
+ * Bounds unread response bytes across all connections. A per-connection limit alone would let thousands of connections
+ * exhaust memory.
  *
- * Promises: (1) if there is more than `maxBytes`, the client that has read nothing for the longest time is
- * disconnected, until there is less. A client that reads slowly is among the last; (2) it costs nothing as long as
- * clients read.
+ * Guarantees: (1) above `maxBytes`, clients are disconnected, longest stalled first, so slow readers go last; (2) there
+ * is no cost while clients keep reading.
  */
 import type { Clock } from '../world/index.ts'
 
 export interface Holder {
-  /** Ends the connection, so that none of its bytes wait any more. */
+  /** Closes the connection, freeing its buffered output. */
   giveUp(reason: string): void
 }
 
@@ -33,10 +32,7 @@ export class Backlog {
     return this.#totalBytes
   }
 
-  /**
-   * Must be called after each turn of `holder`, with the bytes that wait there. It may end other connections, or this
-   * one.
-   */
+  /** Reports a connection's unread bytes; call after each of its turns. May close this or other connections. */
   holds(holder: Holder, bytes: number): void {
     const held = this.#holders.get(holder)
     if (bytes < SMALL_BYTES) {

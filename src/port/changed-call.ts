@@ -1,12 +1,10 @@
-/** Lets a handler pass a call on after changing some parts of it. */
+/** Wraps a call with overrides, so that a handler can delegate it. */
 import type { GrpcStatus, Metadata } from '../http/index.ts'
 import type { Call, StreamCall } from './types.ts'
 
 type Changes = Partial<Pick<Call, 'metadata' | 'respond' | 'fail'>>
 
-/**
- * Returns the same call with some of its parts replaced. Whether the client has gone is always asked of the given call.
- */
+/** Returns `call` with some members overridden. `cancelled` still tracks the original. */
 export function changedCall(call: Call, changes: Changes): Call {
   return new ChangedCall(call, changes)
 }

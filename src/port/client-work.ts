@@ -1,6 +1,6 @@
 /**
- * Counts what clients wait for: writes and reads, for the history that a server keeps of itself. A call that another
- * server has passed on counts there, because its client waits there.
+ * Counts client writes and reads for the server's metrics history. A forwarded call is counted by the server that the
+ * client is connected to.
  */
 import { GRPC_STATUS } from '../http/index.ts'
 import { AVAILABLE_PATHS, DEVICE_PATHS, DO_PATH } from '../wire/index.ts'
@@ -13,9 +13,9 @@ const KINDS: ReadonlyMap<string, WorkKind> = new Map([
   ...['/etcdserverpb.KV/Range', AVAILABLE_PATHS.read].map((path) => [path, 'reads'] as const),
 ])
 
-/** A call that took longer is slow. */
+/** Latency above which a call counts as slow. */
 const SLOW_MS = 128
-/** With these codes servers say that they have failed, and not the client. */
+/** gRPC codes that indicate a server fault rather than a client error. */
 const FAULTS: ReadonlySet<number> = new Set([
   GRPC_STATUS.unknown,
   GRPC_STATUS.deadlineExceeded,
@@ -25,22 +25,22 @@ const FAULTS: ReadonlySet<number> = new Set([
   GRPC_STATUS.dataLoss,
 ])
 
-/** What has ended since it was taken last. */
+/** Statistics of the calls completed since the last `take`. */
 export type WorkDone = {
   /** The calls that succeeded. */
   readonly done: number
   readonly failed: number
   readonly slow: number
-  /** How long all calls took together, also those that failed. */
+  /** Total latency of all calls, including failed ones. */
   readonly ms: number
   readonly longestMs: number
 }
 
 const [DONE, FAILED, SLOW, MS, LONGEST] = [0, 1, 2, 3, 4] as const
 
-/** Updated with each call, so nothing here allocates memory. */
+/** Allocation-free call statistics. */
 export class ClientWork {
-  /** The numbers share one array, because V8 would allocate memory each time that a field with a fraction changes. */
+  /** A typed array, because V8 allocates on each update of a float field. */
   readonly #cells = new Float64Array(5)
 
   ended(code: number, tookMs: number): void {
@@ -64,7 +64,7 @@ export class ClientWork {
 
 export type ClientWorks = Readonly<Record<WorkKind, ClientWork>>
 
-/** Returns where a call of this method counts, or undefined if it is neither a write nor a read. */
+/** Returns the statistics for a method, or undefined if it is neither a write nor a read. */
 export function workOf(path: string, works: ClientWorks): ClientWork | undefined {
   const kind = KINDS.get(path)
   return kind && works[kind]

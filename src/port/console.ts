@@ -1,4 +1,4 @@
-/** Answers requests for the console, which is a page for people, and lets that page connect by a WebSocket. */
+/** Serves the web console and accepts its WebSocket. */
 import { utf8 } from '../base/index.ts'
 import type { HttpReply, HttpRequest } from '../http/index.ts'
 import { acceptSocket } from '../http/index.ts'
@@ -19,14 +19,14 @@ export function refuseHost(
   { remoteAddress }: SessionContext['connection'],
   tellRefusal: SessionContext['tellRefusal'],
 ): HttpReply {
-  // The name may be a new one each time, so it is left out.
+  // Omit the host name from the log message: it may differ on every request.
   tellRefusal(remoteAddress, 'it asks for a host name that is neither of this cluster nor in --http-host')
   return FOREIGN_HOST
 }
 
 const LONGEST_ORIGIN = 100
 
-/** Says in the log which page was refused. */
+/** The log message for a rejected origin. */
 export function foreignPage({ fields }: HttpRequest): string {
   const origin = fields.get('origin')?.slice(0, LONGEST_ORIGIN) ?? 'no origin'
   return `it shows a page of ${origin}, which is neither of this cluster nor in --cors`
@@ -36,7 +36,7 @@ function refused(why: string): HttpReply {
   return { status: 403, contentType: 'text/plain; charset=utf-8', body: utf8(`${why}\n`) }
 }
 
-/** What an answer to a plain request needs to know of its connection. */
+/** The connection context needed to answer a plain HTTP request. */
 export type HttpContext = Pick<
   SessionContext,
   'world' | 'compressed' | 'services' | 'demandsCertificates' | 'checksHost' | 'connection' | 'tellRefusal'
@@ -58,8 +58,8 @@ export function answerConsole(
   if (version === 2) return refused('WebSockets are spoken over HTTP/1.1 here.')
   const why = page.refusal()
   if (why !== undefined) return refused(why)
-  // The browser adds the visitor's certificate to what any page asks. So a list of origins is not enough then, nor is a
-  // page without TLS.
+  // Browsers send the user's client certificate with any page's requests. So with mTLS, ignore the CORS list and
+  // require an HTTPS origin.
   const known = {
     addresses: page.addresses(),
     names: page.names,

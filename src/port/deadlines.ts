@@ -1,4 +1,4 @@
-/** Ends the calls of one connection when their deadline has passed, with one timer for all of them. */
+/** Expires the calls of one connection at their deadlines, using a single timer. */
 import type { Clock, Timer } from '../world/index.ts'
 import type { OpenCall } from './open-call.ts'
 
@@ -14,8 +14,7 @@ export function createDeadlines(clock: Clock, calls: ReadonlyMap<number, OpenCal
   let isStopped = false
 
   const watch = (deadlineMs: number): void => {
-    // If a call is answered in time the timer is left as it is. Setting it again for each call would cost more than one
-    // check too many.
+    // The timer is not reset when a call completes in time: a spurious firing is cheaper.
     if (isStopped || deadlineMs >= nextMs) return
     timer?.cancel()
     nextMs = deadlineMs

@@ -1,7 +1,6 @@
 /**
- * Sends texts compressed to clients that take gzip, and nothing at all if a browser still has the right version of a
- * page.
- * Source: RFC 9110, sections 8.8.3 (ETag), 12.5.3 (Accept-Encoding) and 13.1.2 (If-None-Match).
+ * gzip content encoding and conditional requests (304 Not Modified).
+ * Source: RFC 9110 sections 8.8.3 (ETag), 12.5.3 (Accept-Encoding) and 13.1.2 (If-None-Match).
  */
 import { EMPTY } from '../base/index.ts'
 import type { HttpReply, HttpRequest } from '../http/index.ts'
@@ -9,20 +8,17 @@ import type { World } from '../world/index.ts'
 import type { SessionContext } from './session.ts'
 
 const TEXTS = /^(?:text\/|application\/(?:json|openmetrics-text)|image\/svg)/
-/** A smaller answer fits into one packet in any case. */
+/** Smaller responses fit in one packet anyway, and are not compressed. */
 const LEAST_BYTES = 1_400
-/** A larger answer would keep the server from its other work for too long. */
+/** Compressing a larger response would block the event loop for too long. */
 const MOST_BYTES = 2_097_152
-/**
- * Answers that differ each time are compressed quickly, and files of a page, which are compressed once, as well
- * as possible.
- */
+/** gzip levels: fastest for dynamic responses, best for static files, which are compressed only once. */
 const [QUICK, BEST] = [1, 9]
 
 type EncodingContext = Pick<SessionContext, 'compressed'> & { readonly world: Pick<World, 'gzip'> }
 type Fields = NonNullable<HttpReply['fields']>
 
-/** Returns the answer as this client gets it. An answer to HEAD has the same fields as one to GET. */
+/** Applies gzip and If-None-Match to a response. HEAD gets the same headers as GET. */
 export function encodedFor(
   { world: { gzip }, compressed }: EncodingContext,
   { fields }: HttpRequest,
@@ -35,7 +31,7 @@ export function encodedFor(
   if (gzip === undefined || !isText) return unlessKnown(reply, tag, fields)
   const varying: Fields = [...(reply.fields ?? []), ['vary', 'accept-encoding']]
   if (!takesGzip(fields.get('accept-encoding') ?? '')) return unlessKnown({ ...reply, fields: varying }, tag, fields)
-  // Two forms of one file need different tags, because a cache may join pieces that have the same one.
+  // Each encoding needs its own ETag, because a cache may combine ranges that share one.
   const zipped = tag?.replace(/"$/, '-gzip"')
   const others = varying.map(([name, value]) => [name, name === 'etag' ? (zipped ?? value) : value] as const)
   const head: HttpReply = { ...reply, fields: [...others, ['content-encoding', 'gzip']] }
@@ -46,7 +42,7 @@ export function encodedFor(
   return { ...head, body: smaller }
 }
 
-/** Answers that nothing has changed if the client names the tag of what it would get. */
+/** Returns 304 if If-None-Match matches the response's ETag. */
 function unlessKnown(reply: HttpReply, tag: string | undefined, fields: HttpRequest['fields']): HttpReply {
   const asked = fields.get('if-none-match')
   if (tag === undefined || asked === undefined) return reply
@@ -56,7 +52,7 @@ function unlessKnown(reply: HttpReply, tag: string | undefined, fields: HttpRequ
   return { status: 304, contentType: '', body: EMPTY, fields: kept }
 }
 
-/** Reads a list such as `gzip, deflate;q=0.5, *;q=0`. A quality of 0 refuses an encoding. */
+/** Whether an Accept-Encoding value such as `gzip, deflate;q=0.5, *;q=0` allows gzip. */
 export function takesGzip(accepted: string): boolean {
   const qualities = new Map(
     accepted

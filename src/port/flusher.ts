@@ -1,7 +1,4 @@
-/**
- * Lets each connection write to its socket once a turn. A session with output registers, and at the end of the turn it
- * writes everything that it has collected.
- */
+/** Coalesces socket writes: a session with output marks itself, and is flushed once at the end of the turn. */
 import type { World } from '../world/index.ts'
 
 export interface Flushable {

@@ -1,4 +1,4 @@
-/** Writes the answer to a request of the JSON gateway. A stream is answered with one line of JSON for each message. */
+/** Writes JSON gateway responses. A stream is sent as newline-delimited JSON. */
 import { concatBytes, utf8 } from '../base/index.ts'
 import type { GrpcStatus } from '../http/index.ts'
 import { GRPC_STATUS, httpReason, httpStatusOf } from '../http/index.ts'
@@ -13,10 +13,10 @@ const LINE_END = utf8('\n')
 const PART_CHARACTERS = 262_144
 
 export interface GatewayAnswer extends CallOutput {
-  /** The answer is complete, or nobody waits for it any more. */
+  /** The response is complete or the request was cancelled. */
   isOver: boolean
   fail(status: GrpcStatus): void
-  /** The client has read enough for the next part of a large answer. Returns false if none waits. */
+  /** Continues a large response after backpressure. Returns false if none was waiting. */
   writeMore(): boolean
 }
 
@@ -27,7 +27,7 @@ export function createGatewayAnswer(
 ): GatewayAnswer {
   let hasBegun = false
   let next: (() => void) | undefined
-  /** The answer of a call with a single answer, whose service is implemented as a stream. */
+  /** The buffered response of a unary call whose handler is implemented as a stream. */
   let only: readonly Uint8Array[] | undefined
 
   const reply = (status: number, json: string): void => {

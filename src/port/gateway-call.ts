@@ -1,7 +1,6 @@
 /**
- * One request to the JSON gateway, which becomes a gRPC call of the same service. So everything that a service checks,
- * counts and limits holds for it too.
- * Source: grpc-gateway 1.11 `runtime/handler.go`, `runtime/errors.go`, as etcd 3.4 uses it.
+ * Translates a JSON gateway request into a gRPC call, so that the same checks, metrics and limits apply.
+ * Source: grpc-gateway 1.11 `runtime/handler.go`, `runtime/errors.go`, as used by etcd 3.4.
  */
 import type { HttpExchange, HttpRequest, Metadata } from '../http/index.ts'
 import { GRPC_STATUS, parseTimeout } from '../http/index.ts'
@@ -13,7 +12,7 @@ import { OpenStream, OpenUnary } from './open-call.ts'
 import type { SessionContext } from './session.ts'
 import type { GatewayRoute, HttpOutput } from './types.ts'
 
-/** Base64 makes bytes a third longer, and some is spent on names and blanks. */
+/** Size allowance of JSON over protobuf: base64 adds a third, plus field names and whitespace. */
 const JSON_SIZE = 2
 
 export function openGatewayCall(
@@ -38,7 +37,7 @@ export function openGatewayCall(
   const host: CallHost = {
     machine: answer,
     nowMs: () => world.clock.monotonicMs(),
-    // As in etcd, users of the gateway must log in: a certificate is not enough.
+    // As in etcd, a client certificate does not authenticate gateway requests; they need a token.
     commonName: undefined,
     tracing: world.tracing,
     mark() {},
@@ -77,7 +76,7 @@ export function openGatewayCall(
 
   const refuse = (why: string): void => {
     isDeaf = true
-    // A malformed message in the middle of a stream ends only what the client says.
+    // A malformed message in mid-stream only half-closes the call.
     if (call !== undefined) call.onHalfClose()
     else answer.fail({ code: route.takesMany ? GRPC_STATUS.unknown : GRPC_STATUS.invalidArgument, message: why })
   }

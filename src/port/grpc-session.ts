@@ -1,7 +1,6 @@
 /**
- * One client connection that speaks gRPC. It connects the protocol's state machine with the byte stream, passes
- * requests and messages to their handlers, and ends calls at their deadline. If a client does not read, the server
- * reads nothing from it either, its answers wait, and after some time it is disconnected.
+ * A client's gRPC connection: joins the protocol state machine to the socket, dispatches calls and enforces deadlines.
+ * A client that stops reading gets backpressure and is eventually disconnected.
  */
 import type { GrpcCall, GrpcServerConnection, GrpcServerHandlers } from '../http/index.ts'
 import { createGrpcServer, GRPC_STATUS } from '../http/index.ts'
@@ -29,10 +28,10 @@ export class GrpcSession implements CallHost, Flushable, Holder, PortSession {
   private readonly deadlines: Deadlines
   private readonly keepAlive: KeepAlive
   private readonly room: Room
-  /** The connection is full, so nothing is written or read until it drains. */
+  /** The socket applies backpressure, so nothing is written or read until it drains. */
   private isHeld = false
   private isEnded = false
-  /** When the bytes arrived that are handled now. Deadlines of their calls count from then. */
+  /** Arrival time of the bytes being handled, from which call deadlines are measured. */
   private arrivedMs = 0
 
   constructor(context: SessionContext) {
@@ -40,7 +39,7 @@ export class GrpcSession implements CallHost, Flushable, Holder, PortSession {
     this.commonName = context.commonName
     this.tracing = context.world.tracing
     this.machine = createGrpcServer(context.limits, this.receiving())
-    // Only answers that are complete count: a stream that the client does not read must not hold up other calls.
+    // Count only complete responses: an unread stream must not block other calls.
     this.room = new Room(
       () => this.isEnded || this.machine.queuedAnswerBytes + context.connection.bufferedBytes() <= ROOM_BYTES,
     )
@@ -153,7 +152,7 @@ export class GrpcSession implements CallHost, Flushable, Holder, PortSession {
     return this.deadlines.watch(deadlineMs)
   }
 
-  /** Returns what a service answers a plain request with. `isWaiting` says that the client waits with the body. */
+  /** Creates the output for a plain HTTP request. `isWaiting` means that the client expects `100 Continue`. */
   private outputOf(id: number, isWaiting: boolean): HttpOutput {
     const { machine } = this
     return {
@@ -196,7 +195,7 @@ export class GrpcSession implements CallHost, Flushable, Holder, PortSession {
     this.mark()
   }
 
-  /** Writes all output. If the connection is full then, later output waits until it drains. */
+  /** Writes all pending output, and pauses the connection if the socket is full. */
   private writeOut(): void {
     const { machine, context } = this
     if (this.isHeld) return
@@ -210,7 +209,7 @@ export class GrpcSession implements CallHost, Flushable, Holder, PortSession {
     }
   }
 
-  /** Goes on with reading and writing once the connection has drained. */
+  /** Resumes reading and writing once the socket has drained. */
   private release(): void {
     if (!this.isHeld || this.isEnded) return
     this.isHeld = false

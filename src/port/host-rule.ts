@@ -1,10 +1,9 @@
 /**
- * Tells whether a request names this server by a host that belongs to it. A web page can let its own name point to this
- * machine (DNS rebinding). The browser then takes the server for a part of that page's site and lets the page read the
- * answers, but it still sends the page's name as the host.
+ * Host and Origin checks against DNS rebinding, where a web page points its own name at this machine to read responses.
+ * The browser still sends that name as the Host.
  *
- * Names on the internet have a dot. So an address, a name without a dot, and `localhost` with everything below it
- * cannot be such a page's name, and any other host has to be one of those that the server was told.
+ * Public names contain a dot. So IP addresses, single-label names, `localhost` and its subdomains are safe; any other
+ * host must be configured.
  */
 
 /** `hosts` are names without a port. A request without a host is accepted, because every browser sends one. */
@@ -25,30 +24,26 @@ export function isWhitelisted(host: string | undefined, whitelist: readonly stri
   return whitelist.includes(address ?? name ?? host ?? '')
 }
 
-/** Upper case and the dot at the end of a full name do not matter. */
+/** Normalizes a host name: lower case, no trailing dot. */
 function plain(name: string): string {
   return name.toLowerCase().replace(/\.$/, '')
 }
 
-/** The pages that may open a WebSocket, besides those of the asked host and port. */
+/** Origins allowed to open a WebSocket, besides the request's own host and port. */
 export type KnownOrigins = {
   /** The addresses of the members, `HOST:PORT`. */
   readonly addresses: readonly string[]
-  /** Further names of the servers, which count with the ports of members and those of HTTP and HTTPS. */
+  /** Further host names of the servers, allowed on members' ports and on 80 and 443. */
   readonly names: readonly string[]
-  /** Whole origins. `*` allows nobody here. */
+  /** Exact origins. `*` is not a wildcard here. */
   readonly listed: readonly string[]
-  /**
-   * Whether the page must have come by TLS. Anybody between the browser and a server can write a page that came
-   * without it.
-   */
+  /** Whether the origin must be HTTPS, since a man in the middle can forge a plaintext page. */
   readonly needsTls?: boolean
 }
 
 /**
- * Tells whether a page of this origin may open a WebSocket. Browsers allow that to every page and send its origin, so
- * the server has to decide. The host must have been checked before, because a foreign page can have the same name in
- * both.
+ * Whether `origin` may open a WebSocket, which browsers do not restrict. Validate the Host first: under DNS rebinding
+ * it equals the origin.
  */
 export function isOwnOrigin(origin: string | undefined, host: string | undefined, known: KnownOrigins): boolean {
   const [, scheme, place = ''] = /^(https?):\/\/((?:\[[\da-f:.]+\]|[\w.-]+)(?::\d{1,5})?)$/i.exec(origin ?? '') ?? []

@@ -46,20 +46,17 @@ function split(target: string): { readonly path: string; readonly query: string 
   return mark < 0 ? { path: target, query: '' } : { path: target.slice(0, mark), query: target.slice(mark + 1) }
 }
 
-/**
- * A web page can send a request to a server on its user's machine or network, although the browser does not let it read
- * the answer. Such a request could still write data, so it is refused.
- */
+/** The response to a disallowed origin (CSRF protection): CORS hides a response, but the request could still write. */
 const FOREIGN_PAGE: HttpReply = {
   status: 403,
   contentType: 'text/plain; charset=utf-8',
   body: utf8('Web pages of this origin may not call this server: start it with --cors and the origin to allow them.\n'),
 }
 
-/** Browsers ask with OPTIONS whether a page may send a request. */
+/** The response to a CORS preflight. */
 const ALLOWED: HttpReply = { status: 200, contentType: 'text/plain', body: EMPTY }
 
-/** Returns the fields that allow pages of other origins to read an answer, as etcd sends them. */
+/** Returns the CORS headers, as etcd sends them. */
 function corsFields({ cors = [] }: Services, { fields }: HttpRequest): NonNullable<HttpReply['fields']> {
   const own = fields.get('origin') ?? ''
   const origin = cors.includes('*') ? '*' : cors.includes(own) ? own : undefined
@@ -71,7 +68,7 @@ function corsFields({ cors = [] }: Services, { fields }: HttpRequest): NonNullab
   ]
 }
 
-/** Keeps browsers from guessing that an answer is a page, whatever users have stored or named. */
+/** Disables MIME sniffing, so that browsers never treat user data as HTML. */
 export const NO_SNIFFING = ['x-content-type-options', 'nosniff'] as const
 
 /** Answers a request without a body. */
@@ -101,13 +98,13 @@ function findAnswer(services: Services, version: 1 | 2, { method, path: target }
   return version === 2 && method === 'POST' ? WRONG_TYPE : WRONG_METHOD
 }
 
-/** Accepts requests for S3 and to the JSON gateway, and returns undefined for all others. */
+/** Claims S3 and JSON gateway requests. Returns undefined for all others. */
 export function takeRequest(context: SessionContext, request: HttpRequest, out: HttpOutput): HttpExchange | undefined {
   const { services, commonName } = context
   if (!isWhitelisted(request.fields.get('host'), services.hostWhitelist)) return answerAtEnd(out, NOT_WHITELISTED)
-  // A signature shows that no web page has made the request by itself, so neither its host nor its origin is checked.
+  // A signed request cannot be forged by a web page, so Host and Origin are not checked.
   if (services.objects?.isFor(request) === true) return services.objects.open(request, out)
-  // A client whose certificate was refused learns the reason from the call itself, so its name is not checked here.
+  // Skip the common name check for a rejected certificate: the call itself reports the reason.
   const route = services.gateway?.(split(request.path).path, services.refusal === undefined ? commonName : undefined)
   const isForPages = typeof route === 'object' && 'isForPages' in route && route.isForPages
   if (route === undefined || (request.method === 'OPTIONS' && services.cors !== undefined && !isForPages))
@@ -128,7 +125,7 @@ export function takeRequest(context: SessionContext, request: HttpRequest, out: 
   return request.method === 'POST' ? openGatewayCall(context, route, request, shared) : answerAtEnd(shared, ONLY_POST)
 }
 
-/** Some clients take an answer that comes before the end of their request for a failure. */
+/** Replies only after the request body ends, because some clients treat an early response as a failure. */
 export function answerAtEnd(out: HttpOutput, reply: HttpReply): HttpExchange {
   return {
     isOpenEnded: false,
