@@ -16,7 +16,7 @@ import { beginMerge, endMerge, floorWith, mergeOne } from './merge.ts'
 import { replay } from './recovery.ts'
 import type { CopyState } from './state.ts'
 import { recordKey } from './state.ts'
-import { union } from './vectors.ts'
+import { covers, union } from './vectors.ts'
 import type { Writes } from './writes.ts'
 
 /**
@@ -160,6 +160,11 @@ export function createAdoptions({ state, writes, onEnd }: AdoptionsContext): Ado
       const merge = current
       const isNext = merge?.from === from && merge.stream === message.stream
       if (!isNext || message.sequence !== merge.taken + merge.inbox.length) return
+      // Values are validated against the vector of their own message, but stored with that of the first.
+      if (!covers(merge.theirs, message.vector)) {
+        world.diagnostics.log('error', 'copy-not-understood', { from, message: 'the version vector has changed' })
+        return giveUp()
+      }
       merge.inbox.push(message)
       waitForMore()
       goOn(merge)

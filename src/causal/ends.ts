@@ -12,6 +12,7 @@ import type { DraftCell } from './draft.ts'
 import type { CopyState } from './state.ts'
 import { recordKey } from './state.ts'
 import type { CopyOptions } from './types.ts'
+import { MAX_NUMBER } from './validation.ts'
 import { isSameDot } from './vectors.ts'
 
 /**
@@ -25,7 +26,8 @@ const GRACE_MS = 1_000
  * left to them.
  */
 export function leaving(message: CausalMessage, nowMs: number): CausalMessage {
-  return moved(message, (endsMs) => Math.max(1, Math.ceil(endsMs - nowMs)))
+  // Each hop adds GRACE_MS, which must not make the next replica reject a TTL that this one has accepted.
+  return moved(message, (endsMs) => Math.min(MAX_NUMBER, Math.max(1, Math.ceil(endsMs - nowMs))))
 }
 
 export function arriving(message: CausalMessage, nowMs: number): CausalMessage {

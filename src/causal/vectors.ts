@@ -17,11 +17,11 @@ export function union(a: Vector, b: Vector): Vector {
   return both
 }
 
-/** Returns how many writes of `vector` are missing in `other`. */
+/** Returns how many writes of `vector` are missing in `other`, at most the largest number that can be encoded. */
 export function lackingIn(other: Vector, vector: Vector): number {
   let lacking = 0
   for (const [run, number] of vector) lacking += Math.max(0, number - (other.get(run) ?? 0))
-  return lacking
+  return Math.min(lacking, Number.MAX_SAFE_INTEGER)
 }
 
 export function compareDots(a: Dot, b: Dot): number {
