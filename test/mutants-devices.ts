@@ -116,8 +116,8 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/etcd/devices.ts',
-        text: 'if (!isHere && copy.isAt(memberId(server)))',
-        replacement: 'if (!isHere && copy.isAt(memberId(server)) && life === 0n)',
+        text: 'if (!isHere && server !== 0n && copy.isAt(memberId(server)))',
+        replacement: 'if (!isHere && server !== 0n && copy.isAt(memberId(server)) && life === 0n)',
       },
     ],
     test: {

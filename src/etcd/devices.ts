@@ -143,7 +143,7 @@ function take(copy: AvailableCopy, token: DeviceToken, request: DevicePushReques
   if (life !== copy.clusterId) return tell({ outcome: PUSH_OUTCOME.otherLife })
   const isHere = server === copy.memberId
   // Only the server that was asked can say that it has not taken the batch, as long as it has a copy.
-  if (!isHere && copy.isAt(memberId(server)))
+  if (!isHere && server !== 0n && copy.isAt(memberId(server)))
     return refuse(call, failure('space-elsewhere', 'another server was asked to take this batch'))
   const operations = writes.map((write) => allowed(copy, token, write, nowMs))
   const digest = sha256(concatBytes(writes.map((write) => encodeDeviceWrite(write)))).subarray(0, DIGEST_BYTES)
@@ -161,7 +161,7 @@ const NOTHING: DeviceOperation['operation'] = { type: 'remove', cell: EMPTY }
 function allowed(copy: AvailableCopy, token: DeviceToken, write: DeviceWrite, nowMs: number): DeviceOperation {
   const { name, map, seen, own, timeMs, action, value } = write
   // A device's clock may be years ahead, and its values would be shown first for as long.
-  const operation = operationOf({ ...write, ttlMs: 0 }, Math.min(timeMs, Math.floor(nowMs)))
+  const operation = operationOf({ ...write, ttlMs: 0 }, Math.min(timeMs, Math.max(0, Math.floor(nowMs))))
   if (!operation.ok) return { operation: NOTHING, seen: [], own: [], refusal: operation.error.message }
   const first = map.length > 0 ? map : name
   const mayWrite = token.write.some((prefix) => startsWith(first, prefix))

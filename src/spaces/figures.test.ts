@@ -47,3 +47,22 @@ test('what a part gets from another one does not count as written by clients', (
   assert.ok(writesPerMinute > 0 && writesPerMinute < 200, `${writesPerMinute} writes a minute`)
   tasks.close()
 })
+
+test('the write rate can be encoded after a peer has raised the version vector by a huge amount', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('S1')
+  let writes = 0
+  const tasks = createTasks(world)
+  const figures = createSpaceFigures({
+    member: { world, tasks, storage: { engine: { scan: () => ({ next: () => false, close: () => undefined }) } } },
+    home: { spaces: () => [{ number: PART }] },
+    available: { figuresOf: () => ({ writes, grownBytes: 0 }) },
+    served: { changed: () => undefined },
+  } as unknown as SpaceKeeping)
+  simulation.run({ untilMs: 12_000 })
+  writes = 100 * 2 ** 48
+  simulation.run({ untilMs: 24_000 })
+  const { writesPerMinute = 0 } = figures.of(PART) ?? {}
+  assert.ok(writesPerMinute > 0 && Number.isSafeInteger(writesPerMinute + 1), String(writesPerMinute))
+  tasks.close()
+})

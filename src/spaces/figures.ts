@@ -23,6 +23,8 @@ const WINDOW_MS = 60_000
 const REST = 50
 /** Smaller changes are not told, because each one costs a frame to every member. */
 const NOTABLE = 0.05
+/** A peer's version vector can make the count of writes jump by more than can be encoded. */
+const MAX_WRITES_PER_MINUTE = 2 ** 48
 
 /** What a copy says of its space at one moment. */
 type Reading = {
@@ -82,7 +84,8 @@ export function createSpaceFigures({ member, home, available, served }: SpaceKee
     const forMs = nowMs - first.atMs
     if (counted === undefined) return false
     const sizeBytes = sizeNow(counted, addedBytes)
-    const writesPerMinute = forMs === 0 ? 0 : Math.round(((writes - first.writes) * 60_000) / forMs)
+    const rate = forMs === 0 ? 0 : Math.round(((writes - first.writes) * 60_000) / forMs)
+    const writesPerMinute = Math.min(rate, MAX_WRITES_PER_MINUTE)
     const isNotable =
       before === undefined || differ(before.sizeBytes, sizeBytes) || differ(before.writesPerMinute, writesPerMinute)
     if (isNotable) one.figures = { sizeBytes, writesPerMinute }
