@@ -25,7 +25,7 @@ export type Step =
 
 /**
  * Returns the next step, or undefined if there is none or one is under way. `refused` is a copy that the group has just
- * refused to remove; others that leave are tried before it.
+ * refused to remove. Those that leave are tried round-robin, because the quorum may allow only the removal of a dead one.
  */
 export function nextStep(
   { copies, wanted }: SpaceRecord,
@@ -48,7 +48,7 @@ export function nextStep(
   const idle = leaving.find(({ id }) => roles.get(id) !== 'voter' && roles.get(id) !== 'leaving')
   if (idle !== undefined) return { type: 'change', change: { type: 'remove', id: idle.id } }
   const unreplaced = leaving.filter(({ id }) => !isReplaced(id))
-  const voting = unreplaced.find(({ id }) => id !== refused) ?? unreplaced[0]
+  const voting = unreplaced[unreplaced.findIndex(({ id }) => id === refused) + 1] ?? unreplaced[0]
   const joining = copies.filter(({ state }) => state === 'joining')
   const next = joining.find(({ id }) => !roles.has(id))
   if (next !== undefined) {
