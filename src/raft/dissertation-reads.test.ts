@@ -220,6 +220,59 @@ test('6.4.1: a server that restarts helps no election within the time that a lea
   assert.equal(statusOf(group, 2).vote, id(3))
 })
 
+test('6.4.1: a follower that restarts again and again within a lease grants no pre-vote either', () => {
+  const group = leased(3)
+  group.propose(1, 'written with the promise')
+  group.settle()
+  for (let restarts = 0; restarts < 3; restarts++) {
+    group.crash(2)
+    group.restart(2)
+    // An append renews no promise, but it writes the hard state, which must still have the old one.
+    group.propose(1, 'more')
+    group.settle()
+  }
+  group.crash(2)
+  group.restart(2)
+  const { lastIndex } = statusOf(group, 2)
+  const restartMs = group.now
+  const preVotesAt = (nowMs: number): number => {
+    group.now = nowMs
+    group.step(2, { type: 'message', message: { ...VOTE, lastIndex, preVote: true } })
+    return group.sent(2, 'voteReply').filter((reply) => reply.type === 'voteReply' && reply.granted).length
+  }
+  assert.equal(byClock(group, 1), lastIndex, 'the leader relies on its lease')
+  assert.deepEqual([preVotesAt(restartMs), preVotesAt(restartMs + 999), preVotesAt(restartMs + 1000)], [0, 0, 1])
+})
+
+test('6.4.1: a follower whose disk has not stored the promise before a restart does not confirm it afterwards', () => {
+  const group = createGroup(3)
+  group.elect(1)
+  byClock(group, 1)
+  for (let restarts = 0; restarts < 2; restarts++) {
+    group.pass(100, 1)
+    group.lose(3)
+    group.deliver(1, 2, 'heartbeat')
+    group.deliver(2, 1, 'heartbeatReply')
+    assert.equal(byClock(group, 1), undefined)
+    group.crash(2)
+    group.restart(2)
+  }
+})
+
+test('6.4.1: a follower with a short election timeout waits out the lease of its leader after a restart', () => {
+  const group = leased(3)
+  const heartbeat = { type: 'heartbeat', from: id(1), to: id(2), term: makeTerm(1), commit: logIndex(1) } as const
+  // The second heartbeat stands for a leader with a shorter timeout, which must not shorten the first promise.
+  for (const promiseMs of [5_000, 1_000])
+    group.step(2, { type: 'message', message: { ...heartbeat, round: 0, promiseMs } })
+  group.sync(2)
+  group.propose(1, 'writes the hard state again')
+  group.settle()
+  group.crash(2)
+  group.restart(2)
+  assert.equal(group.at(2).raft.nextDeadline(), group.now + 5_000)
+})
+
 test('6.4.1: who has promised nothing, or long ago, votes at once after a restart', () => {
   const never = createGroup(3)
   never.elect(1)

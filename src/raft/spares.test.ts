@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../base/index.ts'
 import { createGroup, type Group, termsOf } from './group.testkit.ts'
-import type { Config } from './types.ts'
+import type { Config, RaftOptions } from './types.ts'
 import { configOf } from './server.testkit.ts'
 
 const DELAY_MS = 20
@@ -137,6 +137,81 @@ test('one of those that get an entry at once is as far away as any, and so is on
   assert.deepEqual(receiversOf(busy(5, { 4: 2, 5: 2 })), [2, 3, 4])
   assert.deepEqual(receiversOf(busy(3, { 3: undefined })), [2, 3])
   assert.deepEqual(receiversOf(busy(3, { 2: undefined })), [2, 3])
+})
+
+/** Servers 2 and 3 are near and make a quorum with the leader. 4 and 5 are in another zone, and `quicker` answers first. */
+function twoDistant(quicker: number, options: Partial<RaftOptions> = {}): Group {
+  const spares = { delayMs: DELAY_MS, distanceTo: (member: bigint) => (member >= 4n ? 2 : 1) }
+  const group = createGroup(5, { options: { ...options, spares } })
+  group.elect(1)
+  group.propose(1, 'first')
+  group.sync(1)
+  for (const name of [2, 3, quicker, 9 - quicker]) {
+    group.now++
+    answer(group, name)
+  }
+  group.settle()
+  return group
+}
+
+/** The leader serves followers in the order of their ids, so both orders are tried. */
+const DISTANT = [
+  [4, 5],
+  [5, 4],
+] as const
+
+test('if one of two distant replicas is unreachable, the other gets every entry at once until it is back', () => {
+  for (const [down, other] of DISTANT) {
+    const group = twoDistant(down)
+    assert.deepEqual(receiversOf(group), [2, 3, down])
+    group.crash(down)
+    group.lose(down)
+    group.step(1, { type: 'unreachable', to: id(down) })
+    assert.ok(receivers(group).includes(other), 'what was delayed is sent')
+    for (let i = 0; i < 3; i++) {
+      group.now += 1
+      group.settle()
+      assert.deepEqual(receiversOf(group), [2, 3, other])
+    }
+    group.restart(down)
+    group.settle()
+    group.pass(200, 1)
+    group.settle()
+    group.propose(1, 'after a pause')
+    group.now += 1
+    group.settle()
+    assert.equal(receiversOf(group).filter((name) => name >= 4).length, 1)
+  }
+})
+
+test('if one of two distant replicas is silent, the other gets entries at once although a quorum answers', () => {
+  for (const [silent, other] of DISTANT) {
+    const group = twoDistant(silent)
+    group.crash(silent)
+    // It usually takes 3 ms. Later appends must not make it look less late.
+    for (let i = 0; i < 3; i++) {
+      assert.deepEqual(receiversOf(group), [2, 3, silent])
+      group.now += 1
+      group.settle()
+      group.now += 2
+    }
+    tickAt(group, group.now + 0.1)
+    assert.deepEqual(receivers(group), [other])
+    group.settle()
+    assert.ok(receiversOf(group).includes(other))
+  }
+})
+
+test('a distant replica whose window of appends is full does not stand in for the other', () => {
+  for (const [full, other] of DISTANT) {
+    const group = twoDistant(full, { maxInflightMessages: 2 })
+    group.crash(full)
+    for (const data of ['a', 'b']) {
+      group.propose(1, data)
+      group.settle()
+    }
+    assert.deepEqual(receiversOf(group), [2, 3, other])
+  }
 })
 
 test('a learner is not counted, and gets everything at once', () => {

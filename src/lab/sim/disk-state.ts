@@ -186,15 +186,18 @@ export function crash(disk: DiskState): void {
   }
 }
 
-/** Remembers the present contents of the disk. The returned function restores them, and nothing else. */
-export function imageOf(disk: DiskState): () => void {
+/**
+ * Remembers the present contents of the disk, or of one directory. The returned function restores them, and nothing
+ * else.
+ */
+export function imageOf(disk: DiskState, directory?: string): () => void {
   const { files, durableFiles, unsyncedNames } = disk
-  const copies = [...files].map(([path, inode]) => [path, inode.copy()] as const)
+  const below = directory === undefined ? '' : `${normal(directory)}/`
+  const copies = [...files].flatMap(([path, inode]) => (path.startsWith(below) ? [[path, inode.copy()] as const] : []))
   return () => {
     disk.losses++
-    files.clear()
-    durableFiles.clear()
-    unsyncedNames.clear()
+    for (const paths of [files, durableFiles, unsyncedNames])
+      for (const path of paths.keys()) if (path.startsWith(below)) paths.delete(path)
     for (const [path, inode] of copies) {
       // The image may be used once more, so this is a copy.
       const copy = inode.copy()

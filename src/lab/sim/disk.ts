@@ -69,9 +69,9 @@ export interface SimDisk {
   readonly losses: number
   /**
    * Remembers what is on the disk now. The returned function brings that back, and nothing else. Only to be called
-   * between two lives.
+   * between two lives. With a directory, only the files below it are rolled back.
    */
-  image(): () => void
+  image(directory?: string): () => void
   /**
    * Makes every sync report success without storing anything. After a loss of power, the disk has its present contents.
    * The returned function ends that, and makes everything durable that was reported to be.
@@ -149,7 +149,7 @@ export function createSimDisk(core: SimCore, seed: Seed, owner: Traced, start: D
       state.openFiles = 0
     },
     damage: (how, directory) => damage(state, how, directory),
-    image: () => imageOf(state),
+    image: (directory) => imageOf(state, directory),
     lie() {
       const restore = imageOf(state)
       lies.add(restore)
