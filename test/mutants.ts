@@ -18,6 +18,7 @@ import { LOG_MUTANTS } from './mutants-log.ts'
 import { NOTARY_MUTANTS } from './mutants-notary.ts'
 import { QUEUE_MUTANTS } from './mutants-queue.ts'
 import { RAFT_MUTANTS } from './mutants-raft.ts'
+import { RARE_MUTANTS } from './mutants-rare.ts'
 import { REPLICA_MUTANTS } from './mutants-replica.ts'
 import { SPACES_MUTANTS } from './mutants-spaces.ts'
 import { STORE_MUTANTS } from './mutants-store.ts'
@@ -30,6 +31,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CLOCK_MUTANTS,
   ...LOG_MUTANTS,
   ...REPLICA_MUTANTS,
+  ...RARE_MUTANTS,
   ...STORE_MUTANTS,
   ...QUEUE_MUTANTS,
   ...LINKS_MUTANTS,

@@ -83,12 +83,14 @@ story('a learner whose address is corrected keeps its name and stays a learner',
   const before = (await client.memberList()).members.find(({ name }) => name === 'S4')
   assert.ok(before?.isLearner)
   const peerUrls = ['http://S4.example:2379', RIGHT]
-  await client.memberUpdate({ id, peerUrls })
+  const updated = await client.memberUpdate({ id, peerUrls })
+  // The server publishes its own record again if it differs, which must neither be needed nor undo the correction.
   await it.simulation.sleep(3_000)
-  assert.deepEqual(
-    (await client.memberList()).members.find((one) => one.id === id),
-    { ...before, peerUrls },
-  )
+  for (const { members } of [updated, await client.memberList()])
+    assert.deepEqual(
+      members.find((one) => one.id === id),
+      { ...before, peerUrls },
+    )
   await client.memberPromote(id)
   assert.deepEqual((await client.memberList()).members.find((one) => one.id === id)?.peerUrls, peerUrls)
   client.close()

@@ -15,8 +15,10 @@ type Watch = ReturnType<WideSpace['watch']>
 
 async function createUsers({ simulation, clients: [writer, watcher] }: Scene) {
   await writer.spaces.createWide('users', { copies: 1 })
-  const versions = new Map<string, number>()
+  const latest = new Map<string, number>()
   return {
+    /** The last version of each key that was read. */
+    versions: latest,
     async watch(after?: string): Promise<Watch> {
       const watch = watcher.space('users', { kind: 'wide' }).watch(after === undefined ? {} : { after })
       await watch.started
@@ -32,7 +34,7 @@ async function createUsers({ simulation, clients: [writer, watcher] }: Scene) {
       while ((await writer.spaces.list()).some(({ part }) => part?.cutFrom !== undefined)) await simulation.sleep(20)
     },
     /** Reads until this many changes were read in all, and checks that each is the next version of its key. */
-    async read(watch: Watch, total: number): Promise<void> {
+    async read(watch: Watch, total: number, versions = latest): Promise<void> {
       const batches = watch[Symbol.asyncIterator]()
       while (Array.from(versions.values()).reduce((sum, version) => sum + version, 0) < total) {
         const next = await Promise.race([batches.next(), simulation.sleep(20_000)])
@@ -90,17 +92,17 @@ story('a watcher on a congested connection drains the parent before it follows t
 
 story('a watch resumes from its token before, at and after the last revision of a split', async (scene) => {
   const users = await createUsers(scene)
-  let watch = await users.watch()
+  const watch = await users.watch()
   await users.write(2)
-  await users.read(watch, 4)
-  watch.close()
+  const positions = []
+  for (const total of [4, 5, 6]) {
+    await users.read(watch, total)
+    positions.push({ token: watch.token, versions: new Map(users.versions) })
+  }
+  assert.equal(new Set(positions.map(({ token }) => token)).size, 3)
   await users.split('m/')
   await users.write(1)
-  for (let total = 5; total <= 3 * KEYS.length; total++) {
-    watch = await users.watch(watch.token)
-    await users.read(watch, total)
-    watch.close()
-  }
+  for (const { token, versions } of positions) await users.read(await users.watch(token), 3 * KEYS.length, versions)
 })
 
 story('a watcher that lags until the parent has dropped the moved keys fails, and skips nothing', async (scene) => {
