@@ -29,6 +29,8 @@ const LOOK_MS = 200
 const QUIET_LOOKS = 10
 const BUSY_MS = 1_000
 const IDLE_MS = 5
+/** After so many pauses without the changes that the etcd has, the follower checks whether they still exist. */
+const STALLED_PAUSES = 1_000
 const CHANGE_BYTES = 32
 
 type Waiting = { readonly main: number; readonly changes: FollowedChange[]; sizeBytes: number }
@@ -84,11 +86,16 @@ export async function follow(follower: Follower, isEnough: (at: Progress) => boo
       if (header?.clusterId !== state.etcd) refuse('another etcd answers than before')
       const at = header.revision
       const isBehind = (): boolean => revision < at
-      for (let entries = 0; isBehind() && entries < ENTRIES_PER_LOOK;) {
+      for (let entries = 0, idle = 0; isBehind() && entries < ENTRIES_PER_LOOK;) {
         if (news.problem !== undefined) throw explained(news.problem)
         const revisions = news.take()
-        if (revisions.length === 0) await pause(IDLE_MS)
+        const [first] = revisions
+        // etcd 3.4 accepts a watch from its compacted revision, but skips the deletions of that revision.
+        const mayHaveSkipped = first === undefined ? ++idle % STALLED_PAUSES === 0 : first.main > revision + 1
+        if (mayHaveSkipped) await refuseCompacted(follower, revision)
+        if (first === undefined) await pause(IDLE_MS)
         else {
+          idle = 0
           await tell({ seen: at, revisions, granted: [], gone: [] })
           entries++
         }
@@ -183,6 +190,13 @@ export async function leaseTimes(etcd: Client, ids: readonly bigint[]): Promise<
     }
   }
   return found
+}
+
+/** Throws if the etcd has compacted changes that came after `revision`. */
+async function refuseCompacted(sides: Sides, revision: number): Promise<void> {
+  await insist(sides, async () => sides.etcd.range({ key: 'x', countOnly: true, revision })).catch((error: unknown) => {
+    throw explained(error)
+  })
 }
 
 function explained(error: unknown): unknown {

@@ -63,3 +63,22 @@ test('a cluster takes over from an etcd that is compacted at its newest revision
   const both: Work = async (etcd) => [await write(etcd), await compact(etcd)]
   assert.deepEqual(await takeOverAfter(both, async () => undefined), OPEN)
 })
+
+test('the follower fails, and does not wait for ever, if the etcd skips a deletion that it has compacted', async () => {
+  for (const writesAgain of [false, true]) {
+    const simulation = createSimulation({ seed: 1, yieldMacrotask })
+    await simulation.runAsync(async () => {
+      const pair = await makePair(simulation, 1, async (etcd) => void (await etcd.put('a', '1')))
+      const sides = pair.sides('follower')
+      await sides.etcd.delete('a')
+      await sides.etcd.compact(3)
+      if (writesAgain) await sides.etcd.put('b', '1')
+      // The Skein server that stands for the etcd would deliver the deletion, which etcd 3.4 does not.
+      const watch = () => sides.etcd.watch({ prefix: '', startRevision: 4 })
+      const etcd = new Proxy(sides.etcd, { get: (from, name) => (name === 'watch' ? watch : Reflect.get(from, name)) })
+      await beginToFollow(sides)
+      assert.equal(await codeOf(follow({ ...sides, etcd }, (at) => at.revision >= at.etcd)), 'compacted')
+      for (const client of [sides.etcd, sides.skein]) client.close()
+    })
+  }
+})
