@@ -86,7 +86,7 @@ export async function skein(args: readonly string[], options: RunOptions = {}): 
   return { code, stdout: running.stdout(), stderr: running.stderr() }
 }
 
-async function runHere(args: readonly string[]): Promise<Ran> {
+export async function runHere(args: readonly string[]): Promise<Ran> {
   const texts = { stdout: '', stderr: '' }
   const code = await runCommandLine(args, (json) => ({
     json,

@@ -1,0 +1,46 @@
+/** Servers restart without `--cluster` and `--join`, which only matter at the first start. */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import type { Running } from '../cli.testkit.ts'
+import { freeRow, skein, startSkein, statusWith, temporaryDirectory } from '../cli.testkit.ts'
+
+const temporary = temporaryDirectory()
+after(() => temporary.remove())
+
+async function serve(name: string, ...words: readonly string[]): Promise<Running> {
+  const running = startSkein(['server', '--name', name, '--data', join(temporary.path, name), ...words])
+  await running.line(/^serving/)
+  return running
+}
+
+async function stop(running: Running): Promise<void> {
+  running.child.kill('SIGTERM')
+  await running.ended()
+}
+
+test('a server that has begun a cluster and one that has joined it restart on their directories', async () => {
+  const port = await freeRow(2)
+  const [first, second] = [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`]
+  const key = ['--cluster-key-file', join(temporary.path, 'S1', 'cluster-key')]
+  const at = ['--endpoints', second, '--timeout-ms', '120000']
+  await stop(await serve('S1', '--cluster', `S1=${first}`, '--cluster-token', 'shop'))
+  const before = [await serve('S1'), await serve('S2', '--join', first, '--listen', second, ...key)]
+  assert.equal((await skein(['put', 'a', 'kept', ...at])).code, 0)
+  await Promise.all(before.map(stop))
+
+  const again = await Promise.all([serve('S1'), serve('S2', ...key)])
+  assert.deepEqual(
+    again.map((one) => one.stdout()),
+    [`serving S1 at ${first}\n`, `serving S2 at ${second}\n`],
+  )
+  await statusWith(/leader/, at)
+  assert.equal((await skein(['get', 'a', '--value-only', ...at])).stdout, 'kept')
+  await Promise.all(again.map(stop))
+})
+
+test('a first start needs one of them', async () => {
+  const { code, stderr } = await skein(['server', '--name', 'S3', '--data', join(temporary.path, 'S3')])
+  assert.equal(code, 3)
+  assert.match(stderr, /needs --cluster/)
+})
