@@ -223,7 +223,7 @@ tests:
           - exp_labels: { severity: warning, job: skein, space: default, queue: mails }
             exp_annotations:
               summary: 'The queue mails only grows: its next job has waited for 40m 0s.'
-              action: 'See `skein queue mails`: whether it is paused, and whether enough workers run. What happened: `skein status --since 15m`.'
+              action: 'See `skein queue "mails" --space default`: whether it is paused, and whether enough workers run. What happened: `skein status --since 15m`.'
       - { eval_time: 32m, alertname: SkeinTickMissed, exp_alerts: [] }
       - eval_time: 39m
         alertname: SkeinTickMissed
@@ -231,7 +231,7 @@ tests:
           - exp_labels: { severity: warning, job: skein, space: default, queue: mails, tick: nightly }
             exp_annotations:
               summary: 'The repeated job nightly of the queue mails is 10m 0s late.'
-              action: 'See whether an instance runs that repeats it. If it is not wanted any more: skein del mails/next/nightly What happened: `skein status --since 15m`.'
+              action: 'See whether an instance runs that repeats it. If it is not wanted any more: `skein del "mails/next/nightly" --space default`. What happened: `skein status --since 15m`.'
   # One server has lost its disk, and another one has a bad sector. Uploads are refused while the disks are full.
   - interval: 1m
     input_series:

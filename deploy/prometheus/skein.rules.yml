@@ -60,14 +60,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The queue {{ $labels.queue }} only grows: its next job has waited for {{ $value | humanizeDuration }}.'
-          action: 'See `skein queue {{ $labels.queue }}`: whether it is paused, and whether enough workers run. What happened: `skein status --since 15m`.'
+          action: 'See `skein queue "{{ $labels.queue }}" --space {{ $labels.space }}`: whether it is paused, and whether enough workers run. What happened: `skein status --since 15m`.'
       - alert: SkeinTickMissed
         expr: max by (namespace, job, space, queue, tick) (skein_queue_tick_late_seconds) > 120
         for: 3m
         labels: { severity: warning }
         annotations:
           summary: 'The repeated job {{ $labels.tick }} of the queue {{ $labels.queue }} is {{ $value | humanizeDuration }} late.'
-          action: 'See whether an instance runs that repeats it. If it is not wanted any more: skein del {{ $labels.queue }}/next/{{ $labels.tick }} What happened: `skein status --since 15m`.'
+          action: 'See whether an instance runs that repeats it. If it is not wanted any more: `skein del "{{ $labels.queue }}/next/{{ $labels.tick }}" --space {{ $labels.space }}`. What happened: `skein status --since 15m`.'
       - alert: SkeinLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total{job=~".*skein.*"}[15m]) > 10
         for: 5m

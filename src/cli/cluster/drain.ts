@@ -3,6 +3,7 @@ import type { Client, SpaceInfo } from '../../client/index.ts'
 import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { findMember } from './member.ts'
+import { followUp } from '../follow-up.ts'
 import { commandName } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag } from '../options.ts'
@@ -41,14 +42,14 @@ export async function drain(parsed: Parsed, output: Output): Promise<number> {
     const warning = await aboutFewerCopies(client, spaces)
     if (warning !== undefined) output.progress(warning)
     if (output.json) output.object({ event: 'drained', server: name, isAway })
-    else output.print(isAway ? withoutIt(name) : withoutCopies(name, isMember))
+    else output.print(isAway ? withoutIt(name) : withoutCopies(parsed, name, isMember))
     return EXIT.ok
   })
 }
 
-const withoutCopies = (name: string, isMember: boolean): string =>
+const withoutCopies = (parsed: Parsed, name: string, isMember: boolean): string =>
   isMember
-    ? `${name} has no copies of spaces, and gets none until you run ${commandName()} drain ${name} --undo. It is still a member.`
+    ? `${name} has no copies of spaces, and gets none until you run ${followUp(parsed, ['drain', name, '--undo'])} ; it is still a member.`
     : `${name} has no copies of spaces, and is no longer a member.`
 
 const withoutIt = (name: string): string =>

@@ -181,8 +181,8 @@ function commandFor(
   const others = members.flatMap((one) => (one.name === '' ? [] : one.clientUrls.slice(0, 1).map(addressOfUrl)))
   const words = [
     ['--name', quote(name)],
-    ['--join', others.join(',')],
-    ['--listen', address],
+    ['--join', quote(others.join(','))],
+    ['--listen', quote(address)],
     ['--cluster-key-file', directory === undefined ? 'cluster-key' : quote(resolve(directory, 'cluster-key'))],
     ['--data', directory === undefined ? `./skein-data/${quote(folder)}` : quote(resolve(directory, folder))],
   ]

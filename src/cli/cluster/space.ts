@@ -9,6 +9,7 @@ import { MAX_SPACE_COPIES } from '../../wire/index.ts'
 import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { findMember } from './member.ts'
+import { followUp } from '../follow-up.ts'
 import { commandName } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
@@ -83,7 +84,7 @@ export async function space(parsed: Parsed, output: Output): Promise<number> {
   if (form === 'delete' && !parsed.flag('yes')) await confirm(name)
   return withClient(parsed, async (client) => {
     if (parsed.flag('wide')) await createWide(client, name, { cuts, ...(copies !== undefined && { copies }) }, output)
-    else if (form === 'create') await create(client, name, { copies, isAvailable: parsed.flag('available') }, output)
+    else if (form === 'create') await create(client, name, { copies, parsed }, output)
     else if (form === 'resize') tellMoves(await client.spaces.resize(name, copies ?? 1), 'resized', output)
     else if (form === 'move') await move(client, name, [from, to], output)
     else if (form === 'cut') await cut(client, name, from, output)
@@ -139,19 +140,19 @@ async function confirm(name: string): Promise<void> {
 async function create(
   client: Client,
   name: string,
-  { copies, isAvailable }: { readonly copies: number | undefined; readonly isAvailable: boolean },
+  { copies, parsed }: { readonly copies: number | undefined; readonly parsed: Parsed },
   output: Output,
 ): Promise<void> {
+  const isAvailable = parsed.flag('available')
   const kind = isAvailable ? 'available' : 'strong'
   const made = await client.spaces.create(name, copies === undefined ? { kind } : { copies, kind })
   if (output.json) return output.object({ event: 'created', space: made })
   const fewer = made.copies.length < made.wanted ? `; there are not enough servers for ${made.wanted} copies` : ''
   output.print(`${name} is on ${serversOf(made)}${fewer}.`)
-  if (isAvailable)
-    return output.print(
-      `Use it with --space ${name}, for instance: ${commandName()} value counter views add 1 --space ${name}`,
-    )
-  return output.print(`Use it with --space ${name}, for instance: ${commandName()} put greeting hello --space ${name}`)
+  const example = isAvailable
+    ? followUp(parsed, ['value', 'counter', 'views', 'add', '1'], { space: name })
+    : followUp(parsed, ['put', 'greeting', 'hello'], { space: name })
+  return output.print(`Use it with --space ${name}, for instance: ${example}`)
 }
 
 async function createWide(

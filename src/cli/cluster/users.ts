@@ -2,6 +2,7 @@
 import { SkeinError, text } from '../../base/index.ts'
 import type { Client, Right } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
+import { followUp } from '../follow-up.ts'
 import { commandName } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag } from '../options.ts'
@@ -62,7 +63,7 @@ export async function auth(client: Client, space: Client, parsed: Parsed, output
       output.print('From now on every call needs a user: --user NAME')
       if (open.length > 0)
         output.print(
-          `Everybody can still use ${open.join(', ')}. Each space has users of its own: ${commandName()} auth enable --space ${open[0]}`,
+          `Everybody can still use ${open.join(', ')}. Each space has users of its own: ${followUp(parsed, ['auth', 'enable'], { space: open[0] as string })}`,
         )
     }
   } else if (form === 'disable') {
@@ -111,7 +112,11 @@ export async function user({ users }: Client, parsed: Parsed, output: Output): P
       break
     case 'add':
       await users.add(name, isWithout ? undefined : await newPassword(name))
-      tell(output, { user: name }, `${name} is a user, but has no role yet: ${commandName()} user grant ${name} ROLE`)
+      tell(
+        output,
+        { user: name },
+        `${name} is a user, but has no role yet: ${followUp(parsed, ['user', 'grant', name, 'ROLE'])}`,
+      )
       break
     case 'password':
       await users.changePassword(name, await newPassword(name))
@@ -152,7 +157,7 @@ export async function role({ users: { roles } }: Client, parsed: Parsed, output:
       tell(
         output,
         { role: name },
-        `${name} is a role, but allows nothing yet: ${commandName()} role allow ${name} read KEY`,
+        `${name} is a role, but allows nothing yet: ${followUp(parsed, ['role', 'allow', name, 'read', 'KEY'])}`,
       )
       break
     case 'delete':

@@ -1,4 +1,5 @@
 /** Tells the rules of `src/health` how people call the command, and which servers it has asked. */
+import { quote } from '../../base/index.ts'
 import type { Commands } from '../../health/index.ts'
 import { howToReach, placeOf, tlsHint } from '../client-session.ts'
 import type { Endpoints } from '../endpoints.ts'
@@ -7,7 +8,11 @@ import { commandLine, commandName } from '../name.ts'
 export function commandsFor(endpoints: Endpoints, speaksTls: boolean): Commands {
   return {
     name: commandName(),
-    line: (words) => commandLine(words, endpoints.directory),
+    // Without --endpoints the command would go to the cluster in ./skein-data.
+    line: (words) =>
+      endpoints.from === 'option' && endpoints.directory === undefined
+        ? commandLine(`${words} --endpoints ${quote(endpoints.addresses.join(','))}`)
+        : commandLine(words, endpoints.directory),
     place: placeOf(endpoints),
     howToReach: (problems) =>
       problems.map((problem) => tlsHint(problem, speaksTls)).find((hint) => hint !== undefined) ??

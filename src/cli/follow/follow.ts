@@ -4,7 +4,7 @@ import type { ClientOptions } from '../../client/index.ts'
 import { withSession } from '../client-session.ts'
 import { parseEndpoints } from '../endpoints.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
-import { commandLine } from '../name.ts'
+import { followUp } from '../follow-up.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { finish, withoutToken } from './finish.ts'
@@ -36,7 +36,7 @@ export async function followEtcd(parsed: Parsed, output: Output): Promise<number
     const knowsEtcd = endpoints.length > 0
     const onTrouble = (why: string): void => output.progress(`waits: ${why}`)
     const sides = sidesOf(session.world, knowsEtcd ? connect(settings.etcd) : skein, skein, onTrouble)
-    if (word === 'cancel') return cancel(sides, knowsEtcd, output)
+    if (word === 'cancel') return cancel(sides, knowsEtcd, parsed, output)
     return word === 'finish' ? finish(sides, settings, session, { parsed, output }) : run(sides, output)
   })
 }
@@ -77,7 +77,7 @@ async function run(sides: Sides, output: Output): Promise<number> {
   }
 }
 
-async function cancel(sides: Sides, knowsEtcd: boolean, output: Output): Promise<number> {
+async function cancel(sides: Sides, knowsEtcd: boolean, parsed: Parsed, output: Output): Promise<number> {
   const known = await sides.skein.maintenance.follow({ type: 'look' })
   if (known.phase === 'open')
     refuse(
@@ -89,7 +89,7 @@ async function cancel(sides: Sides, knowsEtcd: boolean, output: Output): Promise
     refuse(
       'invalid-request',
       'skein follow finish was broken off, and the etcd may take no writes',
-      `Name an address of the etcd, so that it gets them back: ${commandLine('follow cancel ADDRESS')}`,
+      `Name an address of the etcd, so that it gets them back: ${followUp(parsed, ['follow', 'cancel', 'ADDRESS'])}`,
     )
   await step(sides, known.alarm === 0n ? known : await giveBack(sides), { phase: 'cancelled' })
   output.print('given up: the cluster refuses clients. The etcd goes on as it is.')

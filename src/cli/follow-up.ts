@@ -1,0 +1,19 @@
+/** Builds the commands that Skein suggests as a next step, so that they reach the same cluster and space. */
+import { quote } from '../base/index.ts'
+import { commandName } from './name.ts'
+import type { Parsed } from './options.ts'
+
+const CONNECTION = ['endpoints', 'data', 'space', 'tls-ca', 'tls-cert', 'tls-key', 'user'] as const
+
+type Overrides = Partial<Record<(typeof CONNECTION)[number], string>>
+
+/** Returns `words`, quoted for a shell, with the connection options of `parsed`. A password is left out. */
+export function followUp(parsed: Parsed, words: readonly string[], overrides: Overrides = {}): string {
+  const options = CONNECTION.flatMap((name) => {
+    const value = overrides[name] ?? parsed.text(name)
+    if (value === undefined) return []
+    const shown = name === 'user' ? value.replace(/:.*/s, '') : value
+    return shown.startsWith('--') ? [`--${name}=${shown}`] : [`--${name}`, shown]
+  })
+  return [commandName(), ...[...words, ...options].map(quote)].join(' ')
+}
