@@ -27,11 +27,25 @@ async function upgradedCluster(t: TestContext): Promise<{ at: readonly string[];
 test('the table knows the level that a command needs, and a script is told when a release is locked out', async (t) => {
   const { at, level } = await upgradedCluster(t)
   const lines = [
-    ...['space list', 'user list', 'auth status', 'drain', 'bucket list', 'access-key list', 'put a 1'],
-    ...['space create orders', 'space create carts --available', 'user add ann --no-password'],
-    ...['space allow carts ann read', 'space lead orders --zone any', 'bucket create photos --yes'],
-    ...['space create all --wide', 'bucket allow photos ann read', 'bucket versions photos'],
-    ...['bucket versions photos 30d', 'upgrade finish', 'space create more'],
+    'space list',
+    'user list',
+    'auth status',
+    'drain',
+    'bucket list',
+    'access-key list',
+    'put a 1',
+    'space create orders',
+    'space create carts --available',
+    'user add ann --no-password',
+    'space allow carts ann read',
+    'space lead orders --zone any',
+    'bucket create photos --yes',
+    'space create all --wide',
+    'bucket allow photos ann read',
+    'bucket versions photos',
+    'bucket versions photos 30d',
+    'upgrade finish',
+    'space create more',
   ]
   for (const line of lines) {
     const [name = '', ...words] = line.split(' ')

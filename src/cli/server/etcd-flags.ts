@@ -5,7 +5,7 @@
 import type { AccessRules } from '../../server/index.ts'
 import { isHostName, isLoopback, parseAddress } from '../../world/index.ts'
 import { usage } from '../exit.ts'
-import type { Settings, Variables } from './etcd-settings.ts'
+import type { EtcdSettings, EtcdVariables } from './etcd-settings.ts'
 import { readSettings } from './etcd-settings.ts'
 import { goDurationMs, goInt } from './go-syntax.ts'
 
@@ -18,11 +18,11 @@ export type Translated = {
   readonly words: readonly string[]
   /** What `skein server` has no options for. */
   readonly access: AccessRules
-  readonly settings: Settings
+  readonly settings: EtcdSettings
   readonly warnings: readonly string[]
 }
 
-type Values = Settings['values']
+type Values = EtcdSettings['values']
 
 /** To etcd an empty string means that the flag is not set. */
 const textOf = (values: Values, flag: string): string | undefined => values.get(flag) || undefined
@@ -31,7 +31,7 @@ const word = (option: string, value: string | bigint | undefined): readonly stri
 const invalid = (values: Values, flag: string, expected: string): never =>
   usage(`--${flag} must be ${expected}, not ${JSON.stringify(values.get(flag))}`)
 
-export function translate(words: readonly string[], variables: Variables): Translated {
+export function translate(words: readonly string[], variables: EtcdVariables): Translated {
   const settings = readSettings(words, variables)
   const { values } = settings
   checkCluster(values)

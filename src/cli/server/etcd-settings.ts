@@ -56,9 +56,9 @@ const IGNORED = setOf(
   client-cert-file client-key-file peer-client-cert-file peer-client-key-file unsafe-no-fsync`,
 )
 
-const NO_DISCOVERY = { harmless: [''], why: 'a single server discovers no others' }
+const NO_DISCOVERY = { harmless: [''], why: 'a single server discovers no others' } as const
 // Bitnami's image creates the user root from this. If it were ignored, every client could read and write.
-const NO_ROOT = { harmless: [''], why: 'begin without it, then: skein user add root, skein auth enable' }
+const NO_ROOT = { harmless: [''], why: 'begin without it, then: skein user add root, skein auth enable' } as const
 
 /** Flags whose effect Skein lacks. They are accepted with a `harmless` value only. */
 const REFUSED: Readonly<Record<string, { readonly harmless: readonly string[]; readonly why: string }>> = {
@@ -85,9 +85,9 @@ const TUNING_BOOLEANS = setOf(
 /** For these a flag may override its variable, because they control neither access nor data. */
 const OVERRIDABLE = setOf('name advertise-client-urls log-level initial-cluster initial-cluster-token')
 
-export type Variables = Readonly<Record<string, string | undefined>>
+export type EtcdVariables = Readonly<Record<string, string | undefined>>
 
-export type Settings = {
+export type EtcdSettings = {
   /** By flag name. The value of a boolean that controls access or data is `true` or `false`. */
   readonly values: ReadonlyMap<string, string>
   /** The flags whose value comes from their variable. */
@@ -102,7 +102,7 @@ const isKnown = (name: string): boolean =>
 const variableOf = (name: string): string => `ETCD_${name.toUpperCase().replaceAll('-', '_')}`
 
 /** Throws usage errors. */
-export function readSettings(words: readonly string[], variables: Variables): Settings {
+export function readSettings(words: readonly string[], variables: EtcdVariables): EtcdSettings {
   const { known, unknown } = readVariables(variables)
   const flags = readFlags(words)
   const shadowed = [...flags].filter(([name, value]) => (known.get(name) ?? value) !== value).map(([name]) => name)
@@ -126,7 +126,7 @@ export function readSettings(words: readonly string[], variables: Variables): Se
 }
 
 /** As in etcd, an empty variable is unset, and an unknown one is no error: it may be meant for another program. */
-function readVariables(variables: Variables): { known: Map<string, string>; unknown: string[] } {
+function readVariables(variables: EtcdVariables): { known: Map<string, string>; unknown: string[] } {
   const known = new Map<string, string>()
   const unknown: string[] = []
   for (const [variable, value] of Object.entries(variables)) {
