@@ -1,4 +1,4 @@
-/** One connection that speaks HTTP/1.1: probes, Prometheus, and clients of the JSON gateway. */
+/** An HTTP/1.1 client connection: health probes, Prometheus, S3 and the JSON gateway. */
 import { Http1Server } from '../http/index.ts'
 import type { HttpExchange } from '../http/index.ts'
 import type { ConnectionHandlers, Timer } from '../world/index.ts'
@@ -9,7 +9,7 @@ import { answerHttp, takeRequest } from './http-answer.ts'
 import { Room, ROOM_BYTES } from './room.ts'
 import type { PortSession, SessionContext } from './session.ts'
 
-/** What a timer waits for: the rest of a request, a client that reads its answers, or its next request. */
+/** What the connection's timeout is waiting for: the rest of a request, the client reading, or the next request. */
 type Wait = 'request' | 'read' | 'idle'
 
 export class Http1Session implements Flushable, Holder, PortSession {
@@ -19,9 +19,9 @@ export class Http1Session implements Flushable, Holder, PortSession {
   private readonly output: HttpOutput
   private readonly room: Room
   private isEnded = false
-  /** True while the client does not read, so that nothing is written to it. */
+  /** True while the socket applies backpressure. */
   private isFull = false
-  /** The service was told to wait with the rest of its answer, so it must hear when it can go on. */
+  /** A service's `write` returned false, so `onWritable` is due. */
   private owesWritable = false
   private isPausedByCall = false
   private isPaused = false
@@ -30,7 +30,7 @@ export class Http1Session implements Flushable, Holder, PortSession {
   private waitsFor: Wait | undefined
   /** The request that was accepted last. */
   private exchange: HttpExchange | undefined
-  /** Once the connection has become a WebSocket, these handlers get everything that happens on it. */
+  /** After a WebSocket upgrade, these handlers receive all connection events. */
   private successor: ConnectionHandlers | undefined
 
   constructor(context: SessionContext) {
@@ -59,7 +59,7 @@ export class Http1Session implements Flushable, Holder, PortSession {
     this.writeOut()
     context.backlog.holds(this, connection.bufferedBytes() + machine.waitingBytes)
     const isLast = machine.finished || (this.isDraining && !machine.isMidRequest && !machine.isAnswering)
-    // The end of an answer may still wait here for the client to read what comes before it.
+    // Under backpressure, the end of the response may still be buffered here.
     if (isLast && !this.isFull) {
       connection.close()
       this.finish()
@@ -92,7 +92,7 @@ export class Http1Session implements Flushable, Holder, PortSession {
     this.context.flusher.mark(this)
   }
 
-  /** Returns what a service answers the accepted request with. */
+  /** Creates the output through which a service responds. */
   private outputTo(machine: Http1Server): HttpOutput {
     return {
       reply: (reply) => {
@@ -128,7 +128,7 @@ export class Http1Session implements Flushable, Holder, PortSession {
     this.mark()
   }
 
-  /** Goes on once the client has read what was written. */
+  /** Resumes once the socket has drained. */
   private goOn(): void {
     if (this.isEnded) return
     const { owesWritable } = this
@@ -149,12 +149,12 @@ export class Http1Session implements Flushable, Holder, PortSession {
         this.waitsFor = undefined
         this.isFull = !context.connection.write(output)
       }
-      // Once the client has read the last answer, which may be long after it was written, the next request is answered.
+      // Handle the next pipelined request only once the previous response has drained.
       if (!this.isFull) machine.proceed()
     }
   }
 
-  /** A service may have paused the end of the body and never resumed it. The next request must be read nevertheless. */
+  /** Clears any pause left by the service, so that the next request is read. */
   private endAnswer(): void {
     this.isPausedByCall = false
     this.owesWritable = false
@@ -166,7 +166,7 @@ export class Http1Session implements Flushable, Holder, PortSession {
     this.regulate()
   }
 
-  /** Stops reading from a client that does not read its answers, or whose next request has to wait. */
+  /** Pauses reading under backpressure, or while a pipelined request waits. */
   private regulate(): void {
     const mustPause = this.isFull || this.isPausedByCall || this.machine.isHolding
     if (mustPause === this.isPaused) return
@@ -176,8 +176,8 @@ export class Http1Session implements Flushable, Holder, PortSession {
   }
 
   /**
-   * The timer is not renewed while it waits for the same thing, so that a client cannot hold a request open with single
-   * bytes. While a call is under way nothing is expected of the client.
+   * Arms the timeout. It is not reset within one phase, so a client cannot hold a request open by trickling bytes
+   * (Slowloris). There is no timeout while a request is being served.
    */
   private wait(): void {
     const { machine, context } = this

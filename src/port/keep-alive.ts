@@ -1,6 +1,6 @@
 /**
- * Notices that a client is gone. A client that was silent for a while is sent a PING. If it does not answer, or does
- * not read what it was sent, it is disconnected after some time. The timer is not moved with every byte that comes.
+ * Detects dead clients. An idle client gets a PING, and is disconnected if it fails to answer or to read in time. The
+ * timer is not reset on every received byte.
  */
 import type { Clock, Timer } from '../world/index.ts'
 
@@ -24,13 +24,13 @@ export class KeepAlive {
     this.owner = owner
   }
 
-  /** Notes that bytes have come from the client. */
+  /** Records that data arrived from the client. */
   heard(): void {
     this.lastHeardMs = this.clock.monotonicMs()
     if (this.timer === undefined && !this.isStopped) this.arm(this.times.keepAliveMs)
   }
 
-  /** Notes that the connection is full, so that nothing is read from it for now. */
+  /** Records that the socket is full, so reading is paused. */
   blocked(): void {
     this.blockedTimer = this.clock.setTimer(this.times.patienceMs, () => this.owner.giveUp('it does not read'))
   }
@@ -38,7 +38,7 @@ export class KeepAlive {
   unblocked(): void {
     this.blockedTimer?.cancel()
     this.blockedTimer = undefined
-    // Nothing was read from the client meanwhile, so its silence does not count.
+    // Reading was paused, so the client's silence does not count.
     this.heard()
   }
 

@@ -1,11 +1,11 @@
-/** Counters of one gRPC method. They are updated with each call, so nothing here allocates memory. */
+/** Allocation-free metrics of one gRPC method. */
 import { exponentialBounds, Histogram } from '../base/index.ts'
 import type { MethodStats } from './types.ts'
 
 /** There is one counter for each gRPC status code. Any other code counts as unknown. */
 const CODES = 17
 const UNKNOWN = 2
-/** The bounds go from 0.25 ms, which a read from memory takes, to 8 s, which is near the usual deadline. */
+/** From 0.25 ms (an in-memory read) to 8 s (near the default deadline). */
 const BOUNDS = exponentialBounds(0.00025, 2, 16)
 
 export class MethodCounters implements MethodStats {

@@ -1,4 +1,4 @@
-/** The gRPC methods of a port by path, each with its handler and its counters. */
+/** The listener's gRPC methods by path, each with its handler and metrics. */
 import { MethodCounters } from './method-counters.ts'
 import type { ClientWork, ClientWorks } from './client-work.ts'
 import { workOf } from './client-work.ts'
@@ -9,7 +9,7 @@ export type Method =
       readonly type: 'unary'
       readonly handler: UnaryHandler
       readonly counters: MethodCounters
-      /** Where its calls count if they are writes or reads. */
+      /** The read or write statistics that its calls count towards, if any. */
       readonly work: ClientWork | undefined
     }
   | { readonly type: 'streaming'; readonly handler: StreamHandler; readonly counters: MethodCounters }

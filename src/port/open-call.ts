@@ -19,7 +19,7 @@ export interface CallHost {
   /** The common name in the client's certificate. */
   readonly commonName: string | undefined
   readonly tracing: Tracing | undefined
-  /** Registers the session for the end of this turn, when it sends its output. */
+  /** Schedules the session's output flush for the end of the turn. */
   mark(): void
   onOver(id: number): void
   hasRoom(callback: () => void): boolean
@@ -31,7 +31,7 @@ export interface OpenCall {
   onHalfClose(): void
   onWritable(): void
   onCancel(): void
-  /** Ends the call because its deadline has passed. */
+  /** Fails the call with DEADLINE_EXCEEDED. */
   expire(): void
 }
 
@@ -70,7 +70,7 @@ class CallBase {
     return !this.isOver
   }
 
-  /** Ends the call with a gRPC status code. Returns false if it is over already. */
+  /** Records the call's completion with a gRPC status code. Returns false if it had already completed. */
   protected close(code: number, message?: string): boolean {
     if (this.isOver) return false
     this.isOver = true
@@ -105,7 +105,7 @@ export class OpenUnary extends CallBase implements Call, OpenCall {
     if (!super.close(code, message)) return false
     const tookMs = this.host.nowMs() - this.arrivedMs
     this.counters.seconds.observe(tookMs / 1000)
-    // The server that has passed a call on counts it, because its client waits there.
+    // A forwarded call is counted by the server that forwarded it.
     if (this.work !== undefined && !this.metadata.has(PASSED_ON_METADATA)) this.work.ended(code, tookMs)
     return true
   }
@@ -145,7 +145,7 @@ export class OpenUnary extends CallBase implements Call, OpenCall {
   }
 
   onWritable(): void {
-    // A unary answer is one message, so nobody waits to send another.
+    // A unary response is a single message, so there is nothing to resume.
   }
 
   onCancel(): void {

@@ -1,7 +1,6 @@
 /**
- * Serves clients whose certificate is refused, or that have none. If their connections were only cut, they could not
- * know why. So their calls are answered with the reason. Probes are answered as usual, because kubelet and load
- * balancers have no certificate, and restart servers or take them out of use if a probe fails.
+ * Serves clients with a missing or rejected TLS certificate: their calls get the reason instead of a bare disconnect.
+ * Health probes are answered normally, since kubelet and load balancers have no certificate.
  */
 import { utf8 } from '../base/index.ts'
 import type { GrpcStatus, HttpReply } from '../http/index.ts'
@@ -11,7 +10,7 @@ import type { TellRefusal } from './refusals.ts'
 import type { Services } from './types.ts'
 
 export type Outsiders = {
-  /** `problem` is the end of a sentence about the client. */
+  /** `problem` completes the sentence "the client …". */
   servicesFor(client: string, problem: string): Services
 }
 
@@ -19,7 +18,7 @@ function refusalOf(reason: string): HttpReply {
   return { status: 403, contentType: 'text/plain; charset=utf-8', body: utf8(`refused: ${reason}\n`) }
 }
 
-/** Programs for files show people only what comes in this form. */
+/** S3 clients display only errors in S3's XML format. */
 function filesRefusalOf(reason: string): HttpReply {
   const text = reason.replace(/[^ !#-%'-;=?-~]/gu, (sign) => (sign < ' ' ? '?' : `&#${sign.codePointAt(0)};`))
   const error = `<Error><Code>AccessDenied</Code><Message>refused: ${text}</Message></Error>`

@@ -1,6 +1,6 @@
 /**
- * The listener for all protocols. It recognises a new connection by its first bytes and passes it to the session of
- * that protocol. One port serves gRPC, plain HTTP and connections between members.
+ * The listener. One port serves gRPC, plain HTTP and peer connections: it detects the protocol from a connection's
+ * first bytes and hands the connection to the matching session.
  */
 import type { Result } from '../base/index.ts'
 import { concatBytes, EMPTY, err, ok, utf8 } from '../base/index.ts'
@@ -21,12 +21,9 @@ import { insideSocket } from './socket-connection.ts'
 import { insideSums } from './summed-connection.ts'
 import type { Port, PortOptions, Services } from './types.ts'
 
-/** The most bytes that are needed to recognise any protocol. */
+/** Maximum bytes needed to detect the protocol. */
 const MAX_PREFIX_BYTES = 64
-/**
- * The most connections of clients that are refused. If there are more, the oldest is ended, so that they never take the
- * place of other clients.
- */
+/** Maximum connections with a rejected certificate. The oldest is evicted, so they never displace valid clients. */
 const MAX_OUTSIDERS = 256
 const DEFAULT_KEEP_ALIVE_MS = 60_000
 const DEFAULT_PATIENCE_MS = 20_000
@@ -40,11 +37,10 @@ const SESSIONS: Readonly<Record<Protocol, new (context: SessionContext) => PortS
 }
 
 const NO_TLS: Uint8Array = utf8('HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: 0\r\n\r\n')
-/** The answer needs this time to leave, because a reset drops what is queued. */
+/** Delay before the reset, which would drop the unsent response. */
 const NO_TLS_MS = 20
 const DEAF: ConnectionHandlers = { onData() {}, onDrain() {}, onClose() {} }
 
-/** What an open port keeps. */
 type PortState = {
   readonly world: World
   readonly options: PortOptions
@@ -55,10 +51,10 @@ type PortState = {
     Pick<SessionContext, 'methods' | 'flusher' | 'backlog' | 'tellRefusal' | 'compressed'>
   readonly counters: Readonly<Record<Protocol, SessionCounters>>
   readonly sessions: Set<PortSession>
-  /** Sessions of clients whose certificate is refused. They are told why. */
+  /** Sessions of clients whose certificate was rejected. */
   readonly outside: Set<PortSession>
   readonly outsiders: ReturnType<typeof createOutsiders>
-  /** Connections that are not recognised yet, oldest first. */
+  /** Connections whose protocol is not yet detected, oldest first. */
   readonly strangers: Set<Connection>
   readonly peers: Set<Connection>
   accepted: number
@@ -90,8 +86,8 @@ export function openPort(
         keepAliveMs: options.keepAliveMs ?? DEFAULT_KEEP_ALIVE_MS,
         patienceMs: options.patienceMs ?? DEFAULT_PATIENCE_MS,
       },
-      // People open other listeners to their network on purpose. With TLS, a page of another name gets no connection at
-      // all, because the browser refuses the certificate.
+      // The DNS rebinding check applies only to plaintext loopback. Other listeners are exposed deliberately, and with
+      // TLS the browser rejects the certificate for a foreign name.
       checksHost: options.tls === undefined && isLoopback(options.listen),
       demandsCertificates: options.tls?.requestClientCert === true,
       methods: methodsOf(services, works),
@@ -140,7 +136,7 @@ function accept(port: PortState, connection: Connection): ConnectionHandlers {
         handlers.onData(bytes)
         return
       }
-      // The connection was ended to make room.
+      // The connection was evicted.
       if (!strangers.has(connection)) return
       prefix = prefix.length === 0 ? bytes : concatBytes([prefix, bytes])
       handlers = ownerOf(port, connection, prefix)
@@ -160,9 +156,7 @@ function accept(port: PortState, connection: Connection): ConnectionHandlers {
   }
 }
 
-/**
- * If there are too many strangers, the one that has been silent for longest is ended. So a member can always connect.
- */
+/** At the limit of undetected connections, evicts the oldest, so that peers can always connect. */
 function makeRoom(port: PortState): void {
   const { strangers, options } = port
   if (strangers.size < options.maxConnections) return
@@ -179,10 +173,7 @@ function refuse(port: PortState, connection: Connection, reason: string): Connec
   return DEAF
 }
 
-/**
- * Answers in plain text, by which a client of TLS recognises that nobody speaks TLS here. After a reset alone it could
- * only guess.
- */
+/** Answers in plaintext, so that a TLS client can tell that this port has no TLS. A bare reset would be ambiguous. */
 function refuseTls(port: PortState, connection: Connection): ConnectionHandlers {
   port.refused++
   const reason = 'it speaks TLS, and this port does not'
@@ -216,7 +207,7 @@ function ownerOf(port: PortState, connection: Connection, bytes: Uint8Array): Co
   return begin(port, connection, protocol, bytes, { served: services, among: sessions })
 }
 
-/** Another server without TLS sends its calls with checksums. Inside them is HTTP/2. */
+/** Starts an HTTP/2 session inside the checksummed stream that servers use without TLS. */
 function beginInsideSums(port: PortState, connection: Connection, bytes: Uint8Array): ConnectionHandlers {
   const { world, options, services, sessions } = port
   if (options.tls !== undefined) return refuse(port, connection, 'it sends checksums, and this port speaks TLS')
@@ -228,7 +219,7 @@ function beginInsideSums(port: PortState, connection: Connection, bytes: Uint8Ar
   return handlers
 }
 
-/** Which services a session has, and to which sessions it belongs. */
+/** The services that a session offers, and the session set it joins. */
 type Kind = { readonly served: Services; readonly among: Set<PortSession> }
 
 function begin(
@@ -243,7 +234,7 @@ function begin(
   const session: PortSession = new SESSIONS[protocol]({
     ...shared,
     connection,
-    // Only a certificate that was demanded has been checked.
+    // A certificate is verified only if the listener requires one.
     commonName: namesUser ? connection.tlsIdentity?.commonName : undefined,
     services: kind.served,
     counters: counters[protocol],
@@ -320,7 +311,7 @@ function faceOf(port: PortState, { writes, reads }: ClientWorks, listener: Liste
         drained()
       }
       for (const session of [...sessions, ...outside]) session.drain()
-      // Callbacks are never called before the function that takes them has returned.
+      // Never call back synchronously.
       if (isIdle(port)) world.endOfTurn(() => port.onIdle?.())
     },
     close(closed) {

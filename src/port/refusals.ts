@@ -1,20 +1,18 @@
-/** Logs which clients were refused, and why. */
+/** Rate-limited logging of rejected clients. */
 import type { World } from '../world/index.ts'
 
-/** If a client tries again and again, it is logged once in this time. */
+/** Minimum interval between identical log lines. */
 const REPEAT_MS = 60_000
-/**
- * The most different clients and reasons that are logged in that time. Without a limit, clients could fill the disk.
- */
+/** Maximum distinct log lines per `REPEAT_MS`, so that clients cannot fill the disk. */
 const MOST_TOLD = 64
 
-/** `client` is an address, and `reason` a clause without a full stop. */
+/** Logs a rejection. `client` is an address, and `reason` a clause without a full stop. */
 export type TellRefusal = (client: string, reason: string) => void
 
 export function createRefusals({ clock, diagnostics }: Pick<World, 'clock' | 'diagnostics'>): TellRefusal {
   const toldMs = new Map<string, number>()
   return (client, reason) => {
-    // The port is left out, because every connection has another one.
+    // Strip the ephemeral port.
     const key = `${client.replace(/:\d+$/, '')} ${reason}`
     const nowMs = clock.monotonicMs()
     for (const [old, atMs] of toldMs) if (nowMs - atMs >= REPEAT_MS) toldMs.delete(old)

@@ -1,6 +1,6 @@
-/** Lets large answers wait until the client has read enough of its earlier ones. */
+/** Delays large responses until the client has read enough of its earlier ones. */
 
-/** Another large answer is made only if the client has left less than this unread. */
+/** Unread bytes above which no further large response is built. */
 export const ROOM_BYTES = 1_048_576
 
 export class Room {
@@ -11,14 +11,14 @@ export class Room {
     this.isRoom = isRoom
   }
 
-  /** Returns whether there is room now. If there is none, `callback` is called once there is. */
+  /** Whether a large response may be built now. If not, `callback` is called once it may. */
   readonly has = (callback: () => void): boolean => {
     if (this.isRoom()) return true
     this.waiting.push(callback)
     return false
   }
 
-  /** Must be called when the client may have read something, or is gone. */
+  /** Wakes the waiters if there is capacity. Call when output has drained or the client is gone. */
   tell(): void {
     if (this.waiting.length === 0 || !this.isRoom()) return
     const { waiting } = this

@@ -1,4 +1,4 @@
-/** One client connection of any protocol, and what the port provides to it. */
+/** The interface of a client session of any protocol, and the context that the listener gives it. */
 import type { GrpcLimits } from '../http/index.ts'
 import type { Connection, ConnectionHandlers, World } from '../world/index.ts'
 import type { Backlog } from './backlog.ts'
@@ -9,7 +9,7 @@ import type { Services } from './types.ts'
 
 export interface PortSession {
   readonly handlers: ConnectionHandlers
-  /** Answers open calls, refuses new ones, and then ends the connection. */
+  /** Finishes open calls, rejects new ones, then closes the connection. */
   drain(): void
   end(): void
 }
@@ -22,26 +22,24 @@ export type SessionTimes = { readonly keepAliveMs: number; readonly patienceMs: 
 export type SessionContext = {
   readonly world: World
   readonly connection: Connection
-  /** The common name in the client's certificate, if the port demands certificates. */
+  /** The common name of the client certificate, if the listener requires one. */
   readonly commonName: string | undefined
   readonly limits: GrpcLimits
   readonly times: SessionTimes
   readonly services: Services
-  /** Whether plain HTTP is only answered to requests that name a host of this server: see `host-rule`. */
+  /** Whether plain HTTP requests get the Host check against DNS rebinding (`host-rule.ts`). */
   readonly checksHost: boolean
   readonly demandsCertificates: boolean
   readonly methods: ReadonlyMap<string, Method>
   readonly flusher: Flusher
-  /**
-   * The files of pages, which are the same arrays for each request, with their compressed form. All sessions share it.
-   */
+  /** Cache of gzipped static files, keyed by the uncompressed array and shared by all sessions. */
   readonly compressed: WeakMap<Uint8Array, Uint8Array>
   readonly backlog: Backlog
   readonly counters: SessionCounters
   readonly tellRefusal: TellRefusal
   /**
-   * Begins a session over the WebSocket that the connection has become. `bytes` came behind the request. The result
-   * gets everything that the connection's handlers are told from now on.
+   * Starts a session over an upgraded WebSocket. `bytes` followed the upgrade request. Returns the handlers for all
+   * further connection events.
    */
   readonly openSocket: (bytes: Uint8Array) => ConnectionHandlers
   readonly onEnd: () => void

@@ -1,6 +1,6 @@
 /**
- * Turns the bytes inside a WebSocket into a connection of their own. So a page in a browser is served by the same
- * session as every other client, with the same limits, deadlines and rights.
+ * Tunnels a `Connection` through a WebSocket, so that browsers get the same session, limits, deadlines and permissions
+ * as any other client.
  */
 import { concatBytes } from '../base/index.ts'
 import { CLOSE, closeFrame, messageHeader, pongFrame, SocketReader } from '../http/index.ts'
@@ -11,10 +11,7 @@ import type { Connection, ConnectionHandlers, World } from '../world/index.ts'
  */
 const SMALL_BYTES = 16_384
 
-/**
- * `open` gets the connection inside and returns its handlers. The handlers that this function returns are those of the
- * outer one, which nobody else may use any more.
- */
+/** Passes the tunnelled connection to `open`, and returns the handlers for `outer`, which it takes over. */
 export function insideSocket(
   { diagnostics }: Pick<World, 'diagnostics'>,
   outer: Connection,
@@ -22,7 +19,7 @@ export function insideSocket(
 ): ConnectionHandlers {
   let hasEnded = false
   let isFull = false
-  /** A PING that is answered once the client has read enough. */
+  /** The payload of a PING whose PONG waits for the socket to drain. */
   let asked: Uint8Array | undefined
 
   const write = (bytes: Uint8Array): boolean => {

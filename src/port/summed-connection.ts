@@ -1,6 +1,6 @@
 /**
- * Connections between the ports of servers that have no TLS. What is inside is HTTP/2 as always, and every byte is
- * compared with a checksum before anybody sees it.
+ * Checksummed connections between servers' client ports, used without TLS. They carry HTTP/2, and every byte is
+ * verified before delivery.
  */
 import { concatBytes, ok } from '../base/index.ts'
 import { createSummer, createSumReader, SUMS_BEGINNING } from '../wire/index.ts'
@@ -9,8 +9,8 @@ import type { Connection, ConnectionHandlers, World } from '../world/index.ts'
 type Doors = Pick<World, 'checksum' | 'diagnostics'>
 
 /**
- * `open` gets the connection inside and returns its handlers. The handlers that this function returns are those of the
- * outer one, which nobody else may use any more. `beginning` is sent before everything else.
+ * Passes the checksummed connection to `open`, and returns the handlers for `outer`, which it takes over. `beginning`
+ * is sent first.
  */
 export function insideSums(
   { checksum, diagnostics }: Doors,
@@ -56,7 +56,7 @@ export function insideSums(
   }
 }
 
-/** Returns the world with a network whose connections lead to the ports of other servers and carry checksums. */
+/** Returns a World whose outgoing connections carry checksums, for dialling other servers' client ports. */
 export function withSums(world: World): World {
   const { network } = world
   return {

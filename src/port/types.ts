@@ -1,4 +1,4 @@
-/** The interface between the port and the services that answer calls. */
+/** The interface between the listener and the services that handle calls. */
 import type { HistogramReader, Result } from '../base/index.ts'
 import type { Address, Connection, ConnectionHandlers, TlsOptions, Validity } from '../world/index.ts'
 import type { GrpcLimits, GrpcStatus, HttpExchange, HttpReply, HttpRequest, Metadata } from '../http/index.ts'
@@ -8,30 +8,24 @@ import type { WorkDone, WorkKind } from './client-work.ts'
 /** What a service knows of a call and its client. */
 interface CallContext {
   readonly metadata: Metadata
-  /** The common name in the client's certificate, if the port demands certificates. */
+  /** The common name of the client certificate, if the listener requires one. */
   readonly commonName?: string | undefined
-  /**
-   * A time of the monotonic clock, or Infinity if the client has set no deadline. Calls that come after their deadline
-   * never reach a service.
-   */
+  /** Monotonic deadline, or Infinity. Calls that arrive expired never reach a service. */
   readonly deadlineMs: number
-  /** True if the client has gone or the deadline has passed. The work for this call may be dropped then. */
+  /** True once the client is gone or the deadline has passed; the work may be abandoned. */
   readonly cancelled: boolean
 }
 
-/**
- * One unary call in progress. Call `respond` or `fail` once. Further calls of them are ignored. At the deadline the
- * port answers the call itself, and `respond` does nothing after that.
- */
+/** A unary call in progress. Only the first `respond` or `fail` counts. At the deadline the listener fails it. */
 export interface Call extends CallContext {
-  /** An object that all calls of one connection share. */
+  /** An identity shared by all calls of one connection. */
   readonly client: object
   /** Answers with a message, whose parts are joined. */
   respond(parts: readonly Uint8Array[]): void
   fail(status: GrpcStatus): void
   /**
-   * Whether the client has read most of its earlier answers, so that a large one can be made. If not, `callback` is
-   * called when it has, or when it is gone. Ask again then.
+   * Whether the client has read enough for a large response to be built. If not, `callback` runs once it has or is
+   * gone; then ask again.
    */
   hasRoom(callback: () => void): boolean
 }
@@ -42,7 +36,7 @@ export interface Call extends CallContext {
  */
 export type UnaryHandler = (message: Uint8Array, call: Call) => void
 
-/** One call with any number of messages in both directions, such as a watch. After its end everything is ignored. */
+/** A bidirectional streaming call, such as a watch. After it completes, all methods are no-ops. */
 export interface StreamCall extends CallContext {
   /**
    * Returns false if the client reads too slowly. Send no more until `onWritable` is called. The array must not change
@@ -51,7 +45,7 @@ export interface StreamCall extends CallContext {
   send(message: Uint8Array): boolean
   /** Sends a message in parts, which are copied if it leaves in this turn. */
   sendParts(parts: readonly Uint8Array[]): boolean
-  /** Ends the call after the messages that wait. */
+  /** Completes the call after any queued messages. */
   finish(status: GrpcStatus): void
   /** Back-pressure: at most one window of messages still comes until `resume` is called. */
   pause(): void
@@ -61,9 +55,9 @@ export interface StreamCall extends CallContext {
 export interface StreamHandlers {
   /** Called for each message of the client. The receiver may keep the array. */
   onMessage(message: Uint8Array): void
-  /** Called when the client sends no more messages. The call goes on until `finish`. */
+  /** The client has half-closed. The call continues until `finish`. */
   onHalfClose(): void
-  /** Called when there is room again after a `send` that returned false. */
+  /** The stream is writable again after `send` returned false. */
   onWritable(): void
   /** Called when the client has gone, or the deadline has passed. Not called after `finish`. */
   onCancel(): void
@@ -77,7 +71,7 @@ export type StreamHandler = (call: StreamCall) => StreamHandlers
 
 export type HttpAnswer = HttpReply
 
-/** The gRPC call that a path of the JSON gateway stands for. */
+/** Maps a JSON gateway path to a gRPC method. */
 export type GatewayRoute = {
   /** The method, `/package.Service/Method`. */
   readonly path: string
@@ -85,45 +79,38 @@ export type GatewayRoute = {
   readonly takesMany: boolean
   /** Whether the answer is a stream of messages. */
   readonly answersMany: boolean
-  /** What the path says beside the call. */
+  /** gRPC metadata implied by the URL path. */
   readonly metadata?: Metadata
-  /**
-   * Pages of every origin may make the call, because it does nothing without a token, which no browser adds by itself.
-   */
+  /** Allow any CORS origin. Safe because the call needs a token, which browsers never add automatically. */
   readonly isForPages?: boolean
   /** Encodes the JSON text of a request. */
   readonly toMessage: (json: string) => Result<Uint8Array>
   readonly toJson: (message: Uint8Array) => Pick<JsonWriter, 'next'>
 }
 
-/**
- * A page for people that uses this server over a WebSocket, as any other client does. Its requests must name a host of
- * this server, whatever address the server listens at.
- */
+/** The web console, an ordinary client that connects by WebSocket. Its requests always get the Host check. */
 export type ConsolePage = {
   /** Answers requests for `/` and for what is below `/console/`. Undefined if nothing is there. */
   readonly answer: (method: string, path: string, fields: HttpRequest['fields']) => HttpAnswer | undefined
-  /**
-   * Says why no page may connect now, as a sentence. It is asked each time, because users can be turned on at any time.
-   */
+  /** Why the console may not connect now, if so. Evaluated per request, because auth can be enabled at any time. */
   readonly refusal: () => string | undefined
-  /** The addresses of the members, whose pages may connect here. */
+  /** Member addresses, which are allowed as WebSocket origins. */
   readonly addresses: () => readonly Address[]
-  /** Further names under which members serve their pages. */
+  /** Further host names under which members serve the console. */
   readonly names: readonly string[]
 }
 
-/** A service writes the answer to one request here. */
+/** The response writer for one HTTP request. */
 export type HttpOutput = {
   reply(reply: HttpReply): void
-  /** Tells a client that waits with its body to send it, if the exchange `asksForBody`. */
+  /** Sends `100 Continue`, for exchanges that set `asksForBody`. */
   askForBody(): void
-  /** Begins an answer whose body comes in pieces. It has `lengthBytes`, or any length if that is left out. */
+  /** Starts a streamed response. `lengthBytes`, if given, sets Content-Length. */
   begin(head: Omit<HttpReply, 'body'>): void
   /** Returns false if the client reads too slowly. `onWritable` of the exchange follows then. */
   write(bytes: Uint8Array): boolean
   end(): void
-  /** Ends an answer that cannot be completed, so that the client notices. */
+  /** Aborts an incomplete response in a way that the client detects. */
   abort(): void
   /** Back-pressure on the body of the request. */
   pause(): void
@@ -140,7 +127,7 @@ export type ObjectService = {
   readonly open: (request: HttpRequest, out: HttpOutput) => HttpExchange
 }
 
-/** Everything that the port serves. */
+/** Everything that the listener serves. */
 export type Services = {
   /** The handlers by path, `/package.Service/Method`. */
   readonly unary: ReadonlyMap<string, UnaryHandler>
@@ -150,37 +137,31 @@ export type Services = {
    * answers 404, or 405 to other methods.
    */
   readonly http: (method: string, path: string, query: string) => HttpAnswer | undefined
-  /**
-   * The origins whose pages may read answers to plain HTTP in a browser, or `*` for all. If it is undefined, nothing is
-   * said about that.
-   */
+  /** Allowed CORS origins, or `*`. If undefined, no CORS headers are sent. */
   readonly cors?: readonly string[]
   /**
-   * Returns the hosts by which this server and its cluster are known, without ports. On a loopback address without TLS,
-   * plain HTTP is answered for these only, and for addresses and names that no web page can have.
+   * Host names of this server and its cluster, without ports. A plaintext loopback listener accepts only these, IP
+   * addresses and non-public names.
    */
   readonly hosts?: () => readonly string[]
-  /** If it is given, plain HTTP is answered for these hosts only, on any address. */
+  /** If set, plain HTTP is served only for these hosts, on any address. */
   readonly hostWhitelist?: readonly string[]
   /**
-   * Returns the call that a path of the JSON gateway stands for, `unknown` if there is none, or an answer that refuses
-   * a client with this common name. Returns undefined for all other paths.
+   * Routes a JSON gateway path: returns its method, `unknown`, or a response that rejects this common name. Returns
+   * undefined for paths outside the gateway.
    */
   readonly gateway?: (path: string, commonName: string | undefined) => GatewayRoute | HttpAnswer | 'unknown' | undefined
-  /** The console. It is left out if this port has none. */
+  /** The web console, if this listener serves it. */
   readonly console?: ConsolePage | undefined
-  /** S3's API, which is asked before everything else, because buckets may have any name. */
+  /** The S3 API. Consulted first, because a bucket name can collide with any path. */
   readonly objects?: ObjectService
-  /**
-   * Answers plain requests of HTTP/2 that no web page of another origin may read, whatever `cors` says. Undefined if
-   * the path is for another service.
-   */
+  /** Handles internal plain HTTP/2 requests, which never get CORS headers. Returns undefined for other paths. */
   readonly inner?: ((request: HttpRequest, out: HttpOutput) => HttpExchange | undefined) | undefined
-  /** Whether this path is for probes. They are answered without a certificate even if clients must have one. */
+  /** Whether this path is a health probe, which is served without a client certificate even under mTLS. */
   readonly isProbe?: (path: string) => boolean
-  /** The status with which every gRPC call of a refused client is answered. */
+  /** For a rejected client: the status with which every gRPC call fails. */
   readonly refusal?: () => GrpcStatus
-  /** Takes over a connection that begins like a member's, with the bytes that were read from it. */
+  /** Takes over a peer connection, with the bytes already read from it. */
   readonly peer: ((connection: Connection, firstBytes: Uint8Array) => ConnectionHandlers) | undefined
 }
 
@@ -190,16 +171,11 @@ export type PortOptions = {
   /** If true, the common name of a client's certificate is not passed on as its user. */
   readonly ignoresCommonNames?: boolean
   readonly grpc: GrpcLimits
-  /**
-   * The most connections of clients. As many again may be waiting to be recognised. Members' connections do not count.
-   */
+  /** Maximum client connections. As many again may await protocol detection. Peer connections do not count. */
   readonly maxConnections: number
-  /**
-   * The most bytes that all clients together may leave unread. If there are more, the client that has read nothing for
-   * the longest time is disconnected.
-   */
+  /** Maximum unread response bytes across all clients. Above it, the longest-stalled client is disconnected. */
   readonly maxUnreadBytes: number
-  /** If a connection has not shown its protocol after this time, it is ended. */
+  /** Timeout for detecting a new connection's protocol. */
   readonly recogniseTimeoutMs: number
   /** A client that was silent for this long is sent a PING. The default is 60,000. */
   readonly keepAliveMs?: number
@@ -210,18 +186,18 @@ export type PortOptions = {
   readonly patienceMs?: number
 }
 
-/** The counters of one gRPC method since the port was opened. */
+/** Metrics of one gRPC method since the listener started. */
 export type MethodStats = {
   /** The path, `/package.Service/Method`. */
   readonly path: string
   readonly type: 'unary' | 'bidi_stream'
   readonly started: number
-  /** The number of calls that have ended, by gRPC status code. */
+  /** Completed calls by gRPC status code. */
   readonly handled: ArrayLike<number>
-  /** The number of messages. */
+  /** Message counts. */
   readonly received: number
   readonly sent: number
-  /** The time from the arrival of a unary call to its end. */
+  /** Latency of unary calls. */
   readonly seconds: HistogramReader
 }
 
@@ -239,20 +215,20 @@ export type PortStats = {
   readonly grpcReceivedBytes: number
   readonly grpcSentBytes: number
   readonly methods: readonly MethodStats[]
-  /** How long the certificates are valid that new connections get. */
+  /** Validity periods of the certificates used for new connections. */
   readonly validities: readonly Validity[]
 }
 
 export interface Port {
   readonly address: Address
   stats(): PortStats
-  /** Returns what clients have waited for since the last call of this function. Only one caller may use it. */
+  /** Returns and resets the read and write statistics. For a single consumer. */
   takeWork(): Readonly<Record<WorkKind, WorkDone>>
   /**
    * Stops accepting connections and tells clients to leave (GOAWAY). Calls `done` when all calls are answered, or after
    * `graceMs`.
    */
   drain(graceMs: number, done: () => void): void
-  /** Ends every connection now. */
+  /** Closes all connections immediately. */
   close(done: () => void): void
 }

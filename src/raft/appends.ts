@@ -64,10 +64,7 @@ function reject(core: Core, received: MessageOf<'append'>): void {
   })
 }
 
-/**
- * Acknowledges everything up to `index`, at once if it is durable here, else as soon as it is. One answer replaces
- * earlier ones of the same turn.
- */
+/** Acknowledges entries up to `index` once they are durable. Coalesces acknowledgements within a turn. */
 function acknowledge(core: Core, to: MemberId, index: LogIndex): void {
   const out = index <= core.log.persisted && core.durableTerm >= core.term ? core.messages : core.messagesAfterPersist
   const reply: RaftMessage = {
@@ -95,7 +92,7 @@ export function onHeartbeat(core: Core, received: MessageOf<'heartbeat'>): void 
   commitTo(core, received.commit)
   const isPromised = isAsked && isPromiseDurable(core)
   sendOnceTermIsDurable(core, from, { type: 'heartbeatReply', round, isPromised })
-  // The leader learns at once that this server is there, also if its disk hangs, and relies on the promise later.
+  // The immediate reply shows liveness even if the disk hangs; the lease grant follows once it is durable.
   if (isAsked && !isPromised) sendOnceDurable(core, from, { type: 'heartbeatReply', round, isPromised: true })
 }
 

@@ -1,6 +1,6 @@
 /**
- * The leader's part of the log: appending entries, committing them, and what follows from a commit. It may end a joint
- * configuration, make the leader step down, or allow more proposals.
+ * The leader's append and commit logic. A commit may leave a joint configuration, make the leader step down, or free
+ * proposal capacity.
  */
 import type { LogIndex } from '../base/index.ts'
 import { invariant, logIndex } from '../base/index.ts'
@@ -42,8 +42,8 @@ export function maybeCommit(core: Core): void {
 }
 
 /**
- * Frees the space of proposals that are committed and also durable here. Followers may be faster than this server's
- * disk, and then commits alone would let the queue for this disk grow.
+ * Releases the quota of proposals that are committed and locally durable. Commit alone is not enough: fast followers
+ * would let the leader's disk queue grow without bound.
  */
 export function settleProposals(core: Core): void {
   const through = core.commit < core.log.persisted ? core.commit : core.log.persisted
@@ -78,10 +78,7 @@ export function commitTo(core: Core, index: LogIndex): void {
   } else if (!isVoter(config, core.id)) stepAside(core)
 }
 
-/**
- * Steps down because the committed configuration does not contain this leader. The voter with the longest log is
- * invited to take over (dissertation 4.2.2).
- */
+/** Steps down after its own removal commits, sending TimeoutNow to the most up-to-date voter (dissertation 4.2.2). */
 function stepAside(core: Core): void {
   let best: Progress | undefined
   for (const peer of core.progress.values()) {

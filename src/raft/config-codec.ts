@@ -1,9 +1,9 @@
 /**
- * Encodes configurations for log entries, snapshots and the log's base: version u8, flags u8 (1: autoLeave), in version
- * 2 the level u16, then four lists (voters, outgoing, learners, learnersNext), each a count u8 and ids u64. Numbers are
- * little-endian. In a log entry, data that the proposer has added may follow.
+ * Encodes Raft configurations for log entries, snapshots and the log base, little-endian: version u8, flags u8 (1:
+ * autoLeave), in version 2 the feature level u16, then four lists (voters, outgoing, learners, learnersNext), each a
+ * count u8 and ids u64. In a log entry, the proposer's context may follow.
  *
- * A configuration of level 0 is written as version 1, because servers that know no levels read only that.
+ * Feature level 0 is written as version 1, the only one that servers without feature levels read.
  */
 import type { MemberId, Result } from '../base/index.ts'
 import { concatBytes, EMPTY, err, failure, invariant, memberId, ok } from '../base/index.ts'

@@ -9,10 +9,7 @@ function sorted(ids: Iterable<MemberId>): MemberId[] {
   return [...new Set(ids)].sort(byId)
 }
 
-/**
- * The field of a configuration with this level. Level 0 has none, so that it is encoded as it was before
- * levels existed.
- */
+/** The `level` field of a configuration. Omitted for feature level 0, to keep the old encoding. */
 function leveled(level: number): Pick<Config, 'level'> {
   return level > 0 ? { level } : {}
 }

@@ -1,7 +1,4 @@
-/**
- * The state of one core, including the contents of the next Ready. The other files of this folder are functions over
- * it.
- */
+/** The state of one Raft node, including the contents of the next Ready. The other files are functions over it. */
 import type { LogIndex, MemberId, Term } from '../base/index.ts'
 import { invariant, logIndex } from '../base/index.ts'
 import type { LogView } from './log-view.ts'
@@ -19,13 +16,10 @@ export type Outstanding = {
   readonly number: number
   readonly term: Term
   readonly vote: MemberId | undefined
-  /**
-   * The log as it is now is durable up to this index once this Ready is. It is lowered if the log is cut in the
-   * meantime.
-   */
+  /** The index up to which the current log is durable once this Ready is. Lowered if the log is truncated meanwhile. */
   last: LogIndex
   readonly snapshot: boolean
-  /** The longest promise that this Ready notes on disk, or 0. */
+  /** The lease grant duration that this Ready persists, or 0. */
   readonly promiseMs: number
   /**
    * The `persisted` report must name this position: the last entry of the Ready, or its snapshot if it has no entries.
@@ -47,25 +41,22 @@ export type Core = {
   applied: LogIndex
   role: Role
   leader: MemberId | undefined
-  /** When a leader was last heard. This server votes for nobody else until an election timeout has passed since. */
+  /** When the leader was last heard. Vote requests are ignored for an election timeout afterwards. */
   lastLeaderWord: number
   electionDeadline: number
   readonly votes: Map<MemberId, boolean>
-  /** This server has begun its election because a candidate with a shorter log had asked. */
+  /** This server is campaigning in place of a candidate with a shorter log. */
   standsInstead: boolean
-  /** Until then this server helps no election, because it has promised that to a leader (`promises.ts`). */
+  /** Expiry of the lease granted to a leader. Until then this server neither votes nor campaigns (`promises.ts`). */
   promisedUntil: number
-  /** For how long that was promised. */
+  /** Duration of the granted leader lease. */
   promiseMs: number
 
-  // The following fields are used by a leader.
+  // Leader-only state follows.
   heartbeatDeadline: number
-  /** Set when a leader steps down: when a majority last answered it, so until when it could commit. */
+  /** Set on stepping down: when a quorum last answered this leader. */
   ledUntilMs: number | undefined
-  /**
-   * Reads are first confirmed by as few followers as needed. If they have not answered at this time, all followers are
-   * asked.
-   */
+  /** ReadIndex first asks only a minimal quorum. At this deadline it asks all followers. */
   readsDeadline: number
   /** The newest round of heartbeats to which `readsDeadline` applies. */
   readsWatched: number
@@ -73,26 +64,23 @@ export type Core = {
   readonly progress: Map<MemberId, Progress>
   reads: LeaderReads | undefined
   transfer: Transfer | undefined
-  /** Until then heartbeats ask for promises, because somebody has read by the clock not long ago. */
+  /** Heartbeats request a leader lease until this time, because of a recent lease read. */
   promisesWantedUntil: number
-  /**
-   * The leader has invited a follower to start an election in this term. The invitation may arrive late, so no lease is
-   * valid in this term any more.
-   */
+  /** Set once TimeoutNow was sent in this term. It may arrive late, so the leader lease is void for the whole term. */
   isLeaseVoid: boolean
   /** The last index and the size of each batch of proposals that is not committed yet, or not durable here. */
   uncommitted: { readonly last: LogIndex; readonly sizeBytes: number }[]
   uncommittedBytes: number
-  /** The size of all proposals so far. Differences of it tell how much a follower has not been sent. */
+  /** Total bytes ever proposed. Compared with `Progress.sentBytes` to see what a follower has not been sent. */
   proposedBytes: number
-  /** When entries that are held back from some follower must be sent (`spares.ts`), or Infinity. */
+  /** When appends delayed by lazy replication are due (`spares.ts`), or Infinity. */
   heldUntilMs: number
 
   // Reads that a follower has forwarded to the leader, by the number that the message has.
   readonly forwarded: Map<number, number>
   nextForward: number
 
-  // The following fields are the contents of the next Ready.
+  // The contents of the next Ready.
   messages: RaftMessage[]
   messagesAfterPersist: RaftMessage[]
   snapshot: SnapshotMeta | undefined
@@ -101,7 +89,7 @@ export type Core = {
   readsRefused: number[]
   changed: boolean
 
-  // The following fields say what earlier Readies have contained.
+  // What earlier Readies have handed out.
   readyNumber: number
   handedLast: LogIndex
   handedState: HardState
@@ -132,7 +120,7 @@ export function createCore(options: RaftOptions, start: RaftStart, now: number):
     electionDeadline: 0,
     votes: new Map(),
     standsInstead: false,
-    // The promise may have been made just before the restart.
+    // The lease may have been granted just before the restart.
     promisedUntil: promiseMs > 0 ? now + promiseMs : Number.NEGATIVE_INFINITY,
     promiseMs,
     heartbeatDeadline: 0,
@@ -150,7 +138,7 @@ export function createCore(options: RaftOptions, start: RaftStart, now: number):
     proposedBytes: 0,
     heldUntilMs: Number.POSITIVE_INFINITY,
     forwarded: new Map(),
-    // The number starts at random, so that an answer to a request of an earlier run matches none of this run.
+    // Start at random, so that a reply meant for a previous incarnation matches no current request.
     nextForward: Math.floor(options.random() * 2 ** 52),
     messages: [],
     messagesAfterPersist: [],
@@ -202,10 +190,7 @@ export function snapshotPending(core: Core): boolean {
   return core.snapshot !== undefined || core.outstanding.some((ready) => ready.snapshot)
 }
 
-/**
- * Removes the log's entries above `index`. They no longer count as durable, and acknowledgements of them that wait for
- * the disk are dropped.
- */
+/** Truncates the log above `index`, and drops pending acknowledgements of the removed entries. */
 export function cutLog(core: Core, index: LogIndex): void {
   core.log.cut(index)
   if (core.handedLast > index) core.handedLast = index
@@ -215,7 +200,7 @@ export function cutLog(core: Core, index: LogIndex): void {
   )
 }
 
-/** Limits what running writes will make durable: above `index` they contain entries that have been replaced. */
+/** Caps what in-flight writes count as durable: their entries above `index` have been replaced. */
 export function forgetDurable(core: Core, index: LogIndex): void {
   for (const ready of core.outstanding) if (ready.last > index) ready.last = index
 }

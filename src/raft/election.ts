@@ -15,7 +15,7 @@ import { beat, updatePeers } from './replication.ts'
 import { becomeFollower } from './roles.ts'
 
 const NO_OP = new Uint8Array(0)
-/** How long the first follower waits after the loss of its leader, as a part of the distance between the followers. */
+/** The first follower's election delay after losing the leader, as a fraction of the stagger `stepMs`. */
 const FIRST_STEP = 0.1
 
 /**
@@ -89,8 +89,7 @@ function becomeLeader(core: Core): void {
 }
 
 /**
- * Whether to ignore a request for a vote. A server that has heard from a leader recently does not help to depose it,
- * unless that leader has asked for the election.
+ * Leader stickiness: ignore vote requests after recently hearing a leader or granting it a lease, except in a transfer.
  */
 export function ignoresVote(core: Core, received: MessageOf<'vote'>): boolean {
   if (received.transfer) return false
@@ -130,8 +129,8 @@ export function onVote(core: Core, received: MessageOf<'vote'>): void {
 }
 
 /**
- * Starts an election because a candidate with a shorter log has asked, and this server misses the leader too. A leader
- * that holds entries back leaves such candidates behind, and without this the group would wait for a second timeout.
+ * Campaigns after rejecting a pre-vote from a shorter log, since this server has lost the leader too. Lazy replication
+ * produces such candidates, and the group would otherwise wait for a second election timeout.
  */
 function standInstead(core: Core): void {
   if (core.role !== 'follower' || core.leader === undefined || !core.options.checkQuorum) return
@@ -140,8 +139,8 @@ function standInstead(core: Core): void {
 }
 
 /**
- * All servers that are ahead of a candidate stand in its place at the same moment. Only the one with the longest log, and
- * among those the one with the lowest id, goes on, because they would otherwise split the votes.
+ * Several servers may campaign in place of a lagging candidate at once. To avoid a split vote, all but the one with the
+ * longest log, then the lowest id, step back.
  */
 function giveWay(core: Core, { from, lastIndex, lastTerm }: MessageOf<'vote'>): void {
   if (core.role !== 'preCandidate' || !core.standsInstead) return
@@ -157,24 +156,24 @@ export function onVoteReply(core: Core, received: MessageOf<'voteReply'>): void 
   countVotes(core)
 }
 
-/** Starts an election at once because the leader hands over its leadership (dissertation 3.10). */
+/** Campaigns immediately for a leader transfer (dissertation 3.10). */
 export function onTimeoutNow(core: Core): void {
   if (core.role !== 'leader') campaign(core, 'transfer')
 }
 
-/** Starts an election on request, unless a leader may still have a lease that relies on this server. */
+/** Campaigns on request, unless this server has granted an unexpired leader lease. */
 export function onCampaign(core: Core): void {
   if (core.role !== 'leader' && !hasPromised(core)) campaign(core, core.options.preVote ? 'preVote' : 'vote')
 }
 
-/** Also helps others to elect a leader from now on. If the old one still leads, the others have heard it and refuse. */
+/** Schedules an early, staggered election and drops leader stickiness. If the leader is alive, the others reject it. */
 export function onLeaderLost(core: Core, stepMs: number): void {
   const { leader, log } = core
   if (leader === undefined) return
   core.lastLeaderWord = Number.NEGATIVE_INFINITY
   const place = log.config.voters.filter((voter) => voter !== leader).indexOf(core.id)
   if (place < 0) return
-  // Even the first one waits a little, until the others have noticed as well.
+  // Even the first follower waits briefly, so that the others have noticed the loss too.
   const fromMs = Math.max(core.now, core.promisedUntil)
   core.electionDeadline = Math.min(core.electionDeadline, fromMs + stepMs * (place + FIRST_STEP))
 }

@@ -42,7 +42,7 @@ function onAcceptance(core: Core, peer: Progress, index: LogIndex): void {
   if (peer.state === 'probe') {
     if (advanced || index === peer.match) becomeReplicate(peer)
   } else if (peer.state === 'snapshot' && peer.match >= log.base.index) {
-    // The follower has reached this log by other means, so the leader no longer waits for the snapshot.
+    // The follower caught up without the snapshot, so stop waiting for it.
     becomeReplicate(peer)
   }
   if (advanced && peer.match > core.commit) maybeCommit(core)
@@ -61,7 +61,7 @@ export function onHeartbeatReply(core: Core, received: MessageOf<'heartbeatReply
   confirmReads(core)
 }
 
-/** Checks whether an append was lost: the follower is alive but has not answered an append for a whole interval. */
+/** Probes for a lost append: the follower is alive, but has acknowledged none for a heartbeat interval. */
 function askAfter(core: Core, peer: Progress): void {
   if (peer.state === 'probe') peer.probeSent = false
   else if (peer.state === 'replicate' && peer.inflight.length > 0) {

@@ -1,9 +1,9 @@
 /**
- * The leader's part of ReadIndex (dissertation 6.4): the rounds of heartbeats, the followers' answers to them, and the
- * reads that each round confirms.
+ * The leader's ReadIndex bookkeeping (dissertation 6.4): heartbeat rounds, their acknowledgements, and the reads that
+ * each round confirms.
  *
- * Promises: (1) a read is released only by a round that began after the read was requested; (2) at most MAX_READS reads
- * wait, and the times at which rounds were sent are kept only as long as a lease may depend on them.
+ * Guarantees: (1) a read is released only by a round that started after it was requested; (2) at most `MAX_READS` reads
+ * wait, and send times are kept only while a leader lease may depend on them.
  */
 import type { LogIndex, MemberId, Writable } from '../base/index.ts'
 
@@ -22,12 +22,12 @@ export interface LeaderReads {
   ask(from: MemberId, context: number): boolean
   /** Assigns all requested reads to the next round, with this commit index. */
   begin(index: LogIndex): void
-  /** Begins a round. `asksPromise`: its heartbeats ask for promises (`promises.ts`). */
+  /** Starts a heartbeat round. `asksPromise`: it requests a leader lease (`promises.ts`). */
   nextRound(now: number, asksPromise: boolean): number
-  /** Notes an answer to a round. `isPromised`: the member has also promised what the round asked for. */
+  /** Records a heartbeat reply. `isPromised`: the member also granted the requested lease. */
   ack(from: MemberId, round: number, isPromised: boolean): void
   ackedBy(id: MemberId): number
-  /** When the newest heartbeat was sent that this member has answered with a promise, or -Infinity. */
+  /** Send time of the latest heartbeat for which this member granted a lease, or -Infinity. */
   promisedAt(id: MemberId): number
   /** Returns the reads that are confirmed because a quorum has answered up to this round. */
   confirm(quorumRound: number): readonly Begun[]
@@ -36,14 +36,14 @@ export interface LeaderReads {
 
 const NONE: readonly Begun[] = []
 
-/** `keepMs` says how long the time of a round is needed after it was sent. */
+/** `keepMs` is how long a round's send time is retained. */
 export function createLeaderReads(keepMs: number): LeaderReads {
   let asked: Asked[] = []
   /** Reads that wait for a round, in ascending order of rounds. */
   let begun: Begun[] = []
   const acked = new Map<MemberId, number>()
   const promised = new Map<MemberId, number>()
-  /** `sent[i]` is the time of the round `firstSent + i`, or -Infinity if the round asked for no promise. */
+  /** `sent[i]` is the send time of round `firstSent + i`, or -Infinity if it requested no lease. */
   let sent: number[] = []
   let firstSent = 1
   const reads: Writable<LeaderReads> = {

@@ -1,7 +1,4 @@
-/**
- * The newest entries of the log, in memory. Old ones are dropped once they are durable and all together are too large;
- * whoever needs them reads them from disk.
- */
+/** An in-memory cache of the newest log entries. Above a size limit, durable entries are evicted oldest first. */
 import { logIndex, term } from '../base/index.ts'
 import type { Entry } from './types.ts'
 

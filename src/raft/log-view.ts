@@ -1,9 +1,9 @@
 /**
- * The part of the log that the core keeps in memory: recent entries up to a limit, the term of each index since the
- * last compaction, and the configurations. Older entries are read from disk when they are needed.
+ * The in-memory part of the Raft log: recent entries, the term of every index since the last compaction, and the
+ * configurations. Older entries are read from disk on demand.
  *
- * Promises: (1) `termAt` knows every index from the base to the end; (2) entries above `persisted` are always in
- * memory; (3) removing the log's end also removes the configurations in it.
+ * Guarantees: (1) `termAt` covers every index from the base to the end; (2) entries above `persisted` are always in
+ * memory; (3) truncation also removes the configurations in the truncated suffix.
  */
 import type { LogIndex, Term, Writable } from '../base/index.ts'
 import { invariant, logIndex, term as makeTerm } from '../base/index.ts'

@@ -37,7 +37,7 @@ export function onMessage(core: Core, message: RaftMessage): void {
   handle(core, message)
 }
 
-/** A pre-vote and its grant name the next term, which nobody has begun yet. So they must not change the core's term. */
+/** A pre-vote and its grant carry a future term, which must not advance the local term. */
 function speaksOfNextTerm(message: RaftMessage): boolean {
   return (
     (message.type === 'vote' && message.preVote) || (message.type === 'voteReply' && message.preVote && message.granted)

@@ -18,7 +18,7 @@ export interface Progress {
    * least one interval later.
    */
   probeSent: boolean
-  /** When the probe was sent. In state `replicate`, when an append was last answered or checked. */
+  /** When the probe was sent, or in `replicate`, when an append was last acknowledged or checked. */
   movedAt: number
   /** The last index, the size and the time of each append that is not answered yet, oldest first. */
   inflight: { readonly last: LogIndex; readonly sizeBytes: number; readonly sentMs: number }[]
@@ -33,19 +33,21 @@ export interface Progress {
   heardMs: number
   /** The commit index that was last sent to the follower. */
   toldCommit: LogIndex
-  /** How long the follower has lately taken to answer an append. It is Infinity until it has answered one. */
+  /** Moving average (EWMA) of the follower's append latency. Infinity until the first acknowledgement. */
   usualMs: number
   /** When the follower was last sent the end of the log, and the leader's `proposedBytes` at that time. */
   sentMs: number
   sentBytes: number
-  /** Since when something is held back from the follower (`spares.ts`), and whether its last entries were. */
+  /**
+   * Lazy replication (`spares.ts`): since when sending is delayed, and whether the last entries sent had been delayed.
+   */
   heldSinceMs: number | undefined
   wasHeld: boolean
-  /** Until then clients of the follower's server are assumed to wait for what it applies. */
+  /** Until this time, clients on the follower's server are assumed to be waiting, so its appends are not delayed. */
   awaitedUntilMs: number
 }
 
-/** The share of one answer in `usualMs`. With a larger one, each pause for garbage would change who is quickest. */
+/** EWMA weight of a new latency sample. A larger one would let each GC pause reorder the followers. */
 const NEWEST_SHARE = 1 / 8
 
 export function createProgress(id: MemberId, next: LogIndex, recentActive: boolean): Progress {
@@ -100,7 +102,7 @@ function clear(progress: Progress): void {
   progress.reading = undefined
 }
 
-/** Learns from an answer that names `index` how long the follower takes. Call it before `advance`. */
+/** Updates the follower's latency estimate from an acknowledgement of `index`. Call before `advance`. */
 export function timeAnswer(progress: Progress, index: LogIndex, nowMs: number): void {
   const oldest = progress.inflight[0]
   if (oldest === undefined || oldest.last > index) return

@@ -1,25 +1,24 @@
 /**
- * Leases of leadership (dissertation 6.4.1), for readers that trust the members' clocks. A heartbeat can ask its
- * receiver for a promise: to help no election for a while. A leader with such promises of a majority knows without
- * another message that nobody else leads.
+ * Leader leases (dissertation 6.4.1), for lease reads. A heartbeat can request a lease: the follower then neither votes
+ * nor campaigns for a while. With grants from a quorum, the leader knows without a round trip that it still leads.
  *
- * Promises: (1) followers promise only what they are asked for, so elections are as quick as ever in a group without
- * such readers; (2) a promise outlives a restart, because it counts only after it is on disk; (3) a leader relies on a
- * promise for a shorter time than it lasts, as long as no clock runs faster than another by more than `maxDriftPpm`.
+ * Guarantees: (1) leases are granted only on request, so groups without lease reads elect as fast as ever; (2) a grant
+ * survives a restart, because it counts only once durable; (3) the leader's lease expires before the grants do,
+ * provided that clock drift stays within `maxDriftPpm`.
  */
 import type { LogIndex } from '../base/index.ts'
 import type { Core } from './core.ts'
 import { reachedByQuorum } from './quorum.ts'
 
-/** For how many election timeouts after such a read the leader goes on asking for promises. */
+/** How many election timeouts the leader keeps renewing its lease after a lease read. */
 const ASK_ON = 10
 
-/** Returns for how long the next heartbeat asks its receiver to help no election, or 0 if it does not ask. */
+/** The lease duration that the next heartbeat requests, or 0 for none. */
 export function promiseWanted({ now, promisesWantedUntil, options }: Core): number {
   return now < promisesWantedUntil ? Math.ceil(options.electionTimeoutMs) : 0
 }
 
-/** Promises a leader to help no election for this long from now on. */
+/** Grants the leader a lease: no voting or campaigning for `durationMs`. */
 export function promise(core: Core, durationMs: number): void {
   core.promiseMs = Math.max(promiseInForce(core), durationMs)
   core.promisedUntil = Math.max(core.promisedUntil, core.now + durationMs)
@@ -27,23 +26,20 @@ export function promise(core: Core, durationMs: number): void {
 
 export const hasPromised = ({ now, promisedUntil }: Core): boolean => now < promisedUntil
 
-/**
- * Returns the duration of the longest promise that may still be in force, or 0. It is kept on disk, and a server that
- * restarts waits that long.
- */
+/** The duration of the longest unexpired lease grant, or 0. Persisted, so that a restarted server waits it out. */
 export function promiseInForce(core: Core): number {
   return hasPromised(core) ? core.promiseMs : 0
 }
 
-/** Whether the disk will show the promises in force after a crash, whichever of the running writes are lost by it. */
+/** Whether the current lease grant survives a crash, whichever in-flight writes are lost. */
 export function isPromiseDurable(core: Core): boolean {
   const leastMs = promiseInForce(core)
   return core.durablePromiseMs >= leastMs && core.outstanding.every((ready) => ready.promiseMs >= leastMs)
 }
 
 /**
- * Returns the index up to which the state must be applied for a linearizable read, if this server certainly leads.
- * From then on heartbeats ask for promises for a while, so that the next read finds a lease.
+ * Returns the read index for a lease read, if this leader holds a valid lease. Also makes heartbeats request leases for
+ * a while, so that the next read finds one.
  */
 export function indexByClock(core: Core): LogIndex | undefined {
   if (core.role !== 'leader') return undefined
@@ -52,10 +48,7 @@ export function indexByClock(core: Core): LogIndex | undefined {
   return core.log.termAt(core.commit) === core.term && leaseHolds(core) ? core.commit : undefined
 }
 
-/**
- * Whether this leader has a valid lease. A promise lasts from the moment at which the follower received the heartbeat,
- * by the follower's clock, and is counted from the moment at which it was sent, by this one.
- */
+/** Whether the leader lease is valid. Followers time it from receiving the heartbeat, the leader from sending it. */
 function leaseHolds({ id, now, options, reads, log, isLeaseVoid }: Core): boolean {
   if (isLeaseVoid || reads === undefined) return false
   const sinceMs = reachedByQuorum(log.config, (member) => (member === id ? now : reads.promisedAt(member)))

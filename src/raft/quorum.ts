@@ -45,7 +45,7 @@ function reachedByHalf(voters: readonly MemberId[], value: (id: MemberId) => num
   return values[Math.floor(voters.length / 2)] as number
 }
 
-/** The largest number that majorities of both sets of voters have reached. Commits and leases depend on it. */
+/** The highest value reached by a majority of both voter sets. Used for the commit index and the leader lease. */
 export function reachedByQuorum(config: Config, value: (id: MemberId) => number): number {
   return Math.min(reachedByHalf(config.voters, value), reachedByHalf(config.votersOutgoing, value))
 }

@@ -1,7 +1,7 @@
 /**
- * Linearizable reads (dissertation 6.4). The leader answers with its commit index, as soon as a round of heartbeats
- * shows that it still leads. Followers ask the leader. Reads that arrive before the first commit of the term wait for
- * it. No clock can make such a read wrong. Readers that trust clocks need no round (`promises.ts`).
+ * Linearizable reads with ReadIndex (dissertation 6.4). The leader returns its commit index once a heartbeat round
+ * confirms its leadership; followers forward to the leader. Reads wait for the term's first commit. No clock is
+ * trusted; lease reads are in `promises.ts`.
  */
 import type { LogIndex, MemberId } from '../base/index.ts'
 import { logIndex } from '../base/index.ts'
@@ -11,7 +11,7 @@ import { reachedByQuorum } from './quorum.ts'
 import type { Progress } from './progress.ts'
 import { beat, beatTo } from './replication.ts'
 
-/** The limit of reads that a follower has forwarded. Above it the oldest one fails, and its reader asks again. */
+/** Maximum ReadIndex requests forwarded by a follower. Above it the oldest fails, and its caller retries. */
 const MAX_FORWARDED = 1024
 
 /**
@@ -61,7 +61,7 @@ function giveUp(core: Core, forward: number, context: number): void {
   core.readsRefused.push(context)
 }
 
-/** Refuses the reads that wait for a leader which, as far as this server knows, leads no longer. */
+/** Fails the reads forwarded to a former leader. */
 export function refuseForwarded(core: Core): void {
   for (const context of core.forwarded.values()) core.readsRefused.push(context)
   core.forwarded.clear()
@@ -92,9 +92,8 @@ export function startReads(core: Core): void {
 }
 
 /**
- * Sends a round of heartbeats to only as many followers as a quorum needs, to those that were heard last. If one of
- * them does not answer, all are asked a little later. A joint configuration needs two quorums but lasts only a moment,
- * so all are asked at once.
+ * Sends a heartbeat round to a minimal quorum, the most recently heard followers. If one fails to reply, all are asked
+ * shortly after. A joint configuration is short-lived, so it simply asks all.
  */
 function askQuorum(core: Core): void {
   const { reads, progress, options } = core
@@ -114,13 +113,13 @@ function askQuorum(core: Core): void {
   if (core.readsDeadline > deadline) watchReads(core, reads.round)
 }
 
-/** Sets the time at which reads of this round or older ones cause a round to all followers if they still wait. */
+/** Sets the deadline at which reads still waiting on `round` or earlier trigger a heartbeat to all followers. */
 function watchReads(core: Core, round: number): void {
   core.readsDeadline = core.now + core.options.heartbeatIntervalMs * ASK_ALL_AFTER
   core.readsWatched = round
 }
 
-/** Asks all followers if a chosen one has not answered in time. */
+/** Sends a heartbeat to all followers if the minimal quorum has not replied in time. */
 export function askEverybody(core: Core): void {
   const { reads } = core
   core.readsDeadline = Number.POSITIVE_INFINITY

@@ -173,7 +173,7 @@ export function onEntriesRead(core: Core, input: Extract<RaftInput, { type: 'ent
   const prevTerm = core.log.termAt(prevIndex)
   if (entries === undefined || prevTerm === undefined) {
     if (sendSnapshot(core, peer)) return
-    // The log is not read again until the follower gives a sign of life, because that would fail again.
+    // Do not read the log again until the follower responds: the read would only fail again.
     becomeProbe(peer)
     pauseProbe(core, peer)
     return

@@ -1,7 +1,4 @@
-/**
- * The role of a follower: how a core steps down, and how it reacts to a leader. The state that only a leader needs is
- * dropped here.
- */
+/** Transitions to the follower role: stepping down, dropping leader state, and hearing from a leader. */
 import type { MemberId, Term } from '../base/index.ts'
 import { invariant } from '../base/index.ts'
 import type { Core } from './core.ts'

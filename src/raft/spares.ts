@@ -1,33 +1,32 @@
 /**
- * Lets followers that a majority does not need get small appends a moment later, several together. A commit needs only
- * the quickest followers, and each append costs every receiver two wake-ups and a write to its disk. Raft allows any
- * order of sending, so an acknowledged entry is on a majority of disks as always. Only the further copies come later.
+ * Lazy replication: small appends to followers outside the fastest quorum are delayed and batched, because each costs
+ * its receiver two wake-ups and a disk write. Commits still need a quorum on disk; only the extra replicas lag.
  *
- * Promises: (1) nothing is held back for longer than `delayMs`, and nothing after a pause of that length; (2) as many
- * followers as a majority needs get everything at once, and one of those that get it at once is as far from the leader
- * as any; (3) a follower does not count for that while it takes three times as long as usual; (4) nothing is held back
- * during a change of members or of the leader, or from a follower whose clients wait.
+ * Guarantees: (1) no entry is delayed longer than `delayMs`, and none after an idle period of that length; (2) enough
+ * followers for a quorum get every append at once, one of them at least as distant from the leader as any delayed one;
+ * (3) a follower at three times its usual latency does not count for that; (4) nothing is delayed during a membership
+ * change or leader transfer, or for a follower with waiting clients.
  */
 import type { MemberId } from '../base/index.ts'
 import type { Core } from './core.ts'
 import type { Progress } from './progress.ts'
 import { isPaused } from './progress.ts'
 
-/** A follower counts as late if it has not answered an append within so many of its usual times. */
+/** A follower is late once an append is unacknowledged for this multiple of its usual latency. */
 const LATE_AFTER = 3
-/** More than this is sent at once, because writing it takes longer than waking the follower. */
+/** Above this size appends are not delayed: the write costs more than waking the follower. */
 const MOST_HELD_BYTES = 16_384
-/** In this last share of the delay, any turn sends what is held back, so that as a rule no timer has to wake the leader. */
+/** In this final fraction of the delay any turn sends the delayed appends, which usually saves a timer wake-up. */
 const LAST_SHARE = 0.2
 
-/** Returns until when the leader sends no entries and no commits to this follower, or undefined if it sends them now. */
+/** Returns until when appends and commits to this follower are delayed, or undefined to send them now. */
 export function holdBack(core: Core, peer: Progress): number | undefined {
   const { spares } = core.options
   const { heldSinceMs } = peer
   peer.heldSinceMs = undefined
   if (spares === undefined || peer.state !== 'replicate') return undefined
   const hasEntries = peer.next <= core.log.lastIndex
-  // While writes go on, the next entries tell the commit as well.
+  // Under continuous writes, the next append carries the commit index too.
   if (!hasEntries && !(peer.wasHeld && peer.toldCommit < core.commit && peer.match >= core.commit)) return undefined
   const isInTime =
     heldSinceMs === undefined
@@ -46,7 +45,7 @@ function mayWait(core: Core, peer: Progress): boolean {
   return core.transfer === undefined && core.log.configIndex <= core.commit
 }
 
-/** Returns whether quicker followers make this one needless for a commit. */
+/** Whether faster followers form a quorum without this one. */
 function isCovered(core: Core, peer: Progress, distanceTo: (id: MemberId) => number | undefined): boolean {
   const { voters, votersOutgoing } = core.log.config
   if (votersOutgoing.length > 0 || !voters.includes(peer.id)) return false
@@ -66,7 +65,7 @@ function isPrompt({ now, options }: Core, peer: Progress): boolean {
   return now - (peer.inflight[0]?.sentMs ?? now) <= LATE_AFTER * peer.usualMs
 }
 
-/** A follower whose time is not known yet is quicker than none. */
+/** Compares append latency. A follower without a latency estimate is never the faster one. */
 function isQuicker(one: Progress, other: Progress): boolean {
   if (one.usualMs === Number.POSITIVE_INFINITY) return false
   return one.usualMs < other.usualMs || (one.usualMs === other.usualMs && one.id < other.id)

@@ -1,7 +1,4 @@
-/**
- * Leadership transfer (dissertation 3.10). The leader refuses new proposals, brings the target's log up to date, and
- * then asks it to start an election.
- */
+/** Leader transfer (dissertation 3.10): the leader rejects proposals, catches the target up, and sends TimeoutNow. */
 import type { MemberId, Result } from '../base/index.ts'
 import { err, failure, ok } from '../base/index.ts'
 import type { Core } from './core.ts'
@@ -24,10 +21,7 @@ export function startTransfer(core: Core, to: MemberId): Result<undefined> {
   return ok(undefined)
 }
 
-/**
- * Asks the target to start an election once it has the whole log. This message may arrive late, so the leader has no
- * valid lease from then on.
- */
+/** Sends TimeoutNow once the target has the whole log. It may arrive late, so it voids the leader lease. */
 export function continueTransfer(core: Core, peer: Progress): void {
   const { transfer } = core
   if (transfer?.to !== peer.id || transfer.sent || peer.match !== core.log.lastIndex) return
@@ -36,7 +30,7 @@ export function continueTransfer(core: Core, peer: Progress): void {
   send(core, peer.id, { type: 'timeoutNow' })
 }
 
-/** Ends a transfer whose target has not taken over in time. The leader then accepts proposals again. */
+/** Aborts a timed-out leader transfer, so that proposals are accepted again. */
 export function expireTransfer(core: Core): void {
   if (core.transfer !== undefined && core.now >= core.transfer.deadline) core.transfer = undefined
 }

@@ -28,10 +28,7 @@ export type Config = {
   readonly learnersNext: readonly MemberId[]
   /** The leader ends the joint phase by itself as soon as this configuration is committed. */
   readonly autoLeave: boolean
-  /**
-   * What a member has to know to understand the entries from this one on. The core only keeps it, through every later
-   * configuration. Left out for 0.
-   */
+  /** The cluster feature level required from this entry on. Raft only carries it forward. Omitted for 0. */
   readonly level?: number
 }
 
@@ -40,7 +37,7 @@ export type HardState = {
   readonly term: Term
   readonly vote: MemberId | undefined
   readonly commit: LogIndex
-  /** For how long this server may have promised a leader to help no election. Left out if it had promised nothing. */
+  /** Duration of a leader lease that this server may have granted. Omitted if none. */
   readonly promiseMs?: number
 }
 
@@ -97,10 +94,10 @@ export type RaftMessage = Envelope &
         readonly commit: LogIndex
         /** The newest ReadIndex round that an answer to this heartbeat confirms, or 0 for none. */
         readonly round: number
-        /** For how long the receiver is asked to help no election, or 0 if it is not asked (`promises.ts`). */
+        /** The requested leader lease duration, or 0 for none (`promises.ts`). */
         readonly promiseMs: number
       }
-    /** `isPromised`: the sender keeps the promise that the heartbeat asked for, also if it crashes. */
+    /** `isPromised`: the sender has durably granted the requested leader lease. */
     | { readonly type: 'heartbeatReply'; readonly round: number; readonly isPromised: boolean }
     /**
      * Tells a follower which of its acknowledged entries are committed. It needs no answer, because heartbeats repeat
@@ -112,10 +109,7 @@ export type RaftMessage = Envelope &
      * When received, the replica has already staged the whole state, and the core decides whether to install it.
      */
     | { readonly type: 'snapshot'; readonly meta: SnapshotMeta }
-    /**
-     * `context` is a number of the asking core. An answer to a request of an earlier run must not match one of this
-     * run.
-     */
+    /** `context` is the sender's request id. It must not repeat across the sender's restarts. */
     | { readonly type: 'readIndex'; readonly context: number }
     | { readonly type: 'readIndexReply'; readonly context: number; readonly index: LogIndex; readonly refused: boolean }
     | { readonly type: 'timeoutNow' }
@@ -125,7 +119,7 @@ export type ConfigChange = {
   /** The complete new membership. The core uses a joint phase unless only one voter changes. */
   readonly voters: readonly MemberId[]
   readonly learners: readonly MemberId[]
-  /** Raises the configuration's level. A lower one than before changes nothing. */
+  /** Raises the cluster feature level. A lower value is ignored. */
   readonly level?: number
 }
 
@@ -155,10 +149,7 @@ export type RaftInput =
    * accepts it.
    */
   | { readonly type: 'stepDown' }
-  /**
-   * Starts an election as if the timeout had passed. It is ignored while a leader may have a lease that relies on this
-   * member.
-   */
+  /** Starts an election as if the timeout had expired. Ignored while this member has granted a leader lease. */
   | { readonly type: 'campaign' }
   /**
    * Everything in the Ready with this number, and in earlier ones, is durable. `term` and `index` are those of its last
@@ -180,12 +171,11 @@ export type RaftInput =
   /** Entries up to `index` are in a durable checkpoint and may be removed from the log. The core forgets them too. */
   | { readonly type: 'compacted'; readonly index: LogIndex }
   /**
-   * The connection with the leader is lost, which says more than its silence: this follower need not wait for an
-   * election timeout. The followers begin one after the other, `stepMs` apart, so that they do not split the votes. If
-   * they have promised the leader to help no election, they begin after that.
+   * The connection to the leader closed, so this follower need not wait for an election timeout. Followers campaign
+   * `stepMs` apart to avoid a split vote, after any lease they granted has expired.
    */
   | { readonly type: 'leaderLost'; readonly stepMs: number }
-  /** Clients of this follower's server wait for what it applies, so until then no entry is held back from it. */
+  /** Clients on follower `at` are waiting for it to apply entries, so its appends are not delayed until `untilMs`. */
   | { readonly type: 'clientsWait'; readonly at: MemberId; readonly untilMs: number }
   /** The transport has lost messages to this peer. The core probes it instead of pipelining appends. */
   | { readonly type: 'unreachable'; readonly to: MemberId }
@@ -196,7 +186,7 @@ export type LeadershipChange = {
   readonly role: Role
   readonly leader: MemberId | undefined
   readonly term: Term
-  /** If this core led until now: the last time at which a majority had answered it. */
+  /** If this node just stepped down: when a quorum last answered it. */
   readonly ledUntilMs?: number | undefined
 }
 
@@ -213,7 +203,7 @@ export type Ready = {
   readonly number: number
   readonly messages: readonly RaftMessage[]
   readonly snapshot: SnapshotMeta | undefined
-  /** New entries. If there are any, the log is first cut so that it ends just before `entries[0].index`. */
+  /** New entries. Existing entries from `entries[0].index` on are truncated first. */
   readonly entries: readonly Entry[]
   readonly hardState: HardState | undefined
   readonly messagesAfterPersist: readonly RaftMessage[]
@@ -234,11 +224,11 @@ export type Ready = {
 }
 
 export type Spares = {
-  /** The longest time for which an entry is held back. */
+  /** Maximum delay of a lazily replicated entry. */
   readonly delayMs: number
   /**
-   * Returns how far a member is from this one: the higher the number, the fewer accidents strike both. Nothing is held
-   * back from a member whose distance is not known.
+   * Returns a member's failure-domain distance: the higher, the fewer failures hit both servers. Appends to a member at
+   * an unknown distance are never delayed.
    */
   readonly distanceTo: (member: MemberId) => number | undefined
 }
@@ -259,10 +249,7 @@ export type RaftOptions = {
   readonly alignHeartbeats?: boolean
   readonly preVote: boolean
   readonly checkQuorum: boolean
-  /**
-   * How much faster any other member's clock may run than this one. Only reads by the clock rely on it
-   * (`Raft.indexByClock`).
-   */
+  /** Maximum clock drift between members. Only lease reads rely on it (`Raft.indexByClock`). */
   readonly maxDriftPpm: number
   /** The largest size of one append message. */
   readonly maxAppendBytes: number
@@ -279,7 +266,7 @@ export type RaftOptions = {
    * yet always stay in memory.
    */
   readonly maxTailBytes: number
-  /** With this, followers that a majority does not need get small appends later and together (`spares.ts`). */
+  /** Enables lazy replication: small appends to followers outside the quorum are delayed and batched (`spares.ts`). */
   readonly spares?: Spares | undefined
   /** Returns a number in [0, 1). It is used for election timeouts and for the first number of forwarded reads. */
   readonly random: () => number

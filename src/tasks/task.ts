@@ -1,5 +1,5 @@
 /**
- * One task: work that comes again and again, step by step, for as long as the server runs.
+ * A recurring background task, run one step at a time for the life of the server.
  *
  *     const task = tasks.begin({ name: 'free-parts', everyMs: 60_000, step: (ended) => freeSome(ended) })
  */
@@ -7,58 +7,43 @@ import type { AnyFailure, PauseLimits, Result } from '../base/index.ts'
 import { growingPauseMs, ok } from '../base/index.ts'
 import type { Timer, World } from '../world/index.ts'
 
-/** A rest that lasts until somebody wakes the task. */
+/** An interval that means: run only when `wake` is called. */
 export const UNTIL_WOKEN: number = Number.POSITIVE_INFINITY
 
-/**
- * The pauses after errors. A task that rests for a shorter time begins with that, and one that rests longer also
- * pauses longer.
- */
+/** Default backoff after errors. A shorter interval lowers the minimum, and a longer one raises the maximum. */
 const PAUSES: PauseLimits = { firstMs: 1_000, longestMs: 30_000 }
 
-/**
- * Ends a step. After an error the task pauses, and longer after each further one. Otherwise it rests for `restMs`,
- * which is the plan's `everyMs` if it is left out.
- */
+/** Completes a step. An error causes backoff; otherwise the next step runs after `restMs` (default: `everyMs`). */
 export type EndStep = (result?: Result<unknown, AnyFailure>, restMs?: number) => void
 
 export type TaskPlan = {
-  /**
-   * What people read in the server's status, and a label of metrics: so it never changes. Tasks of the same kind have
-   * the same name.
-   */
+  /** Shown in the server's status and used as a metric label, so keep it stable. Tasks of one kind share a name. */
   readonly name: string
-  /**
-   * The rest before the first step and between steps. With `UNTIL_WOKEN` there are only the steps that somebody
-   * asks for.
-   */
+  /** Delay before the first step and between steps. With `UNTIL_WOKEN`, steps run only on `wake`. */
   readonly everyMs: number
-  /** The pauses after errors, if they are not to grow from a second to half a minute. */
+  /** Backoff after errors. Default: 1 s to 30 s. */
   readonly pauses?: PauseLimits
-  /** Does the next step, and calls `ended` once: before it returns, or later. */
+  /** Runs one step and calls `ended` once, synchronously or later. */
   readonly step: (ended: EndStep) => void
 }
 
 export interface Task {
-  /**
-   * Does the next step at once, because there may be something to do. A step that is under way may have missed the
-   * reason, so another one follows it, unless it fails.
-   */
+  /** Runs a step now. If one is running, another follows it unless it fails. */
   readonly wake: () => void
-  /** No further step begins, and the end of the present one changes nothing. */
+  /** Stops the task. The result of a running step is ignored. */
   readonly end: () => void
 }
 
-/** What is counted for all tasks of one name. */
+/** Statistics shared by all tasks of one name. */
 export type TaskCounts = {
   readonly open: Set<Task>
-  /** When the present step of each has begun. */
+  /** Start time of each task's running step. */
   readonly running: Map<Task, number>
-  /** When each has failed first, of those that have not succeeded since. */
+  /** For each currently failing task, the time of its first failure. */
   readonly failing: Map<Task, number>
   steps: number
   failures: number
-  /** How long all steps that have ended took together. */
+  /** Total duration of completed steps. */
   busyMs: number
   lastFailure: (AnyFailure & { readonly atMs: number }) | undefined
 }

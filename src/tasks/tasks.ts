@@ -1,20 +1,20 @@
-/** All tasks of one server, and what they do. */
+/** The registry of a server's background tasks, and their status. */
 import type { AnyFailure } from '../base/index.ts'
 import type { World } from '../world/index.ts'
 import type { Task, TaskCounts, TaskPlan } from './task.ts'
 import { beginTask } from './task.ts'
 
-/** What the tasks of one name do. */
+/** The status of all tasks with one name. */
 export type TaskStatus = {
   readonly name: string
-  /** How long the longest step that is under way has taken so far. Undefined if there is none. */
+  /** Duration so far of the longest-running step, or undefined if none runs. */
   readonly runningMs: number | undefined
-  /** For how long one of them has failed in each step, at most. Undefined if all have succeeded in their last one. */
+  /** The longest time that any of these tasks has been failing, or undefined if none is. */
   readonly failingMs: number | undefined
-  /** This and the following are counted since the server has started. */
+  /** This and the following counters start at server startup. */
   readonly steps: number
   readonly failures: number
-  /** How long all steps took together, with those that are under way. */
+  /** Total duration of all steps, including running ones. */
   readonly busyMs: number
   readonly lastFailure: (AnyFailure & { readonly agoMs: number }) | undefined
 }
@@ -23,7 +23,7 @@ export interface Tasks {
   begin(plan: TaskPlan): Task
   /** Sorted by name. */
   status(): readonly TaskStatus[]
-  /** Ends all tasks. Those that somebody begins later do nothing. */
+  /** Stops all tasks. Tasks started afterwards never run. */
   close(): void
 }
 

@@ -1,4 +1,4 @@
-/** Reads and checks addresses: texts `HOST:PORT`, in which an IPv6 host has brackets. */
+/** Parses and validates `HOST:PORT` addresses, with IPv6 hosts in brackets. */
 import type { Address } from './network.ts'
 
 export type HostPort = { readonly host: string; readonly port: number }
@@ -12,9 +12,7 @@ export function parseAddress(address: Address): HostPort | undefined {
   return { host: match[1] ?? match[2] ?? '', port }
 }
 
-/**
- * Says why nothing can connect to such an address, and what to write instead. Returns undefined if the address is fine.
- */
+/** Returns an error message with a suggested fix for an invalid address, or undefined. */
 export function addressProblem(given: unknown): string | undefined {
   if (typeof given !== 'string') return `an address is a text HOST:PORT, not ${given === null ? 'null' : typeof given}`
   if (given === '') return 'an address is empty: is there a comma too many?'

@@ -8,8 +8,8 @@ export interface Timer {
 
 export interface Clock {
   /**
-   * Milliseconds, with a fraction, since some fixed moment of this process. This clock never goes back, but it may run
-   * slightly too fast or too slow. Elections, leases and deadlines use no other clock.
+   * Fractional milliseconds since an arbitrary point in this process. Never goes back, but may drift. Elections, leases
+   * and deadlines use only this clock.
    */
   monotonicMs(): number
   /**

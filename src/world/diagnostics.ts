@@ -1,6 +1,4 @@
-/**
- * The interface to structured logging. A server tells its operator something by it, and never decides anything by it.
- */
+/** The structured logging interface. Logging never affects a server's behaviour. */
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 export type LogFields = Readonly<Record<string, string | number | bigint | boolean | undefined>>

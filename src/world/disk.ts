@@ -44,10 +44,7 @@ export type OpenOptions = {
 
 export type DirectoryLock = {
   readonly release: () => void
-  /**
-   * Says which processes the lock does not keep out on this file system, and what to do about it. Undefined if it
-   * excludes all others.
-   */
+  /** A warning, with advice, if this file system cannot exclude all other processes. */
   readonly weakness?: string
 }
 

@@ -1,29 +1,24 @@
 /**
- * The interface to the network: reliable byte streams (ARCHITECTURE.md, law 2). Framing, multiplexing, reconnecting and
- * every protocol are built on it, so that they run unchanged in the simulator.
+ * The network interface: reliable byte streams (architecture rule 2). Framing, multiplexing, reconnecting and all
+ * protocols are built on top, so that they run unchanged in the simulator.
  */
 import type { Failure, Result } from '../base/index.ts'
 
 /** `HOST:PORT`, with brackets around an IPv6 host. */
 export type Address = string
 
-/** The names in the certificate of the other side. */
+/** The names in the peer's TLS certificate. */
 export type TlsIdentity = { readonly commonName: string; readonly subjectAltNames: readonly string[] }
 
-/** The own certificate, and which certificates of the other side are accepted. All are PEM, as texts or as files. */
+/** The local certificate and the rules for accepting the peer's. All PEM, as strings or files. */
 export type TlsOptions = {
   readonly cert?: string
   readonly key?: string
-  /** The authorities whose certificates are accepted. By default those that Node.js trusts. */
+  /** Trusted CA certificates. Default: those that Node.js trusts. */
   readonly ca?: string
-  /**
-   * Revoked certificates: lists (CRL) of the authorities. A list that has ended still counts until there is a new one.
-   */
+  /** Certificate revocation lists (CRLs). An expired list stays in force until it is replaced. */
   readonly crl?: string
-  /**
-   * Paths instead of texts. New connections use what is in the files then, so that renewed certificates need
-   * no restart.
-   */
+  /** File paths instead of strings. Re-read for new connections, so renewing a certificate needs no restart. */
   readonly files?: { readonly cert?: string; readonly key?: string; readonly ca?: string; readonly crl?: string }
   /** A listener with this option requires a valid certificate from each client. */
   readonly requestClientCert?: boolean
@@ -38,7 +33,7 @@ export type TlsOptions = {
   readonly cipherSuites?: readonly string[]
 }
 
-/** The part of a listener's options that says who may come in. */
+/** The listener options that decide which client certificates are accepted. */
 export type CertificateRules = Pick<TlsOptions, 'requestClientCert' | 'allowedCommonNames' | 'allowedHostNames'>
 
 /**
@@ -59,15 +54,13 @@ export interface Connection {
   readonly remoteAddress: Address
   readonly tlsIdentity: TlsIdentity | undefined
   /**
-   * Says why these rules refuse the other side's certificate, or returns undefined if they accept it. The listener
-   * accepts every connection, so that a refused client can be told the reason. So the owner of an accepted connection
-   * must call this before it serves anything.
+   * Returns why `rules` reject the peer's certificate, or undefined. The listener accepts every TLS connection, so that
+   * rejected clients can be told why; call this before serving anything.
    */
   certificateProblem(rules: CertificateRules): string | undefined
   /**
-   * Queues bytes, which must not change afterwards. If it returns false, the caller has to stop until `onDrain`: more
-   * bytes would still be queued, without a limit. Writes after the end of the stream are ignored. With `isFollowed` the
-   * caller writes again in the same turn, so that both can leave together, which costs less than one after the other.
+   * Queues bytes, which must not be modified afterwards. If it returns false, wait for `onDrain`: the queue is
+   * unbounded. Ignored after close. `isFollowed` corks the socket until the caller's next write in the same turn.
    */
   write(bytes: Uint8Array, isFollowed?: boolean): boolean
   /** Returns how many bytes are queued here and not yet given to the operating system. */
@@ -76,17 +69,17 @@ export interface Connection {
   pause(): void
   resume(): void
   /**
-   * Sends what is queued, then ends the stream. The other side answers by ending its own, and `onClose(undefined)`
-   * follows then, or after some seconds without an answer. `onData` and `onDrain` are not called any more.
+   * Flushes and closes gracefully. `onClose(undefined)` follows when the peer closes too, or after a few seconds. No
+   * more `onData` or `onDrain`.
    */
   close(): void
-  /** Ends the stream at once and drops what is queued. On both sides `onClose` follows with `connection-lost`. */
+  /** Aborts the connection and drops queued data. Both sides get `onClose` with `connection-lost`. */
   reset(): void
 }
 
-/** The period in which a certificate or a list of revoked ones is valid, in milliseconds since 1970-01-01 UTC. */
+/** The validity period of a certificate or CRL, in Unix milliseconds. */
 export type Validity = {
-  /** The listener's own certificate, the authority that issued it, or the list of revoked certificates. */
+  /** The listener's certificate, its issuing CA, or the CRL. */
   readonly of: 'certificate' | 'authority' | 'revocations'
   readonly fromMs: number
   readonly untilMs: number
@@ -95,7 +88,7 @@ export type Validity = {
 export interface Listener {
   /** The address with the real port, also if port 0 was asked for. */
   readonly address: Address
-  /** When the certificates for new connections are valid. Undefined without TLS, and in the simulator. */
+  /** Validity periods of the certificates for new connections. Undefined without TLS and in the simulator. */
   readonly validities?: () => readonly Validity[]
   /** Stops accepting connections. Open ones are kept. */
   close(done: () => void): void

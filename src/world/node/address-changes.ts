@@ -1,13 +1,10 @@
-/**
- * Notices that this machine has joined another network, or none. Node.js has no event for that, so its addresses are
- * looked at.
- */
+/** Detects network changes by polling this machine's addresses, since Node.js has no event for them. */
 import { networkInterfaces } from 'node:os'
 import type { Timer, World } from '../index.ts'
 
 const EVERY_MS = 1_000
 
-/** Calls back whenever the addresses have changed. Returns a function that ends it. */
+/** Calls back whenever the addresses change. Returns a function that stops watching. */
 export function watchAddresses(
   clock: Pick<World['clock'], 'setTimer'>,
   changed: () => void,
@@ -34,7 +31,7 @@ function addresses(read: typeof networkInterfaces): string {
     const outer = all.filter(({ internal }) => !internal).map(({ address }) => address)
     return outer.toSorted().join()
   } catch {
-    // Some phones and sandboxes do not tell.
+    // Some phones and sandboxes deny access to the network interfaces.
     return ''
   }
 }

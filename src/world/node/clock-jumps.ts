@@ -1,14 +1,14 @@
-/** Notices when somebody sets the wall clock: its distance from the monotonic clock then changes suddenly. */
+/** Detects wall clock steps, as sudden changes in its offset from the monotonic clock. */
 import { time } from './time.ts'
 
-/** Smaller changes are no jumps: time services correct a clock gradually. */
+/** Smaller changes are not steps: NTP slews the clock gradually. */
 const JUMP_MS = 250
 /** If more time than this passes between reading one clock and the other, the two readings cannot be compared. */
 const READING_MS = 10
 
 type Clocks = { readonly [Name in 'Date' | 'performance']: { now(): number } }
 
-/** Returns a function that tells by how many milliseconds the wall clock was set since its last call, or 0. */
+/** Returns a function that yields the wall clock step in ms since its last call, or 0. */
 export function createClockJumps(clocks: () => Clocks = time): () => number {
   let knownOffsetMs: number | undefined
   return () => {

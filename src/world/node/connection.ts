@@ -1,9 +1,8 @@
 /**
- * Makes a socket of Node.js a `Connection`. Each event of the socket calls a handler in a turn.
+ * Adapts a Node.js socket to `Connection`. Each socket event runs its handler in a turn.
  *
- * If a socket is closed while received bytes are unread, the kernel sends a reset, which can destroy data that was just
- * sent. So `close` sends everything first, and then reads and drops what arrives until the other side has ended too.
- * Both have a limited time.
+ * Closing a socket with unread input makes the kernel send RST, which can destroy data just sent. So `close` flushes,
+ * then discards input until the peer closes too (lingering close). Both phases have timeouts.
  */
 import type { Socket } from 'node:net'
 import { type TLSSocket } from 'node:tls'
@@ -19,12 +18,9 @@ import type { Turns } from './turns.ts'
 
 /** `write` returns false if at least this many bytes are queued. */
 export const WRITE_LIMIT_BYTES: number = 256 * 1024
-/** How long a closed connection waits for the other side to end it too. */
+/** How long a closed connection waits for the peer's FIN. */
 const LINGER_MS = 2000
-/**
- * A closed connection is destroyed if the other side reads nothing of the rest for this long, and after the longest
- * time in any case. While a file is sent, its client may pause for as long.
- */
+/** Idle and total timeouts for flushing a closed connection. An object download may stall for as long. */
 const UNREAD_MS = 60_000
 const LONGEST_REST_MS = 600_000
 
@@ -40,7 +36,7 @@ export function splitSubjectAltNames(text: string): string[] {
     try {
       names.push(JSON.parse(value) as string)
     } catch {
-      // A name that cannot be read grants no rights, so it is left out.
+      // An unparsable name grants no permissions, so skip it.
     }
   }
   return names
@@ -51,8 +47,7 @@ function identityOf(socket: Socket): TlsIdentity | undefined {
   const certificate = (socket as TLSSocket).getPeerCertificate()
   // Node.js returns an empty object if the other side has shown no certificate.
   if (certificate?.subject === undefined) return undefined
-  // If a certificate has several common names, this is an array, although the types say otherwise. Such a certificate
-  // grants nobody rights by its common name.
+  // With several common names this is an array, despite the types. Such a certificate identifies no user.
   const commonName: unknown = certificate.subject.CN
   return {
     commonName: typeof commonName === 'string' ? commonName : '',
@@ -75,7 +70,7 @@ export function adoptSocket(
   const tlsIdentity = identityOf(socket)
   let wantsDrain = false
   let isPaused = false
-  /** What has come waits for the next round of the event loop, because this one was long enough. */
+  /** Reading is paused until the next event loop iteration, because this one's byte budget is spent. */
   let isResting = false
   /** What is written waits, because more of it follows in this turn. */
   let isCorked = false
@@ -112,7 +107,7 @@ export function adoptSocket(
       ending = true
       socket.end()
       socket.resume()
-      // Node.js counts what the other side sends as well, so this time alone would not end every connection.
+      // Incoming data also resets the idle timeout, so a total timeout is needed too.
       socket.setTimeout(UNREAD_MS, () => socket.destroy())
       linger = time().setTimeout(() => socket.destroy(), LONGEST_REST_MS)
       linger.unref()

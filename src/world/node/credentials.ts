@@ -1,7 +1,6 @@
 /**
- * Loads certificate, key, authorities and revocations for TLS, from texts or files. Files are read again for new
- * connections, because certificates are renewed while a process runs. If the files are unusable, for example half
- * written, the last good ones stay in use.
+ * Loads the TLS certificate, key, CAs and CRLs from strings or files. Files are re-read for new connections, to pick up
+ * renewals. If they are unusable, e.g. half written, the last good ones stay in use.
  */
 import { constants, X509Certificate } from 'node:crypto'
 import fs from 'node:fs'
@@ -24,8 +23,8 @@ export type Loaded = {
 
 export interface Credentials {
   /**
-   * Gives what a new connection is to use. It calls back at once unless files have to be read. The result is an error
-   * only if no usable files were ever read.
+   * Yields the credentials for a new connection, synchronously unless files must be read. Fails only if no usable files
+   * were ever loaded.
    */
   load(done: (result: Loaded | Error) => void): void
 }
@@ -82,10 +81,7 @@ export function createCredentials(given: TlsOptions, diagnostics: Diagnostics): 
   }
 }
 
-/**
- * Takes byte-order marks out of PEM texts. An application may have read them from files that begin with one, which
- * OpenSSL does not understand.
- */
+/** Strips byte-order marks from PEM strings, which OpenSSL cannot parse. */
 function cleaned(given: Texts): Texts {
   const texts = PARTS.flatMap((part) => (given[part] === undefined ? [] : [[part, withoutMarks(given[part])] as const]))
   return Object.fromEntries(texts)
@@ -97,7 +93,7 @@ function readFiles(
   done: (texts: Texts | Error) => void,
 ): void {
   const texts: { -readonly [Part in keyof Texts]: Texts[Part] } = {}
-  /** Files are read at the same time, but always the first problem in the order of `PARTS` is told. */
+  /** Files are read concurrently, but the error reported is always the first in `PARTS` order. */
   const problems = new Map<string, Error>()
   let left = PARTS.length
   const ended = (): void => {
@@ -154,14 +150,11 @@ function make(texts: Texts, given: TlsOptions): Loaded | Error {
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
 
-/**
- * Returns the validity of the own certificate that ends first, and of the authority that ends first among those that
- * issued the own certificates.
- */
+/** Returns the earliest-expiring validity among our certificates, and among their issuing CAs. */
 function validitiesOf(cert: string | undefined, ca: string | undefined): readonly Validity[] {
   const read = (text = ''): X509Certificate[] => (text.match(CERTIFICATE) ?? []).map((pem) => new X509Certificate(pem))
   const own = read(cert)
-  // Only issuers count: a bundle may contain authorities that have expired and that nobody needs.
+  // Only issuers count: a CA bundle may contain expired, unused certificates.
   const issuers = own.length === 0 ? [] : read(ca).filter((one) => own.some((issued) => issued.checkIssued(one)))
   return [...firstToEnd('certificate', own), ...firstToEnd('authority', issuers)]
 }

@@ -1,10 +1,9 @@
 /**
- * Says how much room a disk has. The system is asked in the background, so that a slow disk holds nobody up.
+ * Reports free disk space, sampled in the background so that a slow disk blocks nothing.
  *
- * statfs(2) counts in blocks of `frsize`, and names with `bsize` the size in which a program had best write. Disks that
- * are passed on to a virtual machine or a container have a `bsize` that is up to 256 times larger. Node.js tells
- * `frsize` only from version 24 on. Before that `df` says how large the disk is, and the size of its blocks follows
- * from it.
+ * statfs(2) counts in units of `frsize`; `bsize` is the preferred I/O size, up to 256 times larger on file systems
+ * shared into a VM or container. Node.js exposes `frsize` only from version 24. Before that, the block size is derived
+ * from `df`.
  */
 import { execFile } from 'node:child_process'
 import fs from 'node:fs'
@@ -12,19 +11,19 @@ import { resolve } from 'node:path'
 import type { DiskSpace } from '../index.ts'
 import { time } from './time.ts'
 
-/** A reading serves for so long. */
+/** How long a sample is cached. */
 const FRESH_MS = 500
-/** Linux' own file systems on a disk count in blocks of up to this size, and `bsize` is the same there. */
+/** Native Linux file systems use blocks up to this size, with `bsize` equal to `frsize`. */
 const USUAL_BLOCK_BYTES = 4096
-/** The type of file systems that a program answers for. Only they choose the two sizes freely. */
+/** The statfs magic number of FUSE. Only FUSE may report unrelated `bsize` and `frsize`. */
 const FUSE = 0x65_73_55_46
-/** A disk that does not answer `df` may not answer for hours. */
+/** Timeout for `df`, which can hang for hours on an unresponsive disk. */
 const PATIENCE_MS = 10_000
 
 type BlockStats = Pick<fs.StatsFs, 'type' | 'bsize' | 'blocks' | 'bavail'> & { readonly frsize?: number }
 type Reading = { readonly atMs: number; readonly space: DiskSpace | undefined }
 type SpaceFound<T> = (value: T | undefined) => void
-/** Tells how many bytes the file system of this path has, or undefined if nobody knows. */
+/** Yields the size in bytes of the file system holding `path`, or undefined if unknown. */
 type SizeOf = (path: string, told: SpaceFound<number>) => void
 
 export function createDiskSpace(root: string): (directory: string) => DiskSpace | undefined {
@@ -44,9 +43,9 @@ export function createDiskSpace(root: string): (directory: string) => DiskSpace 
   }
 }
 
-/** Returns a function that tells how much room there is below a path, or undefined if the system does not say. */
+/** Returns a function that yields the disk space at a path, or undefined if unknown. */
 export function createSpaceReader(sizeOf: SizeOf = sizeByDf): (path: string, told: SpaceFound<DiskSpace>) => void {
-  /** The size of blocks where `bsize` may be another one. It is undefined while it is asked for. */
+  /** Cached block sizes where `bsize` is unreliable. Undefined while the lookup is pending. */
   const known = new Map<string, number | undefined>()
   return (path, told) =>
     fs.statfs(path, (error, stats: BlockStats) => {
@@ -70,20 +69,14 @@ export function createSpaceReader(sizeOf: SizeOf = sizeByDf): (path: string, tol
     })
 }
 
-/** Resolves with how much room there is below this path, or with undefined if the system does not say. */
+/** Resolves with the disk space at `path`, or undefined if unknown. */
 export const diskSpaceOf = (path: string): Promise<DiskSpace | undefined> =>
   new Promise((tell) => createSpaceReader()(path, tell))
 
-/**
- * Returns the size of blocks if nothing tells it. Files that fill the disk would stop the log, so the smaller one
- * is safe.
- */
+/** The fallback block size. Underestimating free space is the safe side: a full disk would stop the WAL. */
 const assumed = ({ type, bsize }: BlockStats): number => (type === FUSE ? USUAL_BLOCK_BYTES : bsize)
 
-/**
- * POSIX says how `df -P` writes its second line: the name, the size in KiB, what is used, what is free, and the share
- * that is used.
- */
+/** Parses the POSIX `df -P` line: name, size in KiB, used, available, capacity. */
 function sizeByDf(path: string, told: SpaceFound<number>): void {
   const options = { timeout: PATIENCE_MS, env: { ...process.env, LC_ALL: 'C' } }
   execFile('df', ['-P', '-k', '--', path], options, (error, text) => {

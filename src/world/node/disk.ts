@@ -1,7 +1,6 @@
 /**
- * The disk, by `node:fs`. After the world has stopped, no operation is started, and files and locks are released only
- * once the running operations have ended. So a server that is started again in this process never meets a late write of
- * its predecessor.
+ * `Disk` on `node:fs`. Once the World stops, no operation starts, and files and locks are released only after in-flight
+ * ones complete. So a server restarted in this process never sees a late write from its predecessor.
  */
 import fs from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
@@ -17,10 +16,7 @@ import type { Turns } from './turns.ts'
 
 const FILE_MODE = 0o600
 const DIRECTORY_MODE = 0o700
-/**
- * A replacement is written to a file with this ending first. If a crash leaves one behind, it is not listed, and the
- * next replacement overwrites it.
- */
+/** Suffix of `replace`'s temporary file. One left by a crash is not listed, and is overwritten next time. */
 const UNFINISHED = '.unfinished'
 
 function isListed(name: string): boolean {
@@ -86,7 +82,7 @@ function syncUpwards(path: string, highest: string, settled: Settled): void {
   })
 }
 
-/** Whether this process may not read a directory. Somebody else created it then, and it need not be synced here. */
+/** Whether a directory is unreadable for this process. Another user created it, so it needs no sync here. */
 function mayNotRead(error: NodeJS.ErrnoException | null): boolean {
   return error?.code === 'EACCES' || error?.code === 'EPERM'
 }

@@ -35,10 +35,7 @@ export function diskFailure(operation: string, path: string, error: unknown): Fa
   return failure(diskCode(errno), `${operation} of ${path} failed: ${why}`, { operation, path, errno })
 }
 
-/**
- * Describes a failed sync. Even if the reason is a full disk, it is unknown which of the earlier writes are on the
- * disk, and a repeated sync would not tell. So it never becomes `disk-full`.
- */
+/** Describes a failed sync. Never `disk-full`, which is retryable: after a failed sync the disk state is unknown. */
 export function syncFailure(operation: string, path: string, error: unknown): Failure {
   const said = diskFailure(operation, path, error)
   return said.code === 'disk-full' ? failure('disk-failed', said.message, said.details) : said
@@ -75,7 +72,7 @@ export function tlsProblem(error: unknown): string | undefined {
   if (errno === 'EPROTO' || errno.startsWith('ERR_SSL_')) {
     // Some versions of Node.js name the reason only in the message.
     const said = `${errno} ${messageOf(error)}`.toUpperCase().replaceAll(' ', '_')
-    // What answers without TLS begins with letters, which OpenSSL takes for a version.
+    // A plaintext reply starts with letters, which OpenSSL parses as a version number.
     if (/WRONG_VERSION_NUMBER|HTTP_REQUEST|PACKET_LENGTH_TOO_LONG/.test(said)) return TLS_CAUSES.speaksNoTls
     if (/ALERT.*(?:CERTIFICATE|UNKNOWN_CA)/.test(said)) return `${TLS_CAUSES.refusesOurs} (${errno})`
     if (/PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|NO_SHARED_CIPHER|ALERT_HANDSHAKE_FAILURE/.test(said))

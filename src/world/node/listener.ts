@@ -15,10 +15,7 @@ import type { Turns } from './turns.ts'
 
 const TLS_HANDSHAKE_MS = 10_000
 const BACKLOG = 1024
-/**
- * The system probes a connection that has been silent for this long. HTTP/1.1 has no pings, so without this a watch
- * would stay open for ever after its client has lost its network.
- */
+/** TCP keep-alive. HTTP/1.1 has no pings, so a watch would otherwise stay open forever after its client vanished. */
 const SOCKETS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 } as const
 /** How often the files of certificate and key are read again. */
 const RENEWAL_MS = 1_000
@@ -29,7 +26,7 @@ function makeTlsServer(options: TlsOptions, loaded: Loaded, diagnostics: Diagnos
     ...SOCKETS,
     handshakeTimeout: TLS_HANDSHAKE_MS,
     requestCert: options.requestClientCert === true,
-    // The owner of the connection refuses a bad certificate and says why. Node.js would only close the connection.
+    // The connection's handler rejects a bad certificate with a reason. Node.js would just close the connection.
     rejectUnauthorized: false,
     // gRPC over TLS requires ALPN. A client that offers no protocol is accepted as well.
     ALPNProtocols: ['h2', 'http/1.1'],
@@ -44,10 +41,7 @@ function makeTlsServer(options: TlsOptions, loaded: Loaded, diagnostics: Diagnos
   return server
 }
 
-/**
- * Reads the files again from time to time and uses them for new connections. `current` returns what is in use, and
- * `stop` ends the reading.
- */
+/** Periodically reloads the TLS files for new connections, until `stop`. */
 function followFiles(
   server: tls.Server,
   first: Loaded,

@@ -1,30 +1,22 @@
 /**
- * A lock that belongs to a directory of the file system, so that it also excludes servers in other containers and other
- * network namespaces. It needs no native module and ends with its process, however that ends.
+ * A directory lock in the file system itself, so it also excludes other containers and network namespaces. It needs no
+ * native module and is released however its process exits.
  *
- * The holder listens on a Unix socket whose name in the directory is `LOCK.N`. A connection to it succeeds as long as
- * the holder lives, even if it is paused or busy, and is refused from the moment it has ended, because only the kernel
- * answers.
+ * The holder listens on a Unix socket named `LOCK.N`. The kernel accepts connections to it while the holder lives, even
+ * if paused, and refuses them afterwards. To acquire the lock:
+ *   1. Find the highest N. If `LOCK.N` accepts a connection, the directory is in use.
+ *   2. Listen under a random name and hard-link it to `LOCK.N+1`. Only one process can, and it already listens.
+ *   3. List again. If a higher number exists, withdraw and retry. Otherwise the lock is held.
  *
- * To take the lock, a process
- *   1. looks for the highest number N. If `LOCK.N` accepts a connection, the directory is in use;
- *   2. listens on a socket under a drawn name, and links that socket to `LOCK.N+1`. A link fails if the name exists, so one
- *      process gets it, and nobody ever sees it without a listener while its process lives;
- *   3. looks again. If there is a higher number than its own, it withdraws and begins anew. Otherwise it holds the lock.
+ * Mutual exclusion: only a process refused by `LOCK.N` creates `LOCK.N+1`. One paused between steps 1 and 2 may link a
+ * lower, since deleted name, but sees the higher one in step 3, because the highest name is never deleted. Numbers only
+ * grow, so there is no ABA problem.
  *
- * Why there is never a second holder: once `LOCK.N` is held, nobody creates `LOCK.N+1`, because that takes somebody who
- * was refused by `LOCK.N`. A process that was paused between 1 and 2 may still link a lower number, whose name was
- * deleted meanwhile. It finds the higher one in 3, because the highest name is never deleted: a holder deletes lower
- * ones only, and leaves its own behind. Hence the numbers only grow, and a paused process cannot mistake a later state
- * for the one it saw.
+ * A crash leaves a name that refuses connections, as the next process expects. The name just below the holder's is kept
+ * too, so a non-atomic listing misses the highest only if the lock changes hands twice during it. Nothing needs to be
+ * durable.
  *
- * A crash between the steps leaves a name that refuses connections, which is what the next process expects to find. The
- * name directly below the holder's stays as well: if a listing takes several system calls, the directory would have to
- * change hands twice in its middle to hide the highest name. Nothing has to be durable: after a crash of the machine no
- * process remembers a number.
- *
- * What it cannot do: a connection does not reach another machine, so servers on two machines that share a network file
- * system do not exclude each other. Whoever deletes `LOCK.N` while its server runs takes the lock away from it.
+ * Limits: it does not exclude other machines on a network file system, and deleting a held `LOCK.N` breaks the lock.
  */
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
@@ -36,7 +28,7 @@ export type NamesLock = { readonly release: () => void }
 
 const NUMBERED = /^LOCK\.(\d{1,15})$/
 const DRAWN = /^LOCK-[0-9a-f]{16}$/
-/** The longest path that a socket's address has room for on every system; Linux has four bytes more. */
+/** The longest Unix socket path that all systems allow; Linux allows four bytes more. */
 const MAX_SOCKET_PATH_BYTES = 103
 /** Each further attempt means that another process took the lock, or ended, in between. */
 const MOST_ATTEMPTS = 100
@@ -104,7 +96,7 @@ async function claim(
 /** Deletes what earlier holders and interrupted attempts have left behind. If that fails, the next holder does it. */
 async function sweep(directory: string, own: number, toSocket: (name: string) => string): Promise<void> {
   for (const name of await fs.promises.readdir(directory).catch(() => [])) {
-    // A socket may not listen yet when its name is deleted here. Its process then tries again with another name.
+    // This may delete a socket that is not listening yet. Its process then retries with another name.
     const isOver = DRAWN.test(name)
       ? !(await accepts(toSocket(name)).catch(() => true))
       : NUMBERED.test(name) && numberOf(name) < own - 1

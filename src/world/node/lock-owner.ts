@@ -1,7 +1,4 @@
-/**
- * The file `LOCK` in a locked directory. It says who holds the lock, for people and for the error message of a process
- * that is refused.
- */
+/** The `LOCK` file of a locked directory. It names the holder, for operators and for error messages. */
 import fs from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
@@ -18,7 +15,7 @@ export function ownerFile(directory: string): string {
   return join(directory, 'LOCK')
 }
 
-/** Describes this process by its id, its host and the moment that it started, because process ids are used again. */
+/** Describes this process by pid, start time (pids are reused) and host. */
 export function describeSelf(): string {
   return `${process.pid} ${Math.round(performance.timeOrigin)} ${hostname()}\n`
 }

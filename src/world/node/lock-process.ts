@@ -1,6 +1,6 @@
 /**
- * The locks of earlier versions, which exclude servers of the same machine or container only. They are still taken, so
- * that a server of an earlier version and one of today never use one directory at once.
+ * The directory locks of older versions, which exclude only servers in the same machine or container. Still taken, so
+ * that an old and a new server never share a directory.
  */
 import fs from 'node:fs'
 import net from 'node:net'

@@ -1,7 +1,6 @@
 /**
- * The lock on a data directory, which excludes every other process that could use it: two locks, taken one after the
- * other. The first one is that of earlier versions and sees the processes of this machine or container. The second one
- * belongs to the file system and sees other containers too. Both end with the process.
+ * The data directory lock, made of two locks that are both released on process exit: that of older versions, which
+ * covers this machine or container, then one in the file system, which also covers other containers.
  */
 import fs from 'node:fs'
 import { err, ok, type Result } from '../../base/index.ts'
@@ -46,9 +45,9 @@ async function lockInFileSystem(path: string): Promise<Result<DirectoryLock>> {
   try {
     const lock = await lockByNames(path).catch((error: unknown) => withoutNames(path, error))
     if (lock === undefined) return err(usedByContainer(path, await readOwner(path)))
-    // The file only informs people. But if it cannot be written, the server cannot use the directory anyway.
+    // The owner file is only informational, but if it cannot be written the directory is unusable anyway.
     await fs.promises.writeFile(ownerFile(path), describeSelf(), { mode: 0o600 }).catch((error: unknown) => {
-      // If the lock stayed, this process would refuse itself at its next attempt.
+      // Release the lock, or this process would block its own next attempt.
       lock.release()
       throw error
     })
@@ -58,10 +57,7 @@ async function lockInFileSystem(path: string): Promise<Result<DirectoryLock>> {
   }
 }
 
-/**
- * Locks with files alone, and warns. Some shared folders of virtual machines cannot hold sockets, and a server there
- * still starts.
- */
+/** Falls back to the process lock alone, with a warning: some VM shared folders cannot hold sockets. */
 function withoutNames(path: string, error: unknown): DirectoryLock {
   const errno = errnoOf(error)
   if (!UNSUPPORTED.includes(errno)) throw error

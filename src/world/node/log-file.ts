@@ -1,7 +1,6 @@
 /**
- * A log file of limited size. When it is full, it is renamed to `path.1`, which replaces the one before, and a new one
- * is begun. A line is never split between the two. The file is opened at the first write. If the disk fails, log lines
- * are lost and the server goes on.
+ * A size-limited log file, opened on first write and rotated to `path.1` on a line boundary. On disk errors, lines are
+ * lost and the server continues.
  */
 import fs from 'node:fs'
 import { Writable } from 'node:stream'
@@ -29,7 +28,7 @@ export function openLogFile(path: string, maxBytes: number): Writable {
     fd = undefined
     return fs.close(closing, settled)
   }
-  /** Begins a new file if `bytes` more would exceed the limit. */
+  /** Rotates the file if `bytes` more would exceed the limit. */
   const turnOver = (bytes: number, settled: LineWritten): void => {
     if (sizeBytes === 0 || sizeBytes + bytes <= maxBytes) return settled()
     return close(() => {

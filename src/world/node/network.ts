@@ -66,8 +66,7 @@ export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
         time().clearTimeout(timer)
         socket?.destroy()
       })
-      // If this process stood still, the answer may have come in time. It is looked for once more before the dial
-      // fails.
+      // If this process stalled, the connection may have succeeded in time. Poll for I/O once more before failing.
       const timer = time().setTimeout(
         () => time().setImmediate(() => giveUp(new Error(`no answer within ${options.timeoutMs} ms`))),
         Math.min(options.timeoutMs, LONGEST_TIMER_MS),

@@ -1,4 +1,4 @@
-/** Finds the built files of Skein's pages for people beside its code. */
+/** Locates the built assets of Skein's web pages in the installed package. */
 import { readdirSync, readFileSync } from 'node:fs'
 
 /** The modules that serve pages. The folders of the pages are beside `src`. */
@@ -6,8 +6,8 @@ const ASKING =
   /^(file:.*\/dist\/)src\/(?:embedded\.js|server-thread\.js|commonjs\.cjs|cli\/(?:server\/serving|up\/(?:up|break)|demo\/train-page)\.[jt]s)$/
 
 /**
- * Returns the files by name, or undefined if there are none. `module` is the URL of the module that asks. If a bundler
- * has put Skein's code elsewhere, the folder beside it could have somebody's own files, and nothing is read.
+ * Returns a page's files by name, or undefined. `module` is the caller's URL. If a bundler has moved Skein's code,
+ * nothing is read, because the adjacent folder may hold the application's own files.
  */
 export function readPageFiles(
   module: string | undefined,

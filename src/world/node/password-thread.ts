@@ -6,8 +6,8 @@ import type { Asked } from './passwords.ts'
 import { insideThread } from './threads.ts'
 
 /**
- * The lower priority gives the server's other threads about twice as much processor time if there is too little for
- * all. So many logins do not delay other requests, and a login still ends in time on a busy machine.
+ * When CPU is scarce, this gives other threads about twice the CPU time. Authentication bursts then do not delay other
+ * requests, yet still complete in time.
  */
 const NICE = 3
 
@@ -29,6 +29,6 @@ function yieldToOthers(): void {
   try {
     setPriority(Number(readlinkSync('/proc/thread-self').split('/').at(-1)), NICE)
   } catch {
-    // Without a lower priority, many logins can delay other requests.
+    // Best effort: without the lower priority, authentication bursts can delay other requests.
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Hashes passwords with bcrypt, as etcd does. One hash keeps a processor busy for about a tenth of a second, so hashes
- * are computed in threads with low priority. A thread ends if it has had nothing to do for a while.
+ * Hashes passwords with bcrypt, as etcd does. A hash takes about 100 ms of CPU time, so it runs in low-priority worker
+ * threads, which exit when idle.
  */
 import type { PasswordHashes } from '../index.ts'
 import type { Thread } from './threads.ts'
@@ -16,9 +16,7 @@ export type Asked =
   | { readonly type: 'hash'; readonly password: string; readonly cost: number }
   | { readonly type: 'matches'; readonly password: string; readonly hash: string }
 
-/**
- * A thread and the job that it is doing. If the thread ends before it has answered, the job is given to another one.
- */
+/** A thread and its current job. If the thread exits without answering, the job is requeued. */
 type Worker = { readonly thread: Thread; asked: AskedHash | undefined; idle: NodeJS.Timeout | undefined }
 type AskedHash = { readonly asked: Asked; readonly done: (answer: unknown) => void }
 

@@ -1,4 +1,4 @@
-/** Says why the certificate of the other side breaks the rules, if it does. */
+/** Validates the peer's TLS certificate against the listener's rules, and explains a rejection. */
 import type { X509Certificate } from 'node:crypto'
 import { isIP, type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
@@ -43,18 +43,15 @@ export function certificateProblem(
   return isAllowed ? undefined : `shows ${which}, which has none of the allowed names`
 }
 
-/**
- * Returns the common name, or an empty text if there is none or more than one. Such a certificate grants nobody rights
- * by its name.
- */
+/** Returns the common name, or '' if there is none or several, so that it identifies no user. */
 function commonNameOf(certificate: X509Certificate): string {
   const { CN } = certificate.toLegacyObject().subject as { readonly CN?: unknown }
   return typeof CN === 'string' ? CN : ''
 }
 
 /**
- * Tells whether the certificate is valid for a host. The common name does not count, because an authority for persons
- * may issue certificates whose common name looks like a host.
+ * Whether a subjectAltName matches the host. The common name is ignored: a user CA may issue one that looks like a
+ * host.
  */
 function isFor(certificate: X509Certificate, name: string): boolean {
   const found =

@@ -1,13 +1,12 @@
 /**
- * Reads the files with certificates, keys and lists of revoked certificates. OpenSSL takes them in PEM. But authorities
- * publish their lists in DER, and programs on Windows put a byte-order mark in front of a text, behind which OpenSSL
- * finds no certificate.
+ * Normalizes certificate, key and CRL files to PEM for OpenSSL. CAs publish CRLs in DER, and Windows programs add a
+ * byte-order mark that OpenSSL cannot parse.
  */
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 
 export type PemPart = 'cert' | 'ca' | 'crl' | 'key' | 'publicKey'
 
-/** What a file in DER can be. A key does not say which of these it is, so they are tried. */
+/** Candidate PEM labels for a DER file. A key does not state its format, so each is tried. */
 const LABELS: Readonly<Record<PemPart, readonly [string, ...string[]]>> = {
   cert: ['CERTIFICATE'],
   ca: ['CERTIFICATE'],
@@ -29,10 +28,7 @@ export function pemOf(part: PemPart, bytes: Uint8Array): string {
   return elements.length === 0 ? text : asPem(right ?? first)
 }
 
-/**
- * Decodes a text file, also one in UTF-16, as some shells on Windows write it. Joined files can have marks in
- * their midst.
- */
+/** Decodes a text file in UTF-8 or UTF-16 (from some Windows shells), stripping all byte-order marks. */
 export function fileText(bytes: Uint8Array): string {
   const mark = bytes.length < 2 ? 0 : (bytes[0] ?? 0) * 256 + (bytes[1] ?? 0)
   const encoding = mark === 0xfffe ? 'utf-16le' : mark === 0xfeff ? 'utf-16be' : 'utf-8'
@@ -43,7 +39,7 @@ export function withoutMarks(text: string): string {
   return text.replaceAll('\uFEFF', '')
 }
 
-/** Splits what may be several joined files. Returns nothing if one of them is cut short. */
+/** Splits concatenated DER elements. Returns none if one is truncated. */
 function elementsOf(bytes: Buffer): readonly Buffer[] {
   const elements: Buffer[] = []
   for (let at = 0; at < bytes.length;) {
@@ -55,7 +51,7 @@ function elementsOf(bytes: Buffer): readonly Buffer[] {
   return elements
 }
 
-/** Returns where the element of DER ends that begins here, or undefined if that is none, or not whole. */
+/** Returns the end of the DER element at `at`, or undefined if it is invalid or truncated. */
 function endOf(bytes: Buffer, at: number): number | undefined {
   const first = bytes[at + 1] ?? 0x80
   const size = first < 0x80 ? 0 : first & 0x7f

@@ -1,7 +1,7 @@
 /** Checks whether a server can run on this system and this version of Node.js. Clients have fewer requirements. */
 import { failure, type Failure } from '../../base/index.ts'
 
-/** The same version stands in package.json, under `engines`. */
+/** Must match `engines` in package.json. */
 const OLDEST_NODE = [20, 19] as const
 
 export function majorVersion(version: string = process.versions.node): number {

@@ -1,9 +1,7 @@
 /**
- * Finds ports for servers that a demonstration, a benchmark or a test starts a moment later. Port 0 does not help: the
- * system may give the same port to another process before the server starts, or while it is down between two starts.
- *
- * So each process takes whole blocks of ports. The process that listens on the first port of a block owns all its ports
- * until it ends.
+ * Reserves ports for demos, benchmarks and tests. Port 0 is not enough: the OS may reassign the port before the server
+ * starts, or between restarts. Instead, listening on the first port of a block reserves the whole block until the
+ * process exits.
  */
 import { randomInt } from 'node:crypto'
 import { createServer, type Server } from 'node:net'
@@ -30,10 +28,7 @@ export async function freePorts(count: number): Promise<number[]> {
   return found
 }
 
-/**
- * These rows are below the blocks of `freePorts`. The process that listens on the first port of a row owns the
- * other seven.
- */
+/** Port ranges for `freeRow`, below the blocks of `freePorts`. Listening on the first port reserves the other seven. */
 const [FIRST_ROW, ROW] = [8_192, 8]
 
 /**

@@ -1,8 +1,8 @@
-/** How people recognise this process in lists of the cluster: by its service, its host and its id. */
+/** A human-readable name for this process in cluster listings: service, host and pid. */
 import os from 'node:os'
 import process from 'node:process'
 
-/** Longer parts are cut, so that the name has room wherever it is kept. */
+/** Longer service and host names are truncated, so that the name fits wherever it is stored. */
 const LONGEST = 60
 
 /**

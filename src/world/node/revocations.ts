@@ -1,8 +1,7 @@
 /**
- * Reads lists of revoked certificates (CRL, RFC 5280 section 5.1). OpenSSL is not used for this, because it refuses
- * every certificate once a list has expired: if somebody forgot to renew a list, the members of a cluster could not
- * connect to each other. So an expired list still counts until there is a new one, as in etcd, and metrics show when it
- * expires. The lists are the operator's own files, so their signatures are not checked.
+ * Parses certificate revocation lists (RFC 5280 section 5.1). OpenSSL is not used because it rejects every certificate
+ * once a CRL expires, which would disconnect the cluster. As in etcd, an expired CRL stays in force; metrics show its
+ * expiry. Signatures are not verified, since the files are the operator's own.
  */
 import type { X509Certificate } from 'node:crypto'
 import type { Validity } from '../index.ts'

@@ -1,20 +1,16 @@
 /**
- * Lets small messages pass between large ones. Node.js takes up to two megabytes from each connection before it looks
- * at other things. So whoever sends files would hold up every other call for many milliseconds. Here all connections
- * together get a limited share of each round of the event loop for what is large.
+ * Keeps bulk transfers from starving small requests. Node.js reads up to 2 MB per connection before moving on, which
+ * delays other calls by many milliseconds. So large reads share a byte budget per event loop iteration.
  */
 import { time } from './time.ts'
 
-/** A server needs a millisecond or two for so much of a file. */
+/** Byte budget per event loop iteration: one or two milliseconds of object upload processing. */
 const ROUND_BYTES = 262_144
-/**
- * Smaller pieces are the end of what a client has sent, and cost little. With TLS, all pieces of something large have
- * this size.
- */
+/** Smaller reads are cheap and exempt from the budget. With TLS, bulk data arrives in records of exactly this size. */
 const LARGE_BYTES = 16_384
 
 export interface Rounds {
-  /** Counts a piece that has come. If this returns false, the piece has to wait until `goOn` is called. */
+  /** Charges a read to the budget. If this returns false, hold the data until `goOn` is called. */
   take(sizeBytes: number, goOn: () => void): boolean
 }
 
@@ -34,7 +30,7 @@ export function createRounds(): Rounds {
         waiting.push(goOn)
         return false
       }
-      // After an immediate, the event loop first looks at every connection that has something to say.
+      // After an immediate, the event loop polls all connections before the budget is used again.
       if (takenBytes === 0) time().setImmediate(next)
       takenBytes += sizeBytes
       return true

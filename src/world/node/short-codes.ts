@@ -1,10 +1,9 @@
 /**
- * Computes HMAC-SHA256 of short messages (RFC 2104, FIPS 180-4), which is what members send each other for most writes.
- * Node.js makes several objects for each code, which takes two microseconds, and up to ten if the processor has done
- * other things since. This code makes none and hashes the two blocks of a key only once.
+ * A fast HMAC-SHA256 (RFC 2104, FIPS 180-4) for short messages, which most peer traffic is. Node.js allocates several
+ * objects per MAC and takes 2 to 10 µs. This avoids them, and hashes each key's two pad blocks only once.
  */
 
-/** Node.js is faster for longer messages. */
+/** The native HMAC is faster above this message size. */
 export const SHORT_BYTES = 256
 const CODE_BYTES = 16
 const BLOCK_BYTES = 64
@@ -20,7 +19,7 @@ const ROUNDS = new Int32Array([
   0x5b9cca4f, 0x682e6ff3, 0x748f82ee, 0x78a5636f, 0x84c87814, 0x8cc70208, 0x90befffa, 0xa4506ceb, 0xbef9a3f7,
   0xc67178f2,
 ])
-/** The same of the square roots of the first eight. */
+/** SHA-256's initial state: the first 32 fractional bits of the square roots of the first eight primes. */
 const START = [0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19] as const
 
 const words = new Int32Array(64)
@@ -62,7 +61,7 @@ function addBlock(bytes: Uint8Array, from: number): void {
   for (let i = 0; i < 64; i++) {
     const choice = g ^ (e & (f ^ g))
     const majority = (a & b) | (c & (a | b))
-    // Each sum is cut to 32 bits at once. Otherwise V8 would add floating-point numbers.
+    // Truncate each sum to 32 bits immediately, or V8 falls back to floating point.
     const one =
       (h + (turn(e, 6) ^ turn(e, 11) ^ turn(e, 25)) + choice + (ROUNDS[i] as number) + (words[i] as number)) | 0
     const two = ((turn(a, 2) ^ turn(a, 13) ^ turn(a, 22)) + majority) | 0
@@ -85,7 +84,7 @@ function addBlock(bytes: Uint8Array, from: number): void {
   state[7] = ((state[7] as number) + h) | 0
 }
 
-/** What the two blocks of a key leave in the state. */
+/** The SHA-256 states after a key's inner and outer pad blocks. */
 type Keyed = { readonly inner: Int32Array; readonly outer: Int32Array }
 
 function afterKey(key: Uint8Array, pad: number): Int32Array {
@@ -110,11 +109,11 @@ function putState(out: Uint8Array, sizeBytes: number): Uint8Array {
 type ShortCodes = (key: Uint8Array, parts: readonly Uint8Array[]) => Uint8Array | undefined
 
 /**
- * Returns a function that returns the first 16 bytes of the code of the joined `parts`, or undefined if they or the key are too long. A key
- * must not change between two calls.
+ * Returns a function that computes the 16-byte truncated MAC of the concatenated `parts`, or undefined if they or the
+ * key are too long. Keys must not be modified.
  */
 export function createShortCodes(): ShortCodes {
-  /** The keys are those of the open connections with other members. */
+  /** Cached states for the session keys of open peer connections. */
   const known = new WeakMap<Uint8Array, Keyed>()
   const keyed = (key: Uint8Array): Keyed => {
     const found = known.get(key)
@@ -134,7 +133,7 @@ export function createShortCodes(): ShortCodes {
   }
 }
 
-/** Computes the code of the first `sizeBytes` of `input`. */
+/** Computes the MAC of the first `sizeBytes` of `input`. */
 function codeOf(inner: Int32Array, outer: Int32Array, sizeBytes: number): Uint8Array {
   const paddedBytes = Math.ceil((sizeBytes + 9) / BLOCK_BYTES) * BLOCK_BYTES
   input.fill(0, sizeBytes, paddedBytes)
