@@ -155,7 +155,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/chunks/store.test.ts',
-      name: 'a blob that was reported survives a crash, and what a crash leaves of others is no chunk',
+      name: 'a completed blob survives a crash, and incomplete ones leave no partial chunk',
     },
   },
   {
@@ -173,7 +173,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
         replacement: 'seedOf(context, name, number))))',
       },
     ],
-    test: { file: 'src/chunks/store.test.ts', name: 'no byte of a damaged block leaves' },
+    test: { file: 'src/chunks/store.test.ts', name: 'no byte of a corrupt block is returned' },
   },
   {
     name: 'files-changed-on-the-way',

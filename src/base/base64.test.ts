@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { fromBase64, toBase64 } from './base64.ts'
 import { SEED } from './property-seed.testkit.ts'
 
-test('as Node.js writes it, and back; anything else is refused', () => {
+test('base64 matches Node.js, round-trips, and rejects malformed input', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       const text = Buffer.from(bytes).toString('base64')

@@ -17,7 +17,7 @@ test('compareBytes agrees with Buffer.compare, on both sides of its native thres
   )
 })
 
-test('hex round-trips and refuses what is not hex', () => {
+test('hex round-trips and rejects malformed input', () => {
   fc.assert(
     fc.property(fc.uint8Array(), (bytes) => {
       assert.deepEqual(fromHex(toHex(bytes)), bytes)
@@ -28,7 +28,7 @@ test('hex round-trips and refuses what is not hex', () => {
   assert.equal(fromHex('zz'), undefined)
 })
 
-test('a text keeps its first character, also if that is U+FEFF, and a document loses the mark', () => {
+test('text keeps a leading U+FEFF, and documentText strips it', () => {
   for (const one of ['\uFEFFa', '\uFEFF', '\uFEFF\uFEFF']) {
     assert.equal(text(utf8(one)), one)
     assert.equal(strictText(utf8(one)), one)
@@ -36,7 +36,7 @@ test('a text keeps its first character, also if that is U+FEFF, and a document l
   }
 })
 
-test('strictText refuses malformed UTF-8', () => {
+test('strictText rejects malformed UTF-8', () => {
   assert.equal(strictText(utf8('größe')), 'größe')
   assert.equal(strictText(new Uint8Array([0xc3])), undefined)
 })

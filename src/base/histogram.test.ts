@@ -29,17 +29,17 @@ test('a value is counted in the first bucket whose bound is not below it', () =>
   )
 })
 
-test('what is no number is left out, and what is below zero counts as zero', () => {
+test('non-finite values are ignored, and negative ones count as zero', () => {
   const histogram = new Histogram([1, 2])
   for (const value of [Number.NaN, Number.POSITIVE_INFINITY, -5, 0]) histogram.observe(value)
   assert.deepEqual([histogram.count, histogram.sum, histogram.bucket(0), histogram.bucket(9)], [2, 0, 2, 0])
 })
 
-test("exponential bounds are etcd's, without the dust of multiplication", () => {
+test('exponential bounds match etcd’s, without rounding errors', () => {
   assert.deepEqual(exponentialBounds(0.001, 2, 5), [0.001, 0.002, 0.004, 0.008, 0.016])
 })
 
-test('the bound of a part', () => {
+test('quantileBound returns the upper bound of the quantile’s bucket', () => {
   const histogram = new Histogram([1, 2, 4])
   assert.equal(quantileBound(histogram, 0.99), undefined)
   for (let i = 0; i < 99; i++) histogram.observe(1)

@@ -1,5 +1,5 @@
 /**
- * The seed of property tests. It is the same in each run, so that a rare failure does not keep an unrelated change from
- * landing. SKEIN_SEED chooses another one, to look for such failures.
+ * The fixed seed of property tests, so that a rare failure does not block an unrelated change. Set SKEIN_SEED to
+ * explore others.
  */
 export const SEED: number = Number(process.env['SKEIN_SEED'] ?? 1)

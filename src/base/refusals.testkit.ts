@@ -1,7 +1,7 @@
-/** What became of a call that may be refused. */
+/** Test helper for calls that may fail with a `SkeinError`. */
 import { SkeinError } from './index.ts'
 
-/** Resolves with 'ok', or with the code of the refusal. */
+/** Resolves with 'ok', or with the error code. */
 export async function codeOf(call: Promise<unknown>): Promise<string> {
   try {
     await call

@@ -4,19 +4,19 @@ import { KNOWN_LEVEL, levelNewer, needsUpgrade } from './levels.ts'
 import { compareVersions, firstWith, versionKnowing } from './releases.ts'
 import { VERSION } from './version.ts'
 
-test('versions are ordered by their numbers, not by their letters', () => {
+test('versions sort numerically, not lexically', () => {
   const sorted = ['0.10.0', '0.2.0', '1.0.0', '0.2.11', '0.2.9'].toSorted(compareVersions)
   assert.deepEqual(sorted, ['0.2.0', '0.2.9', '0.2.11', '0.10.0', '1.0.0'])
   assert.equal(compareVersions('0.2.0', '0.2.0'), 0)
   assert.ok(compareVersions('', '0.1.0') < 0)
 })
 
-test('a level tells the release that has it, and the first one that knows it', () => {
+test('a feature level maps to its release, and to the first release that supports it', () => {
   assert.deepEqual([0, 4, KNOWN_LEVEL].map(versionKnowing), ['0.1.0', '0.2.0', VERSION])
   assert.deepEqual([0, 1, 4, KNOWN_LEVEL].map(firstWith), ['0.1.0', '0.2.0', '0.2.0', VERSION])
 })
 
-test('a refused function names the servers to upgrade with what they run, and what to install', () => {
+test('the error for an unsupported feature names the servers to upgrade, their versions and the required one', () => {
   const old = { name: 'S2', level: 0 }
   const told = { name: 'S3', level: 5, version: '0.3.1' }
   const silent = { name: 'S4', level: undefined }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { nearest } from './words.ts'
 
-test('the nearest word is at most two letters away, and never all of a short word', () => {
+test('a suggestion is within two edits, and never replaces a short word entirely', () => {
   const words = ['get', 'put', 'status', 'restart', 'resume']
   assert.equal(nearest('staus', words), 'status')
   assert.equal(nearest('GET', words), 'get')

@@ -1,6 +1,4 @@
-/**
- * Helpers for tests of a server's blobs: a simulated machine with a store of small chunks, and whole writes and reads.
- */
+/** Test helpers for the blob store: a simulated machine with small chunks, and whole-blob reads and writes. */
 import assert from 'node:assert/strict'
 import type { Result } from '../base/index.ts'
 import { concatBytes, toHex } from '../base/index.ts'
@@ -10,7 +8,7 @@ import type { ChunkStore, BlobName, BlobReading } from './index.ts'
 import { createChunkStore } from './index.ts'
 import type { Sizes } from './layout.ts'
 
-/** Small ones, so that short blobs have several chunks and blocks. */
+/** Small sizes, so that short blobs span several chunks and blocks. */
 export const SIZES = { chunkBytes: 40, blockBytes: 10 } as const
 
 export type Bench = { readonly simulation: Simulation; readonly server: SimProcess; store: ChunkStore }
@@ -21,7 +19,7 @@ export function bench(seed = 1, sizes: Sizes = SIZES): Bench {
   return { simulation, server, store: createChunkStore(server.world, 'files', sizes) }
 }
 
-/** Returns how the operation ended, or undefined if the process was gone before. */
+/** Runs an operation and returns its result, or undefined if the process died first. */
 export function ask<T>({ simulation }: Bench, start: (done: (result: T) => void) => void): T | undefined {
   let result: { readonly is: T } | undefined
   start((got) => (result = { is: got }))
@@ -35,7 +33,7 @@ export const blob = (name: number, shard = 7): BlobName => ({ shard, id: toHex(n
 export const contentOf = (sizeBytes: number, salt = 0): Uint8Array =>
   Uint8Array.from({ length: sizeBytes }, (_, at) => (at * 31 + (at >> 3) + salt) & 0xff)
 
-/** Writes the content in pieces and never more than the store wants. Returns whether it is durable. */
+/** Writes the content in pieces, respecting backpressure. Returns whether it became durable. */
 export function write(b: Bench, name: BlobName, content: Uint8Array, pieceBytes = 7): boolean {
   return (
     ask<boolean>(b, (done) => {

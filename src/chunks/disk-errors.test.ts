@@ -1,4 +1,4 @@
-/** What is left of a blob whose disk fails, or whose caller goes away: nothing, and no open file. */
+/** Disk errors and aborted blob operations leave no files behind and no descriptors open. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { DiskFile, World } from '../world/index.ts'
@@ -29,7 +29,7 @@ function counted(seed: number): Bench & { readonly open: Set<DiskFile> } {
   return { ...b, open, store: createChunkStore({ ...world, disk }, 'files', SIZES) }
 }
 
-test('a blob is never reported if any operation of the disk has failed for it, and nothing is left of it', () => {
+test('a blob write fails and leaves nothing behind if any disk operation fails', () => {
   const failed = new Map<string, number>()
   for (const operation of [
     'make-directory',
@@ -65,12 +65,12 @@ test('a blob is never reported if any operation of the disk has failed for it, a
   for (const operation of ['open', 'datasync', 'close', 'rename']) assert.equal(failed.get(operation), 3, operation)
 })
 
-test('no file stays open, at whatever moment a reader goes away or the disk fails', () => {
+test('no file stays open, whenever a reader closes or the disk fails', () => {
   for (let seed = 0; seed < 60; seed++) {
     const b = counted(seed)
     assert.ok(write(b, blob(1), contentOf(130)))
     assert.equal(b.open.size, 0)
-    // Some of them wait for others at any moment.
+    // Enough readers that some are always queued for the disk.
     const readers = Array.from({ length: 5 }, () => b.store.read(blob(1), 5, 125))
     let isClosed = false
     for (const reading of readers) {
@@ -92,7 +92,7 @@ test('no file stays open, at whatever moment a reader goes away or the disk fail
   }
 })
 
-test('a listing takes nothing away from a blob that is being written', () => {
+test('listing does not remove the temporary files of a blob being written', () => {
   for (let seed = 0; seed < 30; seed++) {
     const b = counted(seed)
     let isWhole = false
@@ -109,7 +109,7 @@ test('a listing takes nothing away from a blob that is being written', () => {
   }
 })
 
-test('who reads what is not there makes no file', () => {
+test('reading a missing blob creates no file', () => {
   const b = bench()
   const result = read(b, blob(1), 0, 10)
   assert.equal(result?.ok === false && result.error.code, 'not-found')
@@ -118,7 +118,7 @@ test('who reads what is not there makes no file', () => {
   assert.deepEqual(listed(b), ['02-0'])
 })
 
-test('a chunk that has lost its end is damaged, wherever it was cut', () => {
+test('a chunk truncated at any offset is reported as corrupt', () => {
   const content = contentOf(35)
   const name = blob(1, 63)
   for (let sizeBytes = 0; sizeBytes < 35 + 4 * 4; sizeBytes++) {
@@ -136,7 +136,7 @@ test('a chunk that has lost its end is damaged, wherever it was cut', () => {
   }
 })
 
-test('who removes a blob learns that the disk has kept some of it', () => {
+test('remove reports a failure to delete a chunk', () => {
   const b = bench()
   assert.ok(write(b, blob(1), contentOf(100)))
   const remove = (): string | undefined =>

@@ -8,7 +8,7 @@ import { createSimulation } from '../lab/index.ts'
 import { ask, bench, contentOf, listed, blob, read, SIZES, write } from './chunks.testkit.ts'
 import { createChunkStore } from './index.ts'
 
-test('any range of a blob comes back as it was written, whatever the pieces were', () => {
+test('any byte range of a blob reads back as written, however the writes were split', () => {
   fc.assert(
     fc.property(
       fc.nat(200),
@@ -30,7 +30,7 @@ test('any range of a blob comes back as it was written, whatever the pieces were
   )
 })
 
-test('chunks are on disk as earlier versions have written them', () => {
+test('the on-disk chunk format is unchanged', () => {
   const simulation = createSimulation({ seed: 1 })
   const server = simulation.process('a')
   const b = { simulation, server, store: createChunkStore(server.world, 'files') }
@@ -40,13 +40,13 @@ test('chunks are on disk as earlier versions have written them', () => {
   const stored = ask<Result<Uint8Array>>(b, (done) => server.world.disk.readWhole(path, 100_000, done))
   assert.ok(stored?.ok)
   assert.deepEqual([b.store.chunkBytes, stored.value.length], [8_388_608, content.length + 2 * 4])
-  // The checksum of the second block begins with the names of blob, chunk and block.
+  // The second block's checksum is seeded with the blob id and the chunk and block numbers.
   const last = stored.value.subarray(4 + 65_536)
   const sum = crc32(content.subarray(0, 100), crc32(utf8(`${blob(1).id}-0-1`)))
   assert.deepEqual([readU32(last, 0), last.subarray(4)], [sum, content.slice(0, 100)])
 })
 
-test('a blob is whole although its end comes late, and stays if its writer is dropped after that', () => {
+test('a late finish completes the blob, and a drop after that keeps it', () => {
   for (const size of [0, 7, 100]) {
     const b = bench()
     const writer = b.store.begin(blob(1), { onRoom() {}, onFailure: () => assert.fail('the disk works') })
@@ -63,7 +63,7 @@ test('a blob is whole although its end comes late, and stays if its writer is dr
   }
 })
 
-test('a blob that was reported survives a crash, and what a crash leaves of others is no chunk', () => {
+test('a completed blob survives a crash, and incomplete ones leave no partial chunk', () => {
   const counts = { whole: 0, cut: 0 }
   for (let seed = 0; seed < 60; seed++) {
     const b = bench(seed)
@@ -90,7 +90,7 @@ test('a blob that was reported survives a crash, and what a crash leaves of othe
   assert.ok(counts.whole > 10 && counts.cut > 10, JSON.stringify(counts))
 })
 
-test('no byte of a damaged block leaves', () => {
+test('no byte of a corrupt block is returned', () => {
   for (const how of ['flip', 'misdirect'] as const) {
     for (let seed = 0; seed < 40; seed++) {
       const simulation = createSimulation({ seed })
@@ -118,7 +118,7 @@ test('no byte of a damaged block leaves', () => {
   }
 })
 
-test('a full disk ends the upload, and a blob that is dropped leaves nothing', () => {
+test('a full disk fails the upload, and a dropped blob leaves no files', () => {
   const b = bench()
   assert.ok(write(b, blob(1), contentOf(50)))
   b.server.disk.capacityBytes = 200
@@ -136,7 +136,7 @@ test('a full disk ends the upload, and a blob that is dropped leaves nothing', (
   assert.deepEqual(listed(b), [])
 })
 
-test('a writer that was full says when it wants more, also if further bytes came before', () => {
+test('a writer signals the end of backpressure even if more bytes arrived meanwhile', () => {
   const b = bench()
   let rooms = 0
   const writer = b.store.begin(blob(1), { onRoom: () => rooms++, onFailure: () => assert.fail('the disk works') })
@@ -150,7 +150,7 @@ test('a writer that was full says when it wants more, also if further bytes came
   assert.equal(rooms, 1)
 })
 
-test('a writer takes a few slices, and says when it wants more, whatever it did before', () => {
+test('a writer buffers a bounded amount and always signals when it can take more', () => {
   for (const pieceBytes of [10, 90, 200])
     for (const isIdle of [false, true]) {
       const b = bench()
@@ -166,7 +166,7 @@ test('a writer takes a few slices, and says when it wants more, whatever it did 
     }
 })
 
-test('an upload ends before it takes the room that others need', () => {
+test('an upload fails before it uses reserved disk space', () => {
   const { simulation, server } = bench()
   let hasRoom = true
   const b = { simulation, server, store: createChunkStore(server.world, 'files', SIZES, () => (hasRoom ? 100 : 0)) }
@@ -200,7 +200,7 @@ test('blobs can be dropped at any moment while many are written', () => {
   }
 })
 
-test('a blob that was dropped while the disk held up one of its chunks takes none away that was made again', () => {
+test('dropping a blob during a stalled chunk write does not remove a repaired chunk', () => {
   const { simulation, server } = bench()
   const { disk } = server.world
   let release: (() => void) | undefined
@@ -218,7 +218,7 @@ test('a blob that was dropped while the disk held up one of its chunks takes non
   simulation.run({ until: () => release !== undefined })
   writer.drop()
   simulation.run()
-  /** Makes the first chunk again. Returns false if the store refuses that now. */
+  /** Repairs the first chunk. Returns false if the store rejects that for now. */
   const restore = (): boolean | undefined =>
     ask<boolean>(b, (done) => {
       const chunk = store.restore({ blob: blob(1), number: 0 }, { onRoom() {}, onFailure: () => done(false) })
@@ -233,7 +233,7 @@ test('a blob that was dropped while the disk held up one of its chunks takes non
   assert.deepEqual(listed(b), ['01-0'])
 })
 
-test('a blob that is removed while it is written is never reported', () => {
+test('a blob removed while being written never completes', () => {
   for (const isFinishing of [false, true]) {
     const b = bench()
     const heard: string[] = []
@@ -249,7 +249,7 @@ test('a blob that is removed while it is written is never reported', () => {
   }
 })
 
-test('a disk that does not keep up refuses new blobs, and takes them again later', () => {
+test('new blobs are rejected while the disk is backlogged, and accepted again later', () => {
   const b = bench()
   b.store = createChunkStore(b.server.world, 'files')
   const failures: string[] = []
@@ -268,7 +268,7 @@ test('a disk that does not keep up refuses new blobs, and takes them again later
   assert.ok(write(b, blob(200), contentOf(130)))
 })
 
-test('a chunk that cannot be made again takes none of the others away', () => {
+test('a failed chunk repair keeps the other chunks', () => {
   const b = bench()
   const name = blob(1)
   assert.ok(write(b, name, contentOf(120)))

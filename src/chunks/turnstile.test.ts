@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { err, failure, ok, type Result } from '../base/index.ts'
 import { createTurnstile } from './turnstile.ts'
 
-test('no more operations run at once than there are places, and each gets its turn, whatever becomes of the others', () => {
+test('concurrency never exceeds the permits, and every operation runs even if others fail', () => {
   for (const places of [1, 2, 3]) {
     const turnstile = createTurnstile(places)
     const running: ((result: Result<number>) => void)[] = []

@@ -1,4 +1,4 @@
-/** What the engine costs: the size of commits and reads, the memory that it counts, and the space that it gives back. */
+/** The engine's resource bounds: commit and read sizes, memory accounting, and reclaimed space. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../base/index.ts'
@@ -50,7 +50,7 @@ test('a checkpoint makes commits of about 1 MiB or 4,096 changes, and no smaller
     assert.deepEqual([disk.counts.commits, engine.stats().checkpoints], [7, 2])
   }))
 
-test('a restore makes commits of about 1 MiB or 4,096 pairs, and asks to wait while two of them are not durable', async () => {
+test('a restore commits about 1 MiB or 4,096 pairs at a time, with backpressure at two pending commits', async () => {
   for (const [sizeBytes, inChunk] of [
     [100_000, 11],
     [1, 4_096],
@@ -78,7 +78,7 @@ test('a restore makes commits of about 1 MiB or 4,096 pairs, and asks to wait wh
     })
 })
 
-test('what a restore has replaced, or has written before it ended early, leaves the store in short commits', async () => {
+test('replaced pairs and those of an aborted restore are deleted in small commits', async () => {
   for (const end of ['commit', 'abort', 'abort at once', 'crash', 'close', 'erase'])
     await on(async (scene) => {
       const { bench, disk, engine } = scene
@@ -109,7 +109,7 @@ test('what a restore has replaced, or has written before it ended early, leaves 
     })
 })
 
-test('slots that an erased group or an old version has used are free for restores again', () =>
+test('slots used by an erased group or an older version become free for restores', () =>
   on(async ({ bench, disk, engine }) => {
     await restore(bench, engine, 'b', 'c', { b: 'restored' }, 1)
     await bench.pass(100)
@@ -164,7 +164,7 @@ test('snapshots hold their view of the store until they or the engine are closed
     assert.equal(disk.views, 0)
   }))
 
-test('a checkpoint that is asked for while the disk is full fails at once, and a close then ends too', () =>
+test('on a full disk a requested checkpoint fails at once, and close completes', () =>
   on(async ({ bench, disk, engine }) => {
     const codes: unknown[] = []
     const ask = (): void => engine.checkpoint((result) => codes.push(result.ok || result.error.code))
@@ -216,7 +216,7 @@ for (const [kind, makeBench] of [
     apply(engine, 2, { a: '2' })
     await bench.pass(900)
     assert.equal(engine.durableIndex(G1), 1)
-    // Further batches do not put the checkpoint off.
+    // Further batches do not postpone the checkpoint.
     apply(engine, 3, { a: '3' })
     await bench.pass(400)
     assert.deepEqual([engine.durableIndex(G1), engine.stats().checkpoints], [3, 2])

@@ -1,6 +1,6 @@
 /**
- * Writes images of lmdb's file and has another program open them, because a damaged file may end the program. A verdict
- * is the step that was found, or the reason why there is none.
+ * Opens LMDB file images in a child process, because a corrupt file may crash it. A verdict is the recovered workload
+ * step, or an error.
  */
 import { spawn } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'

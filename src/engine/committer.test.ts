@@ -1,4 +1,4 @@
-/** How commits reach a store that is slow, full or broken, and how that ends. */
+/** The committer against a slow, full or failing store. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Done } from '../base/index.ts'
@@ -31,7 +31,7 @@ function begin(count: number) {
   const committer = createCommitter({ ...world, endOfTurn }, { commit } as Store, ({ code }) => told.push(code))
   const push = (i: number): void => committer.push({ write: () => given.push(i), done: () => told.push(i) })
   const run = (forMs: number): void => void simulation.run({ untilMs: simulation.nowMs + forMs })
-  /** Ends this many of the commits that the store has. */
+  /** Completes the first `some` commits in flight. */
   const end = (how: 'ok' | 'disk-full' | 'disk-failed', some = running.length): void => {
     for (const done of running.splice(0, some)) done(how === 'ok' ? ok() : err(failure(how, 'the test says so')))
     run(10)
@@ -40,7 +40,7 @@ function begin(count: number) {
   return { simulation, committer, given, told, push, run, end }
 }
 
-test('a store gets eight commits at once, one in each turn, and the time of each is measured', () => {
+test('at most eight commits are in flight, one is submitted per turn, and each is timed', () => {
   const { committer, given, told, run, end } = begin(10)
   run(2_000)
   assert.equal(given.length, 8)
@@ -48,7 +48,7 @@ test('a store gets eight commits at once, one in each turn, and the time of each
   assert.deepEqual([given.length, told, Math.round(committer.seconds.sum)], [9, [0], 2])
 })
 
-test('refused commits are tried again after half a second, in their order and before later ones', () => {
+test('commits that hit a full disk are retried after 500 ms, in order and before later ones', () => {
   const { simulation, committer, given, told, push, run, end } = begin(3)
   run(10)
   end('ok', 1)
@@ -69,7 +69,7 @@ test('refused commits are tried again after half a second, in their order and be
   assert.deepEqual([committer.refusal, simulation.findings], [undefined, []])
 })
 
-test('a commit that has not ended with its disk is not overtaken by one that was about to begin', () => {
+test('a commit that hit a full disk is not overtaken by one that was about to start', () => {
   const { given, push, run, end } = begin(2)
   run(10)
   push(2)
@@ -77,7 +77,7 @@ test('a commit that has not ended with its disk is not overtaken by one that was
   assert.deepEqual(given, [0, 1])
 })
 
-test('the server ends if a commit fails in another way, or if none ends within two minutes of a full disk', () => {
+test('the server stops on any other commit error, or if a retry hangs for two minutes', () => {
   const broken = begin(1)
   broken.run(10)
   assert.throws(() => broken.end('disk-failed'), { invariant: 'engine-commits' })
@@ -90,7 +90,7 @@ test('the server ends if a commit fails in another way, or if none ends within t
   assert.match(String(simulation.findings[0]?.violation), /no commit ended within/)
 })
 
-test('the end is told once, when every commit has succeeded or the disk has refused the rest', () => {
+test('end calls back once, when all commits have succeeded or the rest hit a full disk', () => {
   for (const story of ['idle', 'not begun', 'succeeds', 'refused', 'refused before']) {
     const { simulation, committer, given, told, run, end } = begin(story === 'idle' ? 0 : 10)
     if (story !== 'not begun') run(10)

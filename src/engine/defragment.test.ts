@@ -61,7 +61,7 @@ function contentOf(reader: Pick<Engine, 'scan'>): string[] {
   return lines
 }
 
-test('a file with holes becomes as small as its content, beside reads, batches and a pinned view', async (t) => {
+test('defragmentation shrinks the file during concurrent reads, batches and a pinned view', async (t) => {
   const { directory, open, end } = bench()
   t.after(end)
   const engine = await open()
@@ -104,7 +104,7 @@ test('a file with holes becomes as small as its content, beside reads, batches a
   assert.ok(statSync(join(directory, files[0] as string)).size < before.diskBytes / 4)
 })
 
-test('closed while it is under way: the copy ends first, and nothing is lost', async (t) => {
+test('close waits for a running defragmentation, and loses nothing', async (t) => {
   const { open, end } = bench()
   t.after(end)
   const engine = await open()
@@ -118,7 +118,7 @@ test('closed while it is under way: the copy ends first, and nothing is lost', a
   await told<void>((done) => again.close(done))
 })
 
-test('what is small where something large stood, in one commit, takes little room where that was removed first', async (t) => {
+test('removing a large value before putting a small one in the same commit frees its pages', async (t) => {
   const { open, end } = bench()
   t.after(end)
   const engine = await open()
@@ -139,7 +139,7 @@ test('what is small where something large stood, in one commit, takes little roo
   await told<void>((done) => engine.close(done))
 })
 
-test('the first commit after it may free as many pages as it likes', async (t) => {
+test('the first commit after defragmentation may free any number of pages', async (t) => {
   const { open, end } = bench()
   t.after(end)
   const engine = await open()

@@ -1,6 +1,6 @@
 /**
- * The tests that every engine passes: one for each sentence of the contract in `types.ts`. A `Bench` hides how engines
- * differ: how time passes, and what a crash is.
+ * The conformance suite for engines: one test per clause of the contract in `types.ts`. A `Bench` abstracts how time
+ * passes and what a crash is.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -452,7 +452,7 @@ export function engineSuite(kind: string, makeBench: () => Promise<Bench>): void
     await restore(bench, after, 'a', 'c', {}, 22)
     await restore(bench, after, 'c', 'zz', { d: '7' }, 23)
     assert.equal(list(after), 'd=7')
-    // This is longer than one step of the removal that follows a restore.
+    // Longer than one step of the cleanup that follows a restore.
     await bench.pass(50)
     await checkpoint(bench, after)
     await close(bench, after)

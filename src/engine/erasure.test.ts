@@ -1,4 +1,4 @@
-/** After a group was erased, neither engine has anything left of it. */
+/** Erasing a group removes all its data, in both engines. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../base/index.ts'
@@ -14,7 +14,7 @@ for (const [kind, makeBench] of [
     const engine = await opened(bench, { checkpointDelayMs: 1 })
     for (let i = 1; i <= 30; i++) apply(engine, i, { [`b${i}`]: 'x', a: `${i}` })
     apply(engine, 1, { y: '2' }, G2)
-    // The restore moves the interval to another slot of the store, which must be erased as well.
+    // The restore moves the key range to another slot, which must be erased too.
     await restore(bench, engine, 'b', 'c', { b1: 'r', b2: 'r' }, 31)
     apply(engine, 32, { b3: 'not on disk yet' })
     await bench.wait<void>((done) => engine.erase(G1, utf8('b'), utf8('c'), done))

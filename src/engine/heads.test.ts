@@ -1,4 +1,4 @@
-/** Reads only the beginnings of many values, as the counting of keys does. */
+/** Scans of value prefixes, as used for counting keys. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { text } from '../base/index.ts'

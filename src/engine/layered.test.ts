@@ -19,7 +19,7 @@ async function on(body: (bench: Bench, disk: TestDisk) => Promise<void>): Promis
 const asked = (bench: Bench, start: (done: (result: Result<void>) => void) => void): Promise<Result<void>> =>
   bench.wait<Result<void>>(start)
 
-test('a full disk: checkpoints fail and are tried again, reads go on, nothing is lost or reordered', () =>
+test('on a full disk checkpoints fail and are retried, reads continue, and nothing is lost or reordered', () =>
   on(async (bench, disk) => {
     const said: boolean[] = []
     const engine = await opened(bench, {
@@ -112,7 +112,7 @@ test('a disk that fails in the middle of a large checkpoint keeps a prefix of it
     cursor.close()
   }))
 
-test('what a full disk refused is committed later in the order it was applied in', () =>
+test('batches delayed by a full disk are later committed in apply order', () =>
   on(async (bench, disk) => {
     const engine = await opened(bench, { checkpointBytes: 100_000_000, checkpointDelayMs: 100_000 })
     for (let index = 1; index <= 120; index++) {
@@ -158,7 +158,7 @@ test('commits are short, however much is checkpointed, restored or cleaned at on
     assert.equal(list(engine).split(' ').length, 20_001)
   }))
 
-test('however large values are, little of them is read at once', () =>
+test('reads are bounded in bytes, however large the values', () =>
   on(async (bench, disk) => {
     const engine = await opened(bench, { checkpointBytes: 1e9, maxOverlayBytes: 1e9, checkpointDelayMs: 100_000 })
     const large = new Uint8Array(50_000)
@@ -180,7 +180,7 @@ test('however large values are, little of them is read at once', () =>
     assert.ok(disk.largestReadBytes <= 350_000, `${disk.largestReadBytes} bytes in one read`)
   }))
 
-test('more restores than the store has slots fail cleanly, and slots come back', () =>
+test('more restores than slots fail cleanly, and slots are reused', () =>
   on(async (bench) => {
     const engine = await opened(bench)
     apply(engine, 1, { a: '1' })
@@ -205,7 +205,7 @@ test('more restores than the store has slots fail cleanly, and slots come back',
     }
   }))
 
-test('memory: on a full disk checkpoints fail, and are tried again after a while, restores wait', () => {
+test('in-memory engine: on a full disk checkpoints fail and are retried, and restores wait', () => {
   const simulation = createSimulation({ seed: 'memory-full' })
   const home = simulation.process('a')
   let engine: Engine | undefined

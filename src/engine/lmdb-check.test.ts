@@ -1,4 +1,4 @@
-/** A start finds each kind of damage in lmdb's file and names its page, and accepts whatever lmdb may have written. */
+/** The startup check finds each kind of LMDB corruption and names its page, and accepts every valid file. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { err, failure, utf8 } from '../base/index.ts'
@@ -35,7 +35,7 @@ function verdictAfter(...changes: readonly Change[]): string {
   return verdictOn(imageOf(plan)).replace(/^engine-damaged: data.mdb is damaged: page (\d+) should have /, '$1: ')
 }
 
-test('files that lmdb may have written are sound', () => {
+test('valid LMDB files pass the check', () => {
   const sound: readonly (readonly Change[])[] = [
     [],
     [meta({ transactions: [8, 7] })],
@@ -123,14 +123,14 @@ const DAMAGES: readonly (readonly [Change, string])[] = [
   [free(2, -4, 19), '15: pages from 2 to 21, and names 19'],
 ]
 
-test('each kind of damage is found, and named with its page', () => {
+test('each kind of corruption is detected and reported with its page', () => {
   for (const [i, [change, expected]] of DAMAGES.entries()) {
     const verdict = verdictAfter(change)
     assert.ok(/^\d/.test(expected) ? verdict.startsWith(expected) : verdict.includes(expected), `${i}: ${verdict}`)
   }
 })
 
-test('no change of a byte that lmdb relies on passes, and none makes the check itself fail', () => {
+test('corrupting any byte that LMDB relies on is detected, and never crashes the check', () => {
   const plan = soundPlan()
   const bytes = imageOf(plan)
   const places: number[] = []
@@ -166,7 +166,7 @@ test('no change of a byte that lmdb relies on passes, and none makes the check i
     }
 })
 
-test('nodes that leave a gap in their page, or reach out of it, are not read', () => {
+test('nodes that leave a gap in their page or overrun it are rejected', () => {
   const at = 8 * PAGE_BYTES
   const upper = imageOf(soundPlan()).readUInt16LE(at + 22)
   const changes: readonly (readonly [place: number, to: number])[] = [
@@ -186,7 +186,7 @@ test('nodes that leave a gap in their page, or reach out of it, are not read', (
   }
 })
 
-test('a newer format of lmdb is told from an older one, and a file beyond the limit is checked only at its beginning', () => {
+test('a newer LMDB format is distinguished from an older one, and an oversized file gets only the meta page check', () => {
   for (const [format, verdict] of [
     [3, /^data-newer: data.mdb has LMDB's format 3/],
     [1, /^engine-damaged: .* LMDB's format 2$/],
@@ -200,7 +200,7 @@ test('a newer format of lmdb is told from an older one, and a file beyond the li
   assert.match(verdictOn(bytes, { wholeBytes: bytes.length }), /^engine-damaged/)
 })
 
-test('a read that fails is reported as it is, whichever it was, and no further one begins', () => {
+test('any failed read is reported unchanged, and stops further reads', () => {
   const bytes = imageOf(soundPlan())
   for (let failing = 1; ; failing++) {
     let reads = 0
@@ -211,7 +211,7 @@ test('a read that fails is reported as it is, whichever it was, and no further o
   }
 })
 
-test('a large file is read in runs of a bounded size, two at a time, and damage is found in each of them', () => {
+test('a large file is read in bounded runs, two at a time, and corruption is found in each', () => {
   const count = 600
   const keyOf = (i: number): string => `k${String(i).padStart(4, '0')}`
   const plan = soundPlan()
@@ -241,7 +241,7 @@ test('a large file is read in runs of a bounded size, two at a time, and damage 
   }
 })
 
-test('the lowest keys of leaves are kept as they were, however many and however long they are', () => {
+test('separator keys are stored intact, whatever their number and length', () => {
   const separators = createSeparators()
   const keys = Array.from({ length: 2_100 }, (_, i) => utf8(`${i} `.repeat(i % 40)))
   assert.deepEqual(

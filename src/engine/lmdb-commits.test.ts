@@ -1,4 +1,4 @@
-/** The order of commits and what follows a failure, with a library and a disk that the test plays. */
+/** Commit ordering and failure handling, against a fake lmdb and disk. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
@@ -14,7 +14,7 @@ type Attempt = { readonly after: number; readonly end: (outcome: boolean | strin
 function begin() {
   const attempts: Attempt[] = []
   const told: string[] = []
-  /** What the test of the free space has done, and which of its steps fails. */
+  /** The steps of the free-space probe, and which one fails. */
   const probe = { steps: [] as string[], failing: '', code: 'disk-full' as 'disk-full' | 'disk-failed' }
   const library = { version: 5, written: [] as number[], isFatal: false, isFresh: true }
   const step = <T>(name: string, done: Done<T>, value: T): void => {
@@ -50,7 +50,7 @@ function begin() {
       () => undefined,
       (result) => told.push(`${name} ${result.ok || result.error.code}`),
     )
-  /** Ends the attempts that the library has, the last one first. Returns the numbers on which they depended. */
+  /** Completes the attempts in flight, last first. Returns the sequence numbers on which they were conditional. */
   const end = async (...outcomes: readonly (boolean | string)[]): Promise<readonly number[]> => {
     await turn()
     const ending = attempts.splice(0)
@@ -63,7 +63,7 @@ function begin() {
   return { commits, attempts, told, probe, library, add, end }
 }
 
-test('commits are answered in order, all behind a failed one fail with it, and the next one follows the last durable', async () => {
+test('commits complete in order, a failure fails all later ones, and the next follows the last durable one', async () => {
   const { told, library, add, end, probe } = begin()
   for (const name of ['a', 'b', 'c']) add(name)
   assert.deepEqual(
@@ -87,7 +87,7 @@ test('commits are answered in order, all behind a failed one fail with it, and t
   assert.deepEqual([await end('MDB_CORRUPTED'), told, probe.steps], [[8], ['d disk-failed'], []])
 })
 
-test('after a full disk the library gets no commit until there is room, and the test of that leaves nothing behind', async () => {
+test('after a full disk no commit is submitted until there is space, and the probe leaves no file', async () => {
   const { told, add, end, probe } = begin()
   add('a')
   await end('No space left on device')
@@ -103,7 +103,7 @@ test('after a full disk the library gets no commit until there is room, and the 
   assert.deepEqual([await end(), told.at(-1)], [[5], 'a true'])
 })
 
-test('only an error that a full disk explains may be tried again, and not if the library has given up for good', async () => {
+test('only errors caused by a full disk are retryable, and not after LMDB has failed permanently', async () => {
   const stories = [
     ['EIO', 'sync', false, 'disk-full'],
     ['EIO', '', false, 'disk-failed'],
@@ -120,7 +120,7 @@ test('only an error that a full disk explains may be tried again, and not if the
   }
 })
 
-test('a copy begins when the library has ended every commit, however they end, and later ones wait for it', async () => {
+test('defragmentation waits for in-flight commits, and later commits wait for it', async () => {
   for (const outcome of [true, 'MDB_CORRUPTED']) {
     const { commits, attempts, add, end } = begin()
     let copies = 0
@@ -137,7 +137,7 @@ test('a copy begins when the library has ended every commit, however they end, a
   }
 })
 
-test('the cause of a failure is told once, also if the library tells it and then says that it has heard', async () => {
+test('a commit’s failure cause is reported once, even if lmdb also signals completion', async () => {
   const causes: unknown[] = []
   const error = { commitError: Promise.reject(new Error('ENOSPC')) }
   causeOf(

@@ -1,6 +1,4 @@
-/**
- * If lmdb's file was changed, the engine never returns wrong data, and the process never ends without an explanation.
- */
+/** A corrupt LMDB file never yields wrong data or an unexplained crash. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { closeSync, mkdirSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs'
@@ -19,7 +17,7 @@ import { OVERFLOW } from './lmdb-pages.ts'
 import { TREES } from './lmdb-databases.ts'
 import { PROGRAM } from './workload.testkit.ts'
 
-test('a pair that the disk changes while it is in use is refused by name, and others are read', async () => {
+test('a pair corrupted while the engine runs fails its checksum, and others stay readable', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-damage-'))
   const world = openNodeWorld({
     onFail: (violation) => {
@@ -67,7 +65,7 @@ test('a pair that the disk changes while it is in use is refused by name, and ot
     assert.throws(() => engine.scan(utf8('a'), utf8('c')).next(), damaged)
     assert.throws(() => engine.get(utf8('kez of')), damaged)
     await close(engine)
-    // After an improper end, the next start checks the whole file, however large it is.
+    // After an unclean shutdown, the next start checks the whole file, however large.
     assert.deepEqual(readdirSync(directory), ['data.mdb'])
     const checked = (wholeBytes: number): Promise<Result<void>> =>
       new Promise((done) => checkFile(world, path, TREES, wholeBytes, done))
@@ -87,7 +85,7 @@ const factor = Number(process.env['SKEIN_SEEDS'] ?? 100) / 100
 const seed = Number(process.env['SKEIN_SEED'] ?? Math.trunc(Math.random() * 2 ** 31))
 const PAGE_BYTES = 4096
 
-test('whatever changes in the file, a start gives what was written, or says what is wrong; and so does what is written then', async () => {
+test('after any corruption, opening yields the written data or a clear error, and later writes are safe', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-damage-'))
   try {
     const draws = drawsOf(seed, 'damage', 'images')
@@ -132,10 +130,7 @@ test('whatever changes in the file, a start gives what was written, or says what
   }
 })
 
-/**
- * The damages that a disk can cause: to a byte in the head of a page, to any byte, to a whole page, or by a write to
- * the wrong place.
- */
+/** Kinds of disk corruption: a page header byte, any byte, a whole page, or a misdirected write. */
 const KINDS: readonly ((image: Buffer, at: number, change: number, other: number) => Buffer)[] = [
   flip,
   flip,

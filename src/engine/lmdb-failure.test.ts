@@ -6,7 +6,7 @@ import { yieldMacrotask } from '../world/node/index.ts'
 import { causeOf, explain } from './lmdb-failure.ts'
 import type { WhenHeard } from './lmdb-writer.ts'
 
-test('a cause that the library does not tell when it can is an I/O error, and ends the engine unless the disk is full', async () => {
+test('a commit failure without a cause counts as an I/O error, which is fatal unless the disk is full', async () => {
   const simulation = createSimulation({ seed: 'cause', yieldMacrotask })
   const { world, disk } = simulation.process('server')
   const codeOf = (commitError: Promise<never>, whenHeard: WhenHeard = (then) => then()): Promise<string> =>

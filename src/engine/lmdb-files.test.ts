@@ -1,4 +1,4 @@
-/** The files of the store on lmdb: which are there after a start, a copy or an end, also if the disk fails on the way. */
+/** Which files the LMDB store leaves after open, defragmentation and close, including on disk errors. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -22,7 +22,7 @@ async function valueOf<T>(start: (done: Done<T>) => void): Promise<T> {
   return result.value
 }
 
-/** Returns a directory on a disk that lists what is asked of it, and refuses the first step that is called `failing`. */
+/** Returns a directory on a disk that records its operations and fails the first one named `failing`. */
 function bench(context: TestContext) {
   const directory = mkdtempSync(join(tmpdir(), 'skein-files-'))
   const real = openNodeWorld({ onFail: (violation) => assert.fail(violation) })
@@ -62,11 +62,11 @@ const put = (store: Store, value: Uint8Array): Promise<void> =>
   valueOf((done) => store.commit((transaction) => transaction.put(FIRST_DATA_SLOT, KEY, value), done))
 const close = (store: Store): Promise<void> => valueOf((done) => store.close(done))
 
-test('a start that the disk refuses at any step says so, and the next one makes a whole file', async (context) => {
+test('a disk error at any step of opening is reported, and the next open creates a valid file', async (context) => {
   const { directory, disk, open, files } = bench(context)
   const first = ['makeDirectory .', 'list .', 'readWhole new.mdb', 'replace data.mdb']
   for (const failing of [...first, 'open data.mdb', 'size data.mdb', 'read data.mdb', 'open data.mdb-lock']) {
-    // A crash has left this.
+    // A leftover from a crash.
     if (failing === first[2]) writeFileSync(join(directory, 'new.mdb'), 'half a file')
     disk.failing = failing
     const opened = await resultOf(open)
@@ -79,7 +79,7 @@ test('a start that the disk refuses at any step says so, and the next one makes 
   assert.deepEqual(files(), ['data.mdb'])
 })
 
-test('a copy that the disk refuses at any step leaves nothing, and a whole one is durable before it counts', async (context) => {
+test('a failed defragmentation leaves no file, and a complete copy is durable before it becomes current', async (context) => {
   const { directory, disk, open, files } = bench(context)
   const store = await valueOf(open)
   const steps = ['open data-1.mdb', 'datasync data-1.mdb', 'syncDirectory .', 'read data-1.mdb', 'replace current']
@@ -120,7 +120,7 @@ test('a copy that the disk refuses at any step leaves nothing, and a whole one i
   }
 })
 
-test('the sizes that a store tells follow each commit, and what is in use is all that a copy needs', async (context) => {
+test('reported sizes track each commit, and the in-use size suffices for a defragmented copy', async (context) => {
   const { directory, open } = bench(context)
   const store = await valueOf(open)
   const [whole, inUse] = [store.sizeBytes(), store.inUseBytes()]
@@ -141,11 +141,11 @@ test('the sizes that a store tells follow each commit, and what is in use is all
   await close(store)
 })
 
-/** The flags of lmdb with which a commit is answered before it is durable: `lmdb.ts` names them. */
+/** LMDB flags that acknowledge a commit before it is durable; see `lmdb.ts`. */
 const UNSAFE = 0x1000 | 0x1_0000 | 0x4_0000 | 0x8_0000 | 0x10_0000
 type Native = { readonly nativeAddon: { getEnvFlags(address: number): number } }
 
-test('lmdb syncs every file that is in use, and a file goes as soon as its copy has replaced it', async (context) => {
+test('LMDB syncs every live file, and a defragmented file’s predecessor is deleted', async (context) => {
   const { directory, disk, open, files, world } = bench(context)
   const store = await valueOf(open)
   const unsafeFlagsOf = async (name: string): Promise<number> => {

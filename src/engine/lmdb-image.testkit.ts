@@ -70,7 +70,7 @@ export function recordOf({ flags, depth, branches, leaves, overflowPages, entrie
   return bytes
 }
 
-/** The largest value that has room in one page of its own. */
+/** The largest value that fits in one overflow page. */
 export const FULL_PAGE: number = PAGE_BYTES - HEAD
 
 export function soundPlan(): Plan {
@@ -113,7 +113,7 @@ export function imageOf(plan: Plan): Buffer {
     page.writeUInt16LE(8, 18)
     page.writeUInt32LE(0xbeefc0de, HEAD)
     page.writeUInt32LE(2, HEAD + 4)
-    // Nothing of the older state has to be left.
+    // The older meta page may point to pages that no longer exist.
     const main =
       transaction === Math.max(...plan.transactions)
         ? plan.main

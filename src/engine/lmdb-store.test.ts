@@ -1,7 +1,4 @@
-/**
- * The store on lmdb by itself: how much one read returns, commits beside a copy of the file, and what damage a
- * start finds.
- */
+/** The LMDB store alone: read limits, commits during defragmentation, and corruption detection at startup. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -98,7 +95,7 @@ test('one read returns as many pairs and bytes as were asked for, in either dire
   await told<void>((done) => store.close(done))
 })
 
-test('a copy of the file has every commit that was on its way, and later ones are not lost', async (context) => {
+test('defragmentation includes all in-flight commits and loses no later ones', async (context) => {
   const { directory, open } = bench(context)
   const store = await open()
   const files = (): string[] => readdirSync(directory).filter((name) => name.endsWith('.mdb'))
@@ -130,7 +127,7 @@ test('a copy of the file has every commit that was on its way, and later ones ar
     await Promise.all([first, second, told<void>((done) => store.compact(done))])
     assert.deepEqual([store.get(SLOT, keyOf(9))?.length, store.get(SLOT, keyOf(299))?.[0]], [15_000, round])
   }
-  // A replaced file stays as long as somebody reads it.
+  // A replaced file stays while a view reads it.
   assert.ok(files().includes('data.mdb'))
   assert.equal(store.get(SLOT, keyOf(0), view), undefined)
   view.close()
@@ -142,7 +139,7 @@ test('a copy of the file has every commit that was on its way, and later ones ar
   await told<void>((done) => again.close(done))
 })
 
-test('the library writes one transaction at a time, also if it begins one while it hears of another', () => {
+test('lmdb writes one transaction at a time, even if one starts from another’s callback', () => {
   const running: ((status: number) => unknown)[] = []
   const begun: number[] = []
   const writer = {
@@ -172,7 +169,7 @@ test('the library writes one transaction at a time, also if it begins one while 
   )
 })
 
-test('a start notices nearly every changed byte of keys and values, wherever they are in the file', async (context) => {
+test('startup detects nearly every corrupt key or value byte, anywhere in the file', async (context) => {
   const { world, directory, open } = bench(context)
   const store = await open()
   await put(store, 0, 600, (i) => new Uint8Array(i % 50 === 0 ? 9_000 : 150).fill(i))

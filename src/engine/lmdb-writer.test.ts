@@ -32,7 +32,7 @@ class Held {
   }
 }
 
-test('a transaction of lmdb begins when the library has heard how the one before it ended', async () => {
+test('an lmdb transaction starts only after the previous result was handled', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-writer-'))
   const options = {
     path: join(directory, 'data.mdb'),

@@ -1,4 +1,4 @@
-/** The file of the engine in memory, which later versions must read as this one has written it. */
+/** The in-memory engine's checkpoint format, which later versions must keep reading. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32, groupId, logIndex, toHex, utf8 } from '../base/index.ts'
@@ -29,7 +29,7 @@ function summed(bytes: Buffer): Buffer {
   return bytes
 }
 
-test('a file has the documented form, and is refused if any byte of it is changed or missing', () => {
+test('the file has the documented format, and is rejected if any byte is changed or missing', () => {
   const { bytes } = fileOf([[utf8('k'), utf8('vv')]])
   const parts = [
     '534b454d 01000000',
@@ -46,7 +46,7 @@ test('a file has the documented form, and is refused if any byte of it is change
   assert.match(verdictOn(summed(Buffer.concat([bytes, utf8('more')]))), /its length is wrong$/)
 })
 
-test('a large file is made in turns of 1 MiB, and has the highest possible key too', () => {
+test('a large file is serialized 1 MiB per turn, including the highest possible key', () => {
   const value = new Uint8Array(600_000)
   const keys = [...['a', 'b', 'c', 'd'].map((key) => utf8(key)), new Uint8Array(1_978).fill(255)]
   const file = fileOf(keys.map((key) => [key, value]))

@@ -1,4 +1,4 @@
-/** Opens an engine in memory for tests of what stands on it. */
+/** Opens an in-memory engine for tests of higher layers. */
 import assert from 'node:assert/strict'
 import type { Result } from '../base/index.ts'
 import { createSimulation } from '../lab/index.ts'

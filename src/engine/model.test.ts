@@ -30,10 +30,7 @@ const BENCHES = [
 ] as const
 for (const [kind, makeBench, runs] of BENCHES) property(kind, runs, makeBench)
 
-/**
- * The property above has found this case: the change of routes at the end of a restore was made twice, the second time
- * too late.
- */
+/** Regression case from the property above: a restore's final route change ran twice, the second time too late. */
 const RESTORES: readonly Step[] = [
   batch(254),
   restore([0], [254]),

@@ -1,6 +1,6 @@
 /**
- * Runs random steps on an engine and on a very simple model of it. After each crash the engine must hold exactly one of
- * the states that the model had, and none that is older than the last durable one.
+ * Model-based testing of engines. After each crash the engine must match one of the model's past states, no older than
+ * the last durable one.
  */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'

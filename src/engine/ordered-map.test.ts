@@ -22,7 +22,7 @@ function listed(map: OrderedMap<string>): string[] {
   return found
 }
 
-test('an interval is replaced as a whole, and what shares leaves with it is not touched', () => {
+test('replace swaps a whole key range without affecting maps that share its leaves', () => {
   const numbers = fc.uniqueArray(fc.nat({ max: 2_000 }), { maxLength: 600, size: 'max' })
   const edge = fc.nat({ max: 2_000 })
   fc.assert(
@@ -58,7 +58,7 @@ test('an interval is replaced as a whole, and what shares leaves with it is not 
   )
 })
 
-test('runs of neighbours go in as any keys do, whatever is changed between two of them', () => {
+test('runs of adjacent keys insert correctly, whatever changes between them', () => {
   const run = fc.record({
     from: fc.nat({ max: 500 }),
     length: fc.nat({ max: 200 }),
@@ -86,7 +86,7 @@ test('runs of neighbours go in as any keys do, whatever is changed between two o
   )
 })
 
-test('reads and writes anywhere find what a plain map has, also in copies made meanwhile', () => {
+test('random reads and writes match a plain map, including in snapshots', () => {
   const drawn = fc.record({
     kind: fc.constantFrom('get', 'get', 'set', 'set', 'set', 'next', 'delete', 'copy', 'replace' as const),
     region: fc.nat({ max: 2 }),
@@ -112,7 +112,7 @@ test('reads and writes anywhere find what a plain map has, also in copies made m
           }
         } else if (kind === 'copy') {
           copies.push({ map: map.snapshot(), expected: new Map(expected) })
-          // A copy can go on instead of the map that it was made of.
+          // Sometimes continue with a snapshot instead of the original map.
           const other = copies[number % copies.length]
           if (other !== undefined && length > 30) {
             const last = { map, expected }

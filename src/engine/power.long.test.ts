@@ -36,7 +36,7 @@ const floorAt = (events: readonly FileEvent[], crashAt: number): number => {
 }
 
 test(
-  'a recorded write order of lmdb with unsynced writes dropped shows that power loss leaves it sound',
+  'LMDB survives power loss, simulated by dropping unsynced writes from a recorded trace',
   { skip: untraceable },
   async () => {
     await inTemporary(async (directory) => {
@@ -97,7 +97,7 @@ test(
   },
 )
 
-test('killed at any moment, what was checkpointed is there', () =>
+test('checkpointed data survives a kill at any time', () =>
   inTemporary(async (directory) => {
     const draws = drawsOf(seed, 'power', 'kills')
     let floor = 0
@@ -151,7 +151,7 @@ for (const refused of ['3..6', '9..12']) {
         assert.match(output, /^refused disk-full$/m)
         assert.match(output, /^done$/m)
         assert.equal(await verify(directory, 60), 60)
-        // The pages of the refused transactions are free again, and must be used again without damage.
+        // The failed transactions' pages are free again, and must be reusable without corruption.
         execFileSync(process.execPath, [PROGRAM, 'run', directory, '90'])
         assert.equal(await verify(directory, 90), 90)
       })
@@ -159,7 +159,7 @@ for (const refused of ['3..6', '9..12']) {
   )
 }
 
-test('lmdb on a disk whose sync fails ends the server, and claims nothing', { skip: untraceable }, async () => {
+test('a failed LMDB sync stops the server without reporting durability', { skip: untraceable }, async () => {
   await inTemporary(async (directory) => {
     execFileSync(process.execPath, [PROGRAM, 'run', directory, '20'])
     const inject = ['-P', join(directory, FILE), '-e', 'trace=fdatasync', '-e', 'inject=fdatasync:error=EIO:when=4+']
@@ -173,7 +173,7 @@ test('lmdb on a disk whose sync fails ends the server, and claims nothing', { sk
   })
 })
 
-test('lmdb on a disk without space for its meta page ends the server at once', { skip: untraceable }, async () => {
+test('a full disk during LMDB’s meta page write stops the server at once', { skip: untraceable }, async () => {
   await inTemporary(async (directory) => {
     const [data, copy] = [join(directory, 'data'), join(directory, 'copy')]
     mkdirSync(data)

@@ -1,4 +1,4 @@
-/** The engine's own records say where all keys are, so a record that nobody writes is refused when the engine opens. */
+/** The engine's metadata locates all keys, so an invalid record fails the open. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, groupId, logIndex, utf8 } from '../base/index.ts'
@@ -34,7 +34,7 @@ function sound(transaction: StoreTransaction): void {
   putIndex(transaction, groupId(7), logIndex(12))
 }
 
-test('records are read as they were written, and each that is damaged is named', () => {
+test('metadata records round-trip, and each corrupt one is named', () => {
   assert.equal(readAfter(sound), 'ok')
   const number = (value: number): Uint8Array => new Uint8Array(new Float64Array([value]).buffer).reverse()
   const cases: readonly (readonly [key: readonly number[], value: Uint8Array, expected: RegExp])[] = [
@@ -62,7 +62,7 @@ test('records are read as they were written, and each that is damaged is named',
     )
 })
 
-test('no part of a record of routes is one, and neither is one with something behind it', () => {
+test('a truncated routes record, or one with trailing bytes, is rejected', () => {
   const encoded = encodeRoutes(ROUTES)
   assert.deepEqual(decodeRoutes(encoded), ROUTES)
   for (let length = 0; length < encoded.length; length++)

@@ -79,7 +79,7 @@ async function run(steps: readonly Step[]): Promise<void> {
   await bench.end()
 }
 
-test('more groups than slots come from snapshots, are given up and erased, and each holds exactly its own pairs', () =>
+test('with more groups than slots being restored, aborted and erased, each holds exactly its own pairs', () =>
   fc.assert(fc.asyncProperty(fc.array(step, { minLength: 40, maxLength: 120, size: 'max' }), run), {
     seed: SEED,
     numRuns: 60,
@@ -106,7 +106,7 @@ test('a restore keeps its pairs if it begins while a full disk delays the emptyi
   await bench.end()
 })
 
-test('a restore keeps its pairs if another one in the same slot is given up', async () => {
+test('a restore keeps its pairs if another one in the same slot is aborted', async () => {
   const disk = createTestDisk('shared')
   const bench = await layeredBench('shared', disk)
   const engine = await opened(bench)

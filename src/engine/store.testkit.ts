@@ -21,9 +21,9 @@ export type TestDisk = {
   readonly largestCommit: number
   /** The largest size of the values that one read has returned. */
   readonly largestReadBytes: number
-  /** Counts what the store was asked since the disk was made. */
+  /** Operation counts since the test disk was created. */
   readonly counts: { commits: number; reads: number; pairsRead: number; largestCommitBytes: number }
-  /** Returns the number of pairs in each slot for data, also of those that no reader finds. */
+  /** Returns the number of pairs in each data slot, including unreachable ones. */
   pairsInSlots(): readonly number[]
   /** The number of views that are open. */
   views: number

@@ -99,7 +99,7 @@ function applyStep(engine: Engine, step: number): void {
   })
 }
 
-/** If the disk is full, the restore is refused and begins again. */
+/** Retries the restore while the disk is full. */
 async function restoreStep(engine: Engine, step: number): Promise<void> {
   for (;;) {
     const staged = engine.openRestore(G1, utf8(RESTORED.start), utf8(RESTORED.end))

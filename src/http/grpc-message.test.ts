@@ -8,7 +8,7 @@ import { SEED } from '../base/property-seed.testkit.ts'
 
 const RUNS = { seed: SEED, numRuns: 200 }
 
-test('messages come out as they went in, however the body is cut, and nothing is held afterwards', () => {
+test('messages are reassembled however the body is split, and no memory stays held', () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 8 })
   const sizes = fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1, maxLength: 10 })
   fc.assert(
@@ -33,7 +33,7 @@ test('messages come out as they went in, however the body is cut, and nothing is
   )
 })
 
-test('memory is taken as bytes come, not as they are announced', () => {
+test('memory grows with received bytes, not with the announced length', () => {
   const partial = { held: 0, limit: 1 << 30 }
   const reader = new MessageReader(1 << 30, partial)
   reader.push(Uint8Array.of(0, 0x3f, 0xff, 0xff, 0xff, 1, 2, 3), 0, 8, () => true)
@@ -44,7 +44,7 @@ test('memory is taken as bytes come, not as they are announced', () => {
   assert.equal(partial.held, 0)
 })
 
-test('after its reader says stop, nothing more of a body is read', () => {
+test('reading stops once the callback returns false', () => {
   const body = concatBytes([Uint8Array.of(1), Uint8Array.of(2)].map(prefixed))
   const reader = new MessageReader(10, { held: 0, limit: 100 })
   let count = 0
@@ -55,7 +55,7 @@ test('after its reader says stop, nothing more of a body is read', () => {
   assert.equal(count, 1)
 })
 
-test('grpc-message: any text there and back in printable ASCII', () => {
+test('grpc-message: any text round-trips through printable ASCII', () => {
   fc.assert(
     fc.property(fc.string({ unit: 'grapheme' }), (text) => {
       const encoded = encodeGrpcMessage(text)
@@ -66,7 +66,7 @@ test('grpc-message: any text there and back in printable ASCII', () => {
   )
 })
 
-test('grpc-message: what is malformed stays as it came', () => {
+test('grpc-message: malformed escapes are left unchanged', () => {
   for (const text of ['%', '%4', '%zz', 'a%', '100%', '%e4']) assert.equal(decodeGrpcMessage(text), text)
   assert.equal(encodeGrpcMessage('a%b\nä'), 'a%25b%0A%C3%A4')
   // HTTP/2 forbids header values that begin or end with a space.
@@ -87,7 +87,7 @@ test('grpc-timeout: eight digits at most, and never shorter than asked', () => {
   }
 })
 
-test('metadata: what may be sent, and what would break a head or the protocol', () => {
+test('isMetadata rejects reserved names and invalid values', () => {
   for (const [name, value] of [
     ['skein-space', 'x'],
     ['a_b.c-bin', 'AAE='],

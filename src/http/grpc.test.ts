@@ -25,7 +25,7 @@ test('a unary call: metadata, timeout, message, answer', () => {
   assert.deepEqual([p.client.openCalls, p.server.openCalls], [0, 0])
 })
 
-test('a unary call needs five frames in all: two there, three back', () => {
+test('a unary call takes five frames: two for the request, three for the response', () => {
   const p = pair({ onHalfClose: (id) => p.server.respond(id, [utf8('answer')]) })
   p.exchange()
   const id = p.client.open(PATH, NO_METADATA, undefined) as number
@@ -43,7 +43,7 @@ test('a unary call needs five frames in all: two there, three back', () => {
   ])
 })
 
-test('an error: code, message in any language, metadata', () => {
+test('an error status carries its code, a Unicode message and metadata', () => {
   const message = 'etcdserver: "schlüssel" 100% 日本 \n\t~'
   const p = pair({
     onHalfClose: (id) => p.server.finish(id, { code: 9, message, metadata: new Map([['skein-code', 'not-leader']]) }),
@@ -55,7 +55,7 @@ test('an error: code, message in any language, metadata', () => {
   assert.equal(p.trailers.get(1)?.get('skein-code'), 'not-leader')
 })
 
-test('both sides stream, in turns, and end when they like', () => {
+test('bidirectional streaming, with each side closing independently', () => {
   const p = pair({
     onMessage: (id, message) => void p.server.sendMessage(id, concatBytes([message, message])),
     onHalfClose: (id) => p.server.finish(id, { code: 0, message: '' }),
@@ -85,7 +85,7 @@ test('a server that streams: messages of all sizes, larger than any window', () 
   assert.deepEqual(p.heard, [...sizes.map((size) => `message 1 ${size}`), 'end 1 0  answered'])
 })
 
-test('a client that streams more than any window, and the server answers early', () => {
+test('client streaming beyond the window size, with an early response', () => {
   const p = pair({
     onMessage(id, message) {
       if (message.length === 200_000) p.server.finish(id, { code: 3, message: 'enough' })
@@ -144,7 +144,7 @@ test('back-pressure, client to server: a service that pauses a call', () => {
   assert.equal(p.served.filter((event) => event === 'message 1 10000').length, sent + 1)
 })
 
-test('the client cancels: the server hears it once, and what it still says is ignored', () => {
+test('a client cancellation reaches the server once, and later sends are ignored', () => {
   const p = pair()
   const id = p.client.open(PATH, NO_METADATA, undefined) as number
   p.client.sendMessage(id, utf8('x'))
@@ -158,7 +158,7 @@ test('the client cancels: the server hears it once, and what it still says is ig
   assert.deepEqual(p.heard, [])
 })
 
-test('the connection ends: every open call hears so, once', () => {
+test('closing the connection notifies every open call once', () => {
   const p = pair()
   for (let i = 0; i < 3; i++) p.client.open(PATH, NO_METADATA, undefined)
   p.exchange()
@@ -171,7 +171,7 @@ test('the connection ends: every open call hears so, once', () => {
   )
 })
 
-test('messages beyond the limit are refused by either side', () => {
+test('both sides reject oversized messages', () => {
   const p = pair(
     { onHalfClose: (id) => p.server.respond(id, [new Uint8Array(2000)]) },
     {
@@ -188,7 +188,7 @@ test('messages beyond the limit are refused by either side', () => {
   assert.equal(p.heard.at(-1), 'end 3 8 grpc: received message larger than max (2000 vs. 1500) unknown')
 })
 
-test('messages that never end are bounded over all calls of a connection', () => {
+test('incomplete messages are bounded across all calls of a connection', () => {
   const server = createGrpcServer(
     { ...LIMITS, maxPartialBytes: 320_000 },
     {
@@ -222,7 +222,7 @@ test('messages that never end are bounded over all calls of a connection', () =>
   assert.deepEqual(cancelled, [7])
 })
 
-test('answers that a client leaves lying are bounded: further ones fail', () => {
+test('unread responses are bounded, and further ones fail', () => {
   const p = pair(
     { onHalfClose: (id) => p.server.respond(id, [new Uint8Array(60_000)]) },
     {
@@ -243,7 +243,7 @@ test('answers that a client leaves lying are bounded: further ones fail', () => 
   assert.equal(p.heard.filter((event) => event.endsWith(' 0  answered')).length, 3)
 })
 
-test('a stream that ends because its client leaves too much lying is over for who serves it, too', () => {
+test('a stream closed for too much unread output also cancels its handler', () => {
   const p = pair(
     { onMessage: (id) => void p.server.sendMessage(id, new Uint8Array(60_000)) },
     { server: { maxOutputBytes: 200_000 } },
@@ -259,7 +259,7 @@ test('a stream that ends because its client leaves too much lying is over for wh
   assert.deepEqual(cancelled(), ['cancel 7', 'cancel 9', 'cancel 1', 'cancel 3', 'cancel 5'])
 })
 
-// What reaches a server that is not as our client says it
+// Requests that our client would not send.
 
 const GRPC: readonly Header[] = [
   [':method', 'POST'],
@@ -358,7 +358,7 @@ for (const [name, frames, first] of REFUSALS) {
   })
 }
 
-test('an answer before the request is whole ends with RST_STREAM(NO_ERROR)', () => {
+test('a response before the end of the request is followed by RST_STREAM(NO_ERROR)', () => {
   const { output } = ask([head(1, plus(['grpc-encoding', 'gzip']))])
   assert.equal(output.at(-1), 'rstStream 1 none')
   const later = ask([
@@ -369,7 +369,7 @@ test('an answer before the request is whole ends with RST_STREAM(NO_ERROR)', () 
   assert.equal(later.output.at(-1), 'data 3 5 end')
 })
 
-test('also where the answer must wait for a window', () => {
+test('an early response that waits for flow control also ends with RST_STREAM', () => {
   const server = createGrpcServer(LIMITS, {
     onCall: ({ id }) => server.respond(id, [new Uint8Array(100)]),
     onMessage() {},
@@ -387,7 +387,7 @@ test('also where the answer must wait for a window', () => {
   assert.equal(server.openCalls, 0)
 })
 
-test('of what waits, answers that are complete are counted apart, until they are read, reset or replaced', () => {
+test('queued bytes of complete responses are counted separately until read, reset or replaced', () => {
   const open = new Set([3])
   const server = createGrpcServer(LIMITS, {
     onCall({ id }) {
@@ -416,7 +416,7 @@ test('of what waits, answers that are complete are counted apart, until they are
   assert.deepEqual(counts(), [0, 0])
 })
 
-test('plain HTTP is answered when its request is whole, or has become too large to wait for', () => {
+test('plain HTTP is answered when the request ends or its body grows too large', () => {
   const post = but('content-type', 'text/plain')
   const [begin, some, last] = [head(1, post), data(1, [1, 2, 3]), data(1, [4], true)]
   assert.deepEqual(ask([begin, some]), { output: [], events: [] })
@@ -426,7 +426,7 @@ test('plain HTTP is answered when its request is whole, or has become too large 
   assert.deepEqual(ask(large).output.slice(-2), ['data 1 5 end', 'rstStream 1 none'])
 })
 
-test('metadata: duplicates are joined, what the transport uses is left out; timeouts in every unit', () => {
+test('metadata joins duplicates and omits transport headers, and timeouts parse in every unit', () => {
   const { events } = ask([
     head(1, plus(['a', '1'], ['user-agent', 'x'], ['a', '2'], ['b-bin', 'AAE'], ['grpc-accept-encoding', 'gzip'])),
     ...['1H', '2M', '3S', '4m', '5u', '6n', '0S'].map((value, i) => head(2 * i + 3, plus(['grpc-timeout', value]))),
@@ -453,7 +453,7 @@ test('trailers of a request end it', () => {
   assert.deepEqual(events, ['call undefined []', 'message 1', 'half'])
 })
 
-// What reaches a client that is not as our server says it
+// Responses that our server would not send.
 
 function hear(frames: readonly Uint8Array[]): string[] {
   const heard: string[] = []
@@ -557,7 +557,7 @@ test('pings of either side are answered', () => {
   assert.deepEqual(pongs.sort(), ['client', 'server'])
 })
 
-test('a drain: the client opens no more, what is open is answered, then the server is done', () => {
+test('a drain stops new calls, answers open ones, and then completes', () => {
   const p = pair()
   const id = p.client.open(PATH, NO_METADATA, undefined) as number
   p.exchange()

@@ -202,7 +202,7 @@ test('RFC 7541 4.4: a name may come from the entry that its own insertion evicts
   assert.deepEqual(decode(decoder, 'be'), ['a: c'])
 })
 
-test('a list that is too large is not kept, and leaves the table in step', () => {
+test('an oversized header list is dropped, and the table stays in sync', () => {
   const decoder = new HpackDecoder(4096, 100)
   const block = bytes(`40016132${'62'.repeat(50)} be be`)
   const decoded = decoder.decode(block, 0, block.length)
@@ -211,7 +211,7 @@ test('a list that is too large is not kept, and leaves the table in step', () =>
   assert.deepEqual(decode(decoder, 'be'), [`a: ${'b'.repeat(50)}`])
 })
 
-test('a bomb of references costs no memory: 16 KiB of them to one large entry', () => {
+test('an HPACK bomb of 16 KiB of references to one large entry costs no memory', () => {
   const decoder = new HpackDecoder(4096, 65_536)
   const bomb = new Uint8Array(16_000).fill(0xbe)
   const entry = bytes(`40 0161 7f8116${'62'.repeat(2816 + 0x80)}`)
@@ -261,7 +261,7 @@ function plainHuffman(input: Uint8Array): string | undefined {
   return seen.length <= 7 && !seen.includes('0') ? text : undefined
 }
 
-test('Huffman: four bits a step give what bit by bit gives, for any bytes', () => {
+test('the 4-bit Huffman decoder matches a bit-by-bit one on any input', () => {
   const input = fc.uint8Array({ maxLength: 40 })
   fc.assert(
     fc.property(
@@ -287,7 +287,7 @@ const value = fc.oneof(
 )
 const list: fc.Arbitrary<Header[]> = fc.array(fc.tuple(name, value), { maxLength: 20 })
 
-test('what the encoder writes the decoder reads, whatever the table holds', () => {
+test('encoded headers decode correctly, whatever the table holds', () => {
   fc.assert(
     fc.property(fc.array(list, { maxLength: 5 }), (lists) => {
       const decoder = new HpackDecoder(4096, LARGE)

@@ -1,4 +1,4 @@
-/** Tests that a text is asked for by HTTP/2 as a server of Node.js expects it. */
+/** The HTTP/2 GET client against a Node.js server. */
 import assert from 'node:assert/strict'
 import { createServer, type ServerHttp2Stream } from 'node:http2'
 import { type AddressInfo, connect } from 'node:net'
@@ -39,12 +39,12 @@ function ask(path: string, maxBytes = 1_000_000): Promise<string> {
   })
 }
 
-test('a short and a long text come whole', async () => {
+test('short and long responses arrive intact', async () => {
   assert.equal(await ask('/metrics'), 'GET host:1/metrics')
   assert.equal(await ask('/long'), LONG)
 })
 
-test('another status, a longer answer and a lost connection are told', async () => {
+test('a non-200 status, an oversized response and a lost connection are reported', async () => {
   assert.equal(await ask('/none'), 'host:1/none: the server answered with HTTP status 404')
   assert.equal(await ask('/long', 100_000), 'host:1/long: the answer has more than 100000 bytes')
   assert.match(await ask('/cut'), /^host:1\/cut: /)

@@ -24,7 +24,7 @@ function hear(bytes: Uint8Array, cut = bytes.length): Heard {
 const said = (request: string): Heard => hear(utf8(request))
 const statusOf = (request: string): string | undefined => /^HTTP\/1\.1 (\d{3})/.exec(said(request).output)?.[1]
 
-test('GET, with keep-alive and pipelining, cut anywhere', () => {
+test('GET with keep-alive and pipelining, split at any offset', () => {
   const bytes = utf8(
     'GET /a?q=1 HTTP/1.1\r\nHost: x\r\n\r\n\r\nHEAD /b HTTP/1.1\r\nhost:x\r\n\r\nGET /c HTTP/1.1\r\nHOST: \t x \r\n\r\n',
   )
@@ -40,7 +40,7 @@ test('GET, with keep-alive and pipelining, cut anywhere', () => {
   for (let cut = 1; cut < 40; cut++) assert.deepEqual(hear(bytes, cut), whole, `pieces of ${cut}`)
 })
 
-test('when the connection ends: close, and HTTP/1.0 without keep-alive', () => {
+test('the connection closes after Connection: close, and for HTTP/1.0 without keep-alive', () => {
   const host = 'host: x\r\n'
   for (const [request, ends] of [
     [`GET / HTTP/1.1\r\n${host}\r\n`, false],
@@ -56,7 +56,7 @@ test('when the connection ends: close, and HTTP/1.0 without keep-alive', () => {
   }
 })
 
-test('nothing is heard after the end', () => {
+test('no request is handled after Connection: close', () => {
   const { asked } = said('GET /a HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\nGET /b HTTP/1.1\r\nhost: x\r\n\r\n')
   assert.deepEqual(asked, ['GET /a'])
 })
@@ -136,7 +136,7 @@ test('a client that sends and never reads is bounded', () => {
   assert.ok((server.takeOutput()?.length ?? 0) < 5 << 20)
 })
 
-test('any bytes: nothing throws, at most 16 KiB are waited for, and cuts do not matter', () => {
+test('arbitrary input never throws, buffers at most 16 KiB, and parses the same however it is split', () => {
   const piece = fc.oneof(
     fc.constantFrom(
       'GET / HTTP/1.1\r\n',
@@ -187,7 +187,7 @@ function takingServer(): {
   return { server, bodies, answer }
 }
 
-test('bodies of known length and in chunks, cut anywhere; the next request waits for the answer', () => {
+test('fixed-length and chunked bodies parse at any split, and the next request waits for the response', () => {
   const head = 'POST /x HTTP/1.1\r\nhost: x\r\n'
   const bytes = utf8(
     `${head}content-length: 5\r\n\r\nhello${head}transfer-encoding: Chunked\r\n\r\n3;a=b\r\nhel\r\n0002\r\nlo\r\n0\r\na: b\r\n\r\nGET /y HTTP/1.1\r\nhost: x\r\n\r\n`,
@@ -207,7 +207,7 @@ test('bodies of known length and in chunks, cut anywhere; the next request waits
   }
 })
 
-test('a body whose length is not certain, or whose chunks are malformed, ends the connection', () => {
+test('ambiguous framing or malformed chunks close the connection', () => {
   const chunked = 'transfer-encoding: chunked\r\n\r\n'
   for (const rest of [
     'content-length: 5\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n',
@@ -225,12 +225,12 @@ test('a body whose length is not certain, or whose chunks are malformed, ends th
     server.receive(utf8(`POST / HTTP/1.1\r\nhost: x\r\n${rest}`))
     const output = text(server.takeOutput() ?? new Uint8Array(0))
     assert.match(output, /^HTTP\/1\.1 400 [^]*connection: close/, rest)
-    // Whoever takes requests hears only of those whose end can be found.
+    // The handler only sees requests with valid framing.
     assert.deepEqual([server.finished, bodies], [true, rest.startsWith(chunked) ? ['cancelled'] : []], rest)
   }
 })
 
-test('a client that asks whether its body is wanted is told so, and one that is answered early is left', () => {
+test('Expect: 100-continue is honoured, and an early response closes the connection', () => {
   const { server, answer } = takingServer()
   server.receive(utf8('POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\nexpect: 100-continue\r\n\r\n'))
   assert.equal(text(server.takeOutput() ?? new Uint8Array(0)), 'HTTP/1.1 100 Continue\r\n\r\n')
@@ -240,7 +240,7 @@ test('a client that asks whether its body is wanted is told so, and one that is 
   assert.equal(server.finished, true)
 })
 
-test('thousands of blanks in a field take no longer than other text, and are cut at both ends', () => {
+test('thousands of spaces in a header parse in linear time and are trimmed', () => {
   const blanks = ' \t'.repeat(3_500)
   assert.equal(statusOf(`GET / HTTP/1.1\r\nhost: a\r\na:${blanks}${blanks}\x01\r\n\r\n`), '400')
   assert.equal(statusOf(`GET / HTTP/1.1\r\nhost:${blanks}a\r\nconnection: x${blanks}x\r\n\r\n`), '200')

@@ -8,7 +8,7 @@ import { client, server } from './http2-sides.testkit.ts'
 import { data, frame, GET, head, headers, hello, ping, POST, request } from './http2.testkit.ts'
 import { rst, settings, settingsAck, windowUpdate } from './http2.testkit.ts'
 
-/** Returns the server's answers to these frames, after the greeting. */
+/** Returns the server's responses to these frames, sent after the connection preface. */
 function answers(...frames: readonly Uint8Array[]): string[] {
   const { connection, output } = server()
   connection.receive(hello(), 0)
@@ -25,7 +25,7 @@ const plus = (...more: readonly Header[]): Header[] => [...GET, ...more]
 const long = (count: number): Uint8Array => new Uint8Array(count)
 const block = encodeHeaders(GET)
 
-/** Cases in the style of h2spec: the frames that are sent after the greeting, and the last frame that comes back. */
+/** h2spec-style cases: the frames sent after the connection preface, and the last frame received. */
 const CASES: readonly (readonly [name: string, sent: readonly Uint8Array[], last: string])[] = [
   // 4: frames
   ['4.1 a frame of an unknown type is ignored', [frame(0x16, 0, 0, [1]), ping()], 'ping ack'],

@@ -8,7 +8,7 @@ import { data, frame, GET, head, headers, hello, ping, request, rst, settings, w
 
 const block = encodeHeaders(GET)
 
-/** The frames that an attacker repeats for ever, by round. `before` is sent once, after the greeting. */
+/** The frames that a flood repeats, by round. `before` is sent once, after the connection preface. */
 type Flood = { readonly before?: readonly Uint8Array[]; readonly round: (i: number) => Uint8Array }
 const FLOODS: Readonly<Record<string, Flood>> = {
   'rapid reset (CVE-2023-44487)': { round: (i) => concatBytes([request(2 * i + 1), rst(2 * i + 1, ERROR.cancel)]) },
@@ -78,7 +78,7 @@ for (const [name, { before = [], round }] of Object.entries(FLOODS)) {
   })
 }
 
-test('the same frames, as calls that are answered bring them along, go on for ever', () => {
+test('the same frames are allowed indefinitely alongside completed calls', () => {
   const { connection, output, events } = server('x'.repeat(100))
   connection.receive(hello(), 0)
   for (let i = 0; i < 20_000; i++) {
@@ -94,7 +94,7 @@ test('the same frames, as calls that are answered bring them along, go on for ev
   assert.equal(connection.failed, undefined)
 })
 
-test('who reads much and fast gives back as many windows as that takes, on one stream for ever', () => {
+test('a fast reader may send any number of window updates on one stream', () => {
   const { connection } = server()
   connection.receive(concatBytes([hello(), head(1)]), 0)
   const stream = connection.streams.get(1)
@@ -111,7 +111,7 @@ test('who reads much and fast gives back as many windows as that takes, on one s
   }
 })
 
-test('over time every frame is allowed: pings and resets at a modest rate', () => {
+test('pings and resets at a modest rate are allowed indefinitely', () => {
   const { connection, output } = server()
   connection.receive(hello(), 0)
   for (let i = 0; i < 20_000; i++) {
@@ -122,7 +122,7 @@ test('over time every frame is allowed: pings and resets at a modest rate', () =
   assert.equal(connection.failed, undefined)
 })
 
-test('cancelling all that is open at once is no attack', () => {
+test('cancelling all open streams at once is not treated as a flood', () => {
   const { connection, output } = server('', { ...LIMITS, maxConcurrentStreams: 5000 })
   connection.receive(hello(), 0)
   for (let i = 0; i < 5000; i++) connection.receive(head(2 * i + 1), 0)
@@ -131,7 +131,7 @@ test('cancelling all that is open at once is no attack', () => {
   assert.equal(connection.failed, undefined)
 })
 
-test('a peer that reads nothing of what it asks for is ended before the output grows beyond its bound', () => {
+test('a peer that never reads is disconnected before the output exceeds its limit', () => {
   const { connection } = server('', { ...LIMITS, maxOutputBytes: 10_000 })
   connection.receive(hello(), 0)
   for (let i = 0; i < 9000 && connection.failed === undefined; i++) connection.receive(ping(), 0)
@@ -139,7 +139,7 @@ test('a peer that reads nothing of what it asks for is ended before the output g
   assert.ok((connection.takeOutput()?.length ?? 0) < 10_200)
 })
 
-test('a header bomb: references to one large entry are not written out, the stream alone is refused', () => {
+test('an HPACK bomb is not expanded, and only its stream is rejected', () => {
   const { connection, output, events } = server()
   connection.receive(hello(), 0)
   output()
@@ -154,7 +154,7 @@ test('a header bomb: references to one large entry are not written out, the stre
   assert.equal(connection.streams.size, 0)
 })
 
-test('client: a server that floods is left as well', () => {
+test('the client also disconnects from a flooding server', () => {
   for (const round of [
     ping(),
     settings(),

@@ -1,6 +1,6 @@
 /**
- * Random bytes, cut anywhere: nothing throws, memory stays within its bounds, and neither events nor output depend on
- * the cuts. SKEIN_SEEDS is the number of runs for each property (default 300).
+ * Fuzzing with arbitrarily split input: nothing throws, memory is bounded, and events and output do not depend on the
+ * splits. SKEIN_SEEDS is the number of runs per property (default 300).
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -100,7 +100,7 @@ const anyFrame: fc.Arbitrary<Uint8Array> = fc.oneof(
 
 const mutation = fc.tuple(fc.nat(), fc.nat({ max: 255 }))
 
-/** Frames after a greeting, some of them with changed bytes, or random bytes. */
+/** A connection preface followed by frames, some of them mutated, or by random bytes. */
 function streamAfter(greeting: Uint8Array): fc.Arbitrary<Uint8Array> {
   const frames = fc.array(anyFrame, { minLength: 1, maxLength: 25 }).map((all) => concatBytes([greeting, ...all]))
   const mutated = fc.tuple(frames, fc.array(mutation, { minLength: 1, maxLength: 3 })).map(([bytes, changes]) => {
@@ -118,7 +118,7 @@ const cuts = fc.oneof(
   fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 10 }),
 )
 
-/** Cuts the bytes into pieces of these sizes, again and again. Without sizes it returns them whole. */
+/** Splits the bytes into pieces, cycling through `sizes`. Without sizes, yields them whole. */
 function* pieces(bytes: Uint8Array, sizes: readonly number[]): Generator<Uint8Array> {
   if (sizes.length === 0) {
     yield bytes
@@ -203,7 +203,7 @@ function runClient(bytes: Uint8Array, sizes: readonly number[]): Outcome {
   return { events, output, failed }
 }
 
-test('server: any frames and bytes, cut anywhere', () => {
+test('server: arbitrary frames and bytes, split anywhere', () => {
   fc.assert(
     fc.property(streamAfter(hello()), cuts, (bytes, sizes) => {
       assert.deepEqual(runServer(bytes, sizes), runServer(bytes, []))
@@ -212,7 +212,7 @@ test('server: any frames and bytes, cut anywhere', () => {
   )
 })
 
-test('server: any bytes instead of a greeting', () => {
+test('server: arbitrary bytes instead of the connection preface', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), cuts, (bytes, sizes) => {
       assert.deepEqual(runServer(bytes, sizes), runServer(bytes, []))
@@ -221,7 +221,7 @@ test('server: any bytes instead of a greeting', () => {
   )
 })
 
-test('client: any frames and bytes, cut anywhere', () => {
+test('client: arbitrary frames and bytes, split anywhere', () => {
   fc.assert(
     fc.property(streamAfter(concatBytes([settings(), settingsAck()])), cuts, (bytes, sizes) => {
       assert.deepEqual(runClient(bytes, sizes), runClient(bytes, []))
@@ -230,7 +230,7 @@ test('client: any frames and bytes, cut anywhere', () => {
   )
 })
 
-test('server: whole calls cut at every place say the same', () => {
+test('server: valid calls behave the same at every split offset', () => {
   const bytes = concatBytes([
     hello(),
     head(1, GRPC),

@@ -45,7 +45,7 @@ const settings: fc.Arbitrary<Settings> = fc.record({
   headerTableSize: fc.constantFrom(4096, 0, 100),
 })
 
-test('whoever is client and whoever is server, the same is seen', async () => {
+test('our HTTP/2 and node:http2 behave the same in every client and server pairing', async () => {
   const rounds = fc.array(script, { minLength: 1, maxLength: 12 })
   await fc.assert(
     fc.asyncProperty(rounds, settings, settings, async (bare, serverSettings, clientSettings) => {

@@ -42,7 +42,7 @@ export type Seen = {
 
 export const resetBy = (code: number): Seen => ({ status: '', fields: [], body: '', trailers: [], reset: code })
 
-/** How much of an answer arrives before its reset is not defined, so only the reset is compared. */
+/** How much of a response arrives before a reset is unspecified, so only the reset is compared. */
 const seenOf = (seen: Seen): Seen => (seen.reset === 0 ? seen : resetBy(seen.reset))
 
 /** The settings of both sides. A server of node:http2 limits its clients less than it could. */
@@ -97,7 +97,7 @@ function report(
 const scriptOf = (scripts: readonly Script[], path: string): Script =>
   scripts[Number(path.slice(1).split('?')[0])] as Script
 
-/** `close` waits until every connection has ended, so that none is cut in the middle. */
+/** `close` waits for all connections to finish. */
 export type Served = { readonly port: number; close(): Promise<void> }
 
 async function listening(server: net.Server, end: () => void): Promise<Served> {

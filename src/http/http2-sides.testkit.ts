@@ -1,4 +1,4 @@
-/** A server that answers and a client that notes its events, for tests of HTTP/2. */
+/** An HTTP/2 test server that responds, and a test client that records its events. */
 import { encodeHeaders } from './hpack-encode.ts'
 import { ERROR } from './http2-constants.ts'
 import type { Http2Limits } from './http2-control.ts'

@@ -1,4 +1,4 @@
-/** Members with connections in the simulated world, for tests. */
+/** Test helpers: members with peer connections in the simulator. */
 import { type ClusterId, clusterId, type Failure, type MemberId, memberId, text, utf8 } from '../base/index.ts'
 import { createSimulation, type SimProcess, type Simulation, type SimulationOptions } from '../lab/index.ts'
 import type { TlsOptions, World } from '../world/index.ts'
@@ -34,11 +34,11 @@ export interface Member {
   /** Called at the beginning and the end of each session. */
   onSession: ((what: 'up' | 'down', peer: MemberId, lane: Lane) => void) | undefined
   options: Overrides
-  /** The addresses at which it dials others, if they are not the real ones. */
+  /** Overrides of the addresses that this member dials. */
   readonly routes: Map<string, string>
   /** May change the world that its connections use. */
   wrap: (world: World) => World
-  /** Tells its links about these members. At the start it knows all others. */
+  /** Sets the member's peer list. Initially it has all other members. */
   setPeers(peers: readonly Member[]): void
   start(): void
   restart(): void

@@ -109,7 +109,7 @@ export class Rig {
     return content
   }
 
-  /** Replaces a file's content durably, while the log knows nothing of it. */
+  /** Durably replaces a file's content behind the WAL's back. */
   put(name: string, content: Uint8Array): void {
     const { disk } = this.machine.world
     this.must<void>((done) => disk.makeDirectory(DIRECTORY, done))

@@ -1,4 +1,4 @@
-/** Services for tests of the port, which echo, wait, stream and answer probes in any world. */
+/** Test services for the listener, which echo, hang, stream and answer probes in any World. */
 import { utf8 } from '../base/index.ts'
 import type { GrpcLimits } from '../http/index.ts'
 import { GRPC_STATUS } from '../http/index.ts'
@@ -28,7 +28,7 @@ export const HEALTH = '{"health":"true"}'
 
 export type Kit = {
   readonly services: Services
-  /** The calls of `/test.Test/Wait`, which nobody answers. */
+  /** The calls of `/test.Test/Wait`, which are never answered. */
   readonly waiting: Call[]
   /** The events of streams: `message LENGTH`, `half`, `cancel`, `writable`. */
   readonly streamEvents: string[]

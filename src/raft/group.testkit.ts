@@ -1,4 +1,4 @@
-/** A small group whose messages and disks move only when a test says so: for the paper's claims and for transcripts. */
+/** A small Raft group whose messages and disks advance only on command, for the paper's claims and for transcripts. */
 import type { MemberId, Result, Term } from '../base/index.ts'
 import { logIndex, memberId, term as makeTerm } from '../base/index.ts'
 import type { Proposed } from './raft.ts'
@@ -21,7 +21,7 @@ import type { Config, Entry, RaftInput, RaftMessage, RaftOptions, Ready } from '
 
 export type Group = {
   readonly servers: ReadonlyMap<number, Server>
-  /** Undelivered, oldest first. */
+  /** Undelivered messages, oldest first. */
   flights: Packet[]
   /** Every Ready since the start, per server. */
   readonly readies: { readonly name: number; readonly ready: Ready }[]
@@ -33,12 +33,12 @@ export type Group = {
   sync(name: number): void
   /** Delivers one message, which must be in flight. */
   deliver(from: number, to: number, type: RaftMessage['type']): void
-  /** Loses what is in flight between the two, both ways, or all of one. */
+  /** Drops the in-flight messages between two servers in both directions, or all of one server's. */
   lose(name: number, other?: number): void
-  /** Until nothing moves: messages arrive, disks write, states are applied; except for the names left out. */
+  /** Delivers, persists and applies until quiescent, skipping the servers in `without`. */
   settle(...without: number[]): void
   pass(ms: number, ...only: number[]): void
-  /** `name` campaigns and wins with everybody else's help. */
+  /** Makes `name` campaign and win, without the servers in `without`. */
   elect(name: number, ...without: number[]): void
   crash(name: number): void
   restart(name: number): void
@@ -174,7 +174,7 @@ export function diskWith(terms: readonly number[], config: Config, term?: number
   return disk
 }
 
-/** The terms along the log as the core of `server` holds it. */
+/** The term of each entry in `server`'s in-memory log. */
 export function termsOf(server: Server): Term[] {
   return server.mirror.map(({ term }) => term)
 }

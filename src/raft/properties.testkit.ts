@@ -1,6 +1,6 @@
 /**
- * The properties of the Raft paper's figure 3, linearizable reads, and the durability of what is committed, watched
- * over every Ready of every server. A breach throws, and says which property it was.
+ * Checks every Ready of every server against the Raft paper's figure 3, read linearizability and commit durability. A
+ * violation throws with the property's name.
  */
 import type { MemberId } from '../base/index.ts'
 import type { Server } from './server.testkit.ts'
@@ -10,9 +10,9 @@ import type { Config, Entry, Ready } from './types.ts'
 export type Checker = {
   onReady(server: Server, ready: Ready): void
   onApply(server: Server, entry: Entry, digest: number): void
-  /** A read was asked: its answer must not be older than anything that was committed by now. */
+  /** Records a read request. Its read index must cover everything committed so far. */
   onAsk(server: Server, context: number): void
-  /** A read was answered at once, because the clock says that this server still leads. */
+  /** Checks a lease read, which is answered without a round trip. */
   onReadByClock(server: Server, index: number): void
   onCrash(server: Server): void
   readonly committed: number
@@ -45,7 +45,7 @@ function quorumHolds(config: Config, servers: ReadonlyMap<MemberId, Server>, ind
   return holds(config.voters, servers, index, term) && holds(config.votersOutgoing, servers, index, term)
 }
 
-/** Configurations that may have been in force when a commit was decided: not every commit makes a Ready at once. */
+/** The configurations under which a commit may have been decided, since its Ready can come later. */
 function configsOf(server: Server, newest: Config): Config[] {
   const inLog = server.mirror.filter(({ type }) => type === 'config').map((entry) => configIn(entry))
   return [newest, server.mirrorBase.config, ...inLog]

@@ -1,7 +1,7 @@
 /**
- * Random schedules: a group of cores whose messages are lost, doubled and reordered, whose disks are slow, that crash
- * and lose what was not durable, change their membership, compact and send snapshots. Everything is drawn from one
- * seed; the properties are watched throughout. At the end all faults stop, and the group has to come together again.
+ * Seeded random schedules for a Raft group: lost, duplicated and reordered messages, slow disks, crashes, membership
+ * changes, compaction and snapshots. Safety is checked throughout. Finally all faults heal, and the group must
+ * converge.
  */
 import type { MemberId } from '../base/index.ts'
 import { logIndex, memberId } from '../base/index.ts'
@@ -26,7 +26,7 @@ import {
 } from './server.testkit.ts'
 import type { RaftOptions } from './types.ts'
 
-/** What happened: for the suite to see that schedules reach what they are meant to test. */
+/** Event counts, so that the suite can verify that schedules reach what they should test. */
 export type Outcome = {
   readonly committed: number
   readonly leaders: number
@@ -49,7 +49,7 @@ export function createDraws(seed: number): () => number {
   }
 }
 
-/** How often each thing happens, in proportion. */
+/** Relative frequencies of events. */
 const WEIGHTS = {
   deliver: 46,
   persist: 20,
@@ -77,7 +77,7 @@ const CHURN: Readonly<Record<keyof typeof WEIGHTS, number>> = {
   split: 2,
   campaign: 5,
 }
-/** Without these nothing moves. */
+/** The events needed for progress, whose weights are not randomized. */
 const CALM: ReadonlySet<string> = new Set(['deliver', 'persist', 'apply', 'drain'])
 
 const SPARES = 2
@@ -93,10 +93,10 @@ export function runSchedule(seed: number, steps: number): Outcome {
 
   const voters = [1, 2, 3, 3, 3, 4, 5, 5][below(8)] as number
   const all = voters + SPARES
-  /** Leaders that fall as soon as they have done half of something (figure 8). */
+  /** Churn mode: leaders are deposed midway through replication (Raft figure 8). */
   const churn = chance(0.3)
   const checkQuorum = !churn && chance(0.7)
-  // Short ones, in proportion to the messages' delays, make turbulent groups.
+  // Timeouts that are short relative to message delays cause frequent elections.
   const electionTimeoutMs = [60, 100, 200][below(3)] as number
   const shape: Omit<RaftOptions, 'id' | 'random'> = {
     ...DEFAULTS,
@@ -112,11 +112,11 @@ export function runSchedule(seed: number, steps: number): Outcome {
     maxUncommittedBytes: [100, 10_000][below(2)] as number,
     spares: seed % 2 === 0 ? undefined : { delayMs: electionTimeoutMs / 4, distanceTo: () => 1 },
   }
-  /** Some of the readers trust the clocks. */
+  /** The fraction of reads that are lease reads. */
   const byClock = chance(0.4) ? 0.5 : 0
   const lossy = chance(0.6) ? fraction() * 0.3 : 0
   const doubled = chance(0.5) ? fraction() * 0.2 : 0
-  /** A message is overtaken by at most so many. */
+  /** The reordering window, in messages. */
   const reach = [1, 4, 30, 300][below(4)] as number
   const batching = chance(0.5) ? 0.6 : 1
 
@@ -251,7 +251,7 @@ export function runSchedule(seed: number, steps: number): Outcome {
   const fall = (server: Server): void => {
     if (!server.up) return
     crashes++
-    // What was on its way to the disk may have come there, without anybody having been told.
+    // In-flight writes may have reached the disk without being reported.
     for (let count = below(3); count > 0; count--) write(server)
     crash(server)
     checker.onCrash(server)
@@ -279,7 +279,7 @@ export function runSchedule(seed: number, steps: number): Outcome {
       }
     }
   }
-  /** One that believes to lead, perhaps no longer rightly, if there is any. */
+  /** Picks a server that believes it leads, possibly a stale leader, or else `server`. */
   const believer = (server: Server): Server => {
     const leading = list.filter(({ up, raft }) => up && raft.status().role === 'leader')
     return leading[below(leading.length)] ?? server
@@ -320,7 +320,7 @@ export function runSchedule(seed: number, steps: number): Outcome {
     drain,
   }
   const names = Object.keys(WEIGHTS) as (keyof typeof WEIGHTS)[]
-  // Each schedule has its own mixture: what is rare in most is common in some.
+  // Swarm testing: each schedule has its own event weights, so rare events are common in some.
   const mixture = names.map(
     (name) => (churn ? CHURN[name] : WEIGHTS[name]) * (CALM.has(name) ? 1 : 8 ** (fraction() * 2 - 1)),
   )
@@ -353,7 +353,7 @@ export function runSchedule(seed: number, steps: number): Outcome {
     transfers,
   }
 
-  /** Without faults, all members agree within a bounded time, and go on. */
+  /** Liveness: without faults, all members converge in bounded time and make progress. */
   function comeTogether(): void {
     blocked.clear()
     for (const server of list) rise(server)
@@ -369,7 +369,7 @@ export function runSchedule(seed: number, steps: number): Outcome {
     let rounds = 0
     const more = (): boolean => {
       const leader = leaderOf()
-      // Refused while leadership is being handed over.
+      // Propose repeatedly, because a leader transfer rejects proposals.
       if (leader !== undefined && rounds++ % 50 === 0) propose(leader)
       return checker.committed > before && goal()
     }
@@ -377,7 +377,7 @@ export function runSchedule(seed: number, steps: number): Outcome {
     const reads = checker.reads
     const answered = (): boolean => {
       const leader = leaderOf()
-      // A read may be refused, or its leader deposed: then it is asked again.
+      // Retry the read: it may be rejected, or its leader deposed.
       if (leader !== undefined && rounds++ % 50 === 0) {
         read(servers.get(membersOf(leader.raft.status().config)[0] as MemberId) as Server)
       }

@@ -30,7 +30,7 @@ export function createScript(): Script {
   let told = 0
   let reading = 0
 
-  /** What the Readies since the last call say, in order. */
+  /** Describes the Readies produced since the last call. */
   const news = (): string[] => {
     const fresh = group.readies.slice(told)
     told = group.readies.length

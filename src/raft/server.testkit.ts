@@ -1,6 +1,6 @@
 /**
- * A core with a disk and a state machine around it, for tests: does what a replica does with Readies, but one duty at a
- * time, so that a test says when something becomes durable, is applied, or is lost in a crash.
+ * A Raft node with a test disk and state machine. It handles Readies like a replica, but one step at a time, so that a
+ * test controls what is persisted, applied or lost in a crash.
  */
 import type { LogIndex, MemberId, Result } from '../base/index.ts'
 import { logIndex, memberId, term as makeTerm } from '../base/index.ts'
@@ -9,17 +9,17 @@ import type { Proposed, Raft } from './raft.ts'
 import { createRaft } from './raft.ts'
 import type { Config, Entry, HardState, RaftInput, RaftMessage, RaftOptions, Ready, SnapshotMeta } from './types.ts'
 
-/** What the state machine has come to: `digest` depends on every entry applied and on their order. */
+/** The state machine's state. `digest` depends on every applied entry and their order. */
 export type State = SnapshotMeta & { readonly digest: number }
 
-/** What survives a crash. `checkpoint` is the state machine's. */
+/** The state that survives a crash. `checkpoint` is the state machine's. */
 export type Disk = { base: SnapshotMeta; entries: Entry[]; hardState: HardState; checkpoint: State }
 
-/** A snapshot carries the state that belongs to it. */
+/** A message, plus the state machine's state if it is a snapshot. */
 export type Packet = { readonly message: RaftMessage; readonly state: State | undefined }
 
 export type Hooks = {
-  /** Right after the Ready was taken, before any of its duties is done. */
+  /** Called when a Ready is taken, before it is processed. */
   onReady(server: Server, ready: Ready): void
   onApply(server: Server, entry: Entry, digest: number): void
   send(server: Server, packet: Packet): void
@@ -36,10 +36,10 @@ export type Server = {
   queue: { readonly ready: Ready; readonly staged: State | undefined }[]
   wanted: Ready['entriesWanted'][number][]
   state: State
-  /** Committed and durable here: may be applied. */
+  /** The highest index that is committed and locally durable, and may thus be applied. */
   allowed: LogIndex
   staged: State | undefined
-  /** The log as the core holds it, durable or not: from `mirrorBase` on. */
+  /** The node's log after `mirrorBase`, including entries that are not yet durable. */
   mirror: Entry[]
   mirrorBase: SnapshotMeta
 }
@@ -108,7 +108,7 @@ export function createServer(options: RaftOptions, disk: Disk, hooks: Hooks, now
   }
 }
 
-/** What was not durable is gone. */
+/** Crashes the server, losing everything that is not durable. */
 export function crash(server: Server): void {
   server.up = false
   server.queue = []
@@ -133,12 +133,12 @@ export function step(server: Server, input: RaftInput, now: number): Result<Prop
 export function receive(server: Server, packet: Packet, now: number): void {
   server.staged = packet.state
   step(server, { type: 'message', message: packet.message }, now)
-  // As a replica does: the core takes a snapshot in the turn in which it was offered, or not at all.
+  // As in a replica, a snapshot is installed in the turn that offers it, or not at all.
   if (packet.state !== undefined) drain(server)
   server.staged = undefined
 }
 
-/** Takes all Readies; sends what may be sent at once; queues the rest for the disk. */
+/** Takes all Readies, sends their immediate messages, and queues the rest for the disk. */
 export function drain(server: Server): void {
   for (let ready = server.raft.ready(); ready !== undefined; ready = server.raft.ready()) {
     mirrorReady(server, ready)
@@ -149,8 +149,7 @@ export function drain(server: Server): void {
     const staged = ready.snapshot === undefined ? undefined : server.staged
     const nothing = ready.snapshot === undefined && ready.entries.length === 0 && ready.hardState === undefined
     if (!nothing || ready.messagesAfterPersist.length > 0) server.queue.push({ ready, staged })
-    // As a replica does, which does not wait for the disk to write nothing: it must not count for what is still
-    // waiting.
+    // Like a replica, report an empty Ready at once. That must not mark earlier, pending writes as durable.
     else step(server, { type: 'persisted', ready: ready.number, term: makeTerm(0), index: logIndex(0) }, 0)
   }
 }
@@ -179,7 +178,7 @@ function sendFrom(server: Server, message: RaftMessage): void {
   server.hooks.send(server, { message: { ...message, meta: { index, term, config } }, state: server.state })
 }
 
-/** Writes the durable part of the oldest waiting Ready. False where none waits. */
+/** Writes the oldest queued Ready to disk and returns it, or undefined if none is queued. */
 export function write(server: Server): Ready | undefined {
   const next = server.queue.shift()
   if (next === undefined) return undefined
@@ -198,7 +197,7 @@ export function write(server: Server): Ready | undefined {
   return ready
 }
 
-/** Writes the oldest waiting Ready, sends what waited for it, reports. False where none waits. */
+/** Writes the oldest queued Ready, sends its deferred messages and steps `persisted`. False if none is queued. */
 export function persist(server: Server, now: number): boolean {
   const ready = write(server)
   if (ready === undefined) return false
@@ -263,7 +262,7 @@ export function mix(digest: number, entry: Entry): number {
   return hash >>> 0
 }
 
-/** The state machine's state becomes durable, and with it the end of what the log must keep; `keep` entries stay. */
+/** Checkpoints the state machine and compacts the log, keeping `keep` entries. */
 export function compact(server: Server, keep: number, now: number): void {
   const { disk, state } = server
   if (server.queue.some(({ ready }) => ready.snapshot !== undefined)) return

@@ -1,4 +1,4 @@
-/** The interface to slow hashes of passwords. They are computed beside everything else, and never hold up a turn. */
+/** The password hashing interface. Hashing is slow, and never blocks a turn. */
 export interface PasswordHashes {
   /** Each step of `cost` doubles the time. Each call draws a new salt, so two hashes of one password differ. */
   hash(password: string, cost: number, done: (hash: string) => void): void

@@ -1,7 +1,6 @@
 /**
- * Rare events that the lab's campaigns must reach with some seed, because their code would go untested otherwise. A
- * probe never influences a decision. The idea is from FoundationDB's `TEST` macros (Zhou et al., SIGMOD 2021, section
- * 4), which are called `CODE_PROBE` today.
+ * Coverage probes: rare events that the lab's campaigns must reach with some seed. They never affect behaviour.
+ * Source: FoundationDB's `CODE_PROBE`, formerly `TEST` (Zhou et al., SIGMOD 2021, section 4).
  */
 export const PROBES = [
   'log-tail-cut',

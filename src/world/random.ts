@@ -1,4 +1,4 @@
-/** The interface to random numbers. In the simulator they all follow from the seed. */
+/** The randomness interface. In the simulator, all values derive from the seed. */
 export interface Random {
   /** A number in [0, 1), for jitter. It is predictable, so never use it for secrets. */
   fraction(): number

@@ -1,4 +1,4 @@
-/** The interface to tracing: it records spans of calls for the application. It never influences a decision. */
+/** The distributed tracing interface. Tracing never affects behaviour. */
 import type { Address } from './network.ts'
 
 export interface Span {
@@ -8,10 +8,10 @@ export interface Span {
 
 export interface Tracing {
   /**
-   * Begins the span of a call to a server, below the caller's current span. `carry` receives the metadata by which the
-   * server continues the trace. Returns undefined if nobody records the span.
+   * Starts a client span as a child of the active span. `carry` receives the trace context metadata to send. Returns
+   * undefined if the span is not recorded.
    */
   client(path: string, server: Address, carry: (name: string, value: string) => void): Span | undefined
-  /** Begins the span of a call that a client has made. `carried` is the metadata of the call. */
+  /** Starts a server span. `carried` is the call's metadata, with the trace context. */
   server(path: string, carried: ReadonlyMap<string, string>): Span | undefined
 }

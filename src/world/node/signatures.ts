@@ -1,4 +1,4 @@
-/** Signs and verifies with Node.js. Source: RFC 7518, section 3. */
+/** JWT signature algorithms on `node:crypto`. Source: RFC 7518 section 3. */
 import type { KeyObject } from 'node:crypto'
 import { constants, createHmac, createPrivateKey, createPublicKey, sign, timingSafeEqual, verify } from 'node:crypto'
 import type { Result } from '../../base/index.ts'

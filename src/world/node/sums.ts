@@ -1,4 +1,4 @@
-/** Checksums and digests by Node.js' own code, for servers and for commands that need no whole world. */
+/** Native checksums and hashes, for servers and for CLI commands that need no full World. */
 import { createHash } from 'node:crypto'
 import zlib from 'node:zlib'
 import { crc32 } from '../../base/index.ts'

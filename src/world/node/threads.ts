@@ -10,8 +10,8 @@ import { isError } from '../../base/index.ts'
 export type ThreadHandlers = {
   readonly onMessage: (message: unknown) => void
   /**
-   * The thread has ended. `why` is the error that it threw, or names its exit code. This is the last call. `hasBegun`
-   * is false if the module could not be loaded or ended before it called `insideThread`.
+   * Called last, when the thread exits. `why` is the error it threw, or names its exit code. `hasBegun` is false if the
+   * module failed to load or exited before calling `insideThread`.
    */
   readonly onEnd: (why: Error, hasBegun: boolean) => void
 }
@@ -21,7 +21,7 @@ const BEGUN = 'skein.thread.begun'
 
 export interface Thread {
   send(message: unknown): void
-  /** Ends the thread, whatever it is waiting for. Resolves when it has exited. */
+  /** Terminates the thread, and resolves when it has exited. */
   end(): Promise<void>
 }
 

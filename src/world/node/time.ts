@@ -1,10 +1,8 @@
 /**
- * Clocks and timers of Node.js. Test runners replace the global functions by fake ones, to set the date or to skip
- * waits, and a connection that used those would hang for ever. So this file keeps the functions that existed when it
- * was loaded.
+ * Captures Node.js's real clocks and timers at load time, because a test runner's fake timers would hang connections.
  *
- * Some replacements are meant for this code too, such as a simulation's. They put their functions under the global name
- * `PLACE`. It is global because an application's bundle may contain a second copy of this file.
+ * A simulation can override them through the global named `PLACE`. It is global because an application's bundle may
+ * contain a second copy of this file.
  */
 import { performance } from 'node:perf_hooks'
 import timers from 'node:timers'

@@ -1,8 +1,8 @@
 /**
- * Records spans with OpenTelemetry if the application has it. Its API package is optional, and records nothing until
- * the application sets up the SDK. Names and attributes follow the semantic conventions for gRPC, which have changed:
- * people have dashboards that read the names of earlier versions, so a span has both, unless the application asks for
- * the new ones alone. Source: semantic conventions 1.45, `docs/rpc/`.
+ * OpenTelemetry tracing, if the application has installed the optional API package and set up an SDK. The semantic
+ * conventions for gRPC have changed, so spans carry both old and new attribute names unless the application opts in to
+ * the new ones only.
+ * Source: semantic conventions 1.45, `docs/rpc/`.
  */
 import { createRequire } from 'node:module'
 import { exceptionsOf } from '../../base/index.ts'
@@ -91,9 +91,8 @@ export function loadTracing(load?: (name: string) => unknown): Tracing | undefin
 }
 
 /**
- * Which attributes a span gets. `rpc.method` is the one name with two meanings: it was `Put` and is
- * `etcdserverpb.KV/Put` now. OpenTelemetry's variable chooses: with `rpc` spans have the new names alone, and with
- * `rpc/dup` all, with the new meaning.
+ * Which attribute names to emit. `rpc.method` changed meaning, from `Put` to `etcdserverpb.KV/Put`. In
+ * `OTEL_SEMCONV_STABILITY_OPT_IN`, `rpc` selects only the new names, and `rpc/dup` both, with the new meaning.
  */
 type Names = { readonly hasOld: boolean; readonly isWhole: boolean }
 
@@ -105,10 +104,7 @@ function namesOf(wanted: string): Names {
 
 const report = exceptionsOf(warn, "the application's OpenTelemetry")
 
-/**
- * The application may have processors and samplers of its own. If one of them throws, the call goes on without
- * its span.
- */
+/** If the application's span processor or sampler throws, the call continues without a span. */
 function attempt<T>(act: () => T): T | undefined {
   try {
     return act()

@@ -1,7 +1,7 @@
 /**
- * Every callback from Node.js's event loop enters the code of a server through `enter`. So an exception ends at `fail`,
- * and nothing is called after the world has stopped. `endOfTurn` uses one immediate for any number of callbacks,
- * because the check phase comes after all I/O callbacks that were already waiting.
+ * Runs server code in turns. Every event loop callback goes through `enter`, so exceptions reach `fail` and nothing
+ * runs after the World stops. `endOfTurn` uses one immediate for all its callbacks, since the check phase follows all
+ * pending I/O callbacks.
  */
 import { asViolation, type Histogram, type InvariantViolation } from '../../base/index.ts'
 import type { Rounds } from './rounds.ts'
@@ -9,9 +9,8 @@ import { createRounds } from './rounds.ts'
 import { time } from './time.ts'
 
 /**
- * Callbacks at the end of a turn may ask for another end of a turn. For this long, those follow at once, without a
- * round of the event loop, because a message takes three of them from replica to link to socket. After that the event
- * loop runs, so that sliced work does not block inputs.
+ * For this long, chained `endOfTurn` callbacks run without yielding to the event loop, because a message takes three
+ * hops from replica to link to socket. Then the loop runs, so that time-sliced work does not starve I/O.
  */
 const ROUNDS_MS = 1
 

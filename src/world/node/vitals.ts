@@ -1,7 +1,7 @@
 /**
- * Measures this process and its machine. Measuring begins with the first call, so that a short-lived client pays
- * nothing for it. A timer checks every LOOK_MS how late it fires, and whether the wall clock has been set. Values from
- * /proc and the file system are read in the background, so each call returns those of the previous reading.
+ * Collects process and machine metrics, starting at the first call so that short-lived clients pay nothing. A timer
+ * measures event loop delay and detects clock steps. Values from /proc and the file system are read in the background,
+ * so each call returns the previous sample.
  */
 import fs from 'node:fs'
 import { resolve } from 'node:path'

@@ -1,14 +1,13 @@
-/** What an application hears from a server or a client in its process when no call can say it. */
+/** Reports problems of an embedded server or client to the application when no call can return them. */
 import process from 'node:process'
 import type { Warn } from '../../base/index.ts'
 
-/** Gives the process a warning, for which an application can listen. */
+/** Emits a process warning of type `SkeinWarning`. */
 export const warn: Warn = (code, message) => process.emitWarning(message, { type: 'SkeinWarning', code })
 
 /**
- * Wraps a function that hears of the end of a server or client. What it throws becomes an uncaught exception of the
- * application, and no warning: nothing is left that could suffer from it, and a program may want to end there, so that
- * it is started again.
+ * Wraps the application's handler for a server or client stopping. Its exceptions become uncaught exceptions, not
+ * warnings: Skein has already stopped, and the program may want to crash and be restarted.
  */
 export function hearsOfEnd<Told>(told: (what: Told) => void): (what: Told) => void {
   return (what) => {

@@ -1,7 +1,7 @@
-/** Time and chance as browsers and Node.js both have them. */
+/** Clock and randomness on web APIs, for both browsers and Node.js. */
 import type { World } from '../index.ts'
 
-/** Platforms take no longer delays. */
+/** The maximum delay that `setTimeout` accepts. */
 const LONGEST_WAIT_MS = 2 ** 31 - 1
 
 export const webClock: World['clock'] = {
@@ -14,8 +14,8 @@ export const webClock: World['clock'] = {
 }
 
 /**
- * A clock for pages. In a hidden tab browsers run timers once a minute, but messages of other tabs arrive at once.
- * `runLate` runs the timers that should have run already.
+ * A clock for browser pages. Hidden tabs throttle timers to once a minute but get messages from other tabs immediately.
+ * `runLate` fires the overdue timers.
  */
 export function createPageClock(): World['clock'] & { runLate(): void } {
   const waiting = new Set<{ readonly dueMs: number; readonly run: () => void }>()

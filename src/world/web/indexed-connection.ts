@@ -1,6 +1,6 @@
 /**
- * A connection to a database in a browser's IndexedDB. A browser may end it at any time: Safari does so to pages in the
- * background, and all do when somebody deletes what a site has stored. It is opened again for whatever is asked next.
+ * A self-reopening IndexedDB connection. Browsers may close it at any time: Safari does in background pages, and all do
+ * when site data is cleared.
  */
 
 /**
@@ -25,17 +25,17 @@ type Database = Target & {
 }
 
 const STORE = 'records'
-/** A browser may never answer, for example while an old page keeps the database from being deleted. */
+/** Timeout for opening, which can hang, e.g. while an old page blocks the database's deletion. */
 const OPENING_MS = 10_000
-/** After its page was in the background, Safari may never end a transaction. */
+/** Transaction timeout: Safari may never complete one after the page was in the background. */
 const ENDING_MS = 20_000
-/** The pauses between the tries to reach the database again. */
+/** Backoff between attempts to reopen the database. */
 const PAUSES_MS = [0, 100, 500, 2_000, 5_000] as const
 
 export interface IndexedConnection {
   /**
-   * Runs in one transaction. `make` may be called again, on another connection. `done` hears true once all is on the
-   * disk, false if nothing of it is there, and undefined if nobody knows.
+   * Runs `make` in one transaction, possibly again on a new connection. `done` gets true once durable, false if nothing
+   * was stored, and undefined if the outcome is unknown.
    */
   run(
     mode: 'readonly' | 'readwrite',
@@ -45,14 +45,12 @@ export interface IndexedConnection {
   close(): void
 }
 
-/**
- * Resolves with undefined if the browser has no storage for this page. `deleted`: a page deletes the whole database.
- */
+/** Resolves with undefined if the page has no storage. `deleted` is called when a page deletes the database. */
 export async function connectIndexed(name: string, deleted: () => void): Promise<IndexedConnection | undefined> {
   let present: Database | undefined
   let isClosed = false
   const waiting: ((database: Database | undefined) => void)[] = []
-  /** What is done if a connection ends before a transaction on it. Browsers do not always tell the transaction. */
+  /** Handlers for transactions whose connection closes. Browsers do not always notify the transaction. */
   const running = new Map<() => void, Database>()
 
   const leave = (database: Database): void => {
@@ -65,7 +63,7 @@ export async function connectIndexed(name: string, deleted: () => void): Promise
       leave(database)
       for (const [lose, on] of Array.from(running)) if (on === database) lose()
     })
-    // Whoever wants to delete the database or to change its form waits until all pages have left it.
+    // Close the connection, because deleting or upgrading the database blocks until all pages have.
     database?.addEventListener('versionchange', ({ newVersion }) => {
       leave(database)
       if (newVersion === null) deleted()
@@ -112,7 +110,7 @@ export async function connectIndexed(name: string, deleted: () => void): Promise
         const timer = setTimeout(lose, ENDING_MS)
         running.set(lose, database)
         transaction.addEventListener('complete', () => end(() => done(true)))
-        // If the connection has not ended, the database itself has refused, for example because the disk is full.
+        // If the connection is still open, the database rejected the transaction, e.g. for lack of space.
         transaction.addEventListener('abort', () =>
           end(() => (begin(database, 'readonly') === undefined ? lost() : failed())),
         )
@@ -131,7 +129,7 @@ export async function connectIndexed(name: string, deleted: () => void): Promise
   })
 }
 
-/** Returns undefined if the connection has ended. The event that says so may come later. */
+/** Returns undefined if the connection has closed, which may be before its `close` event. */
 function begin(database: Database, mode: 'readonly' | 'readwrite'): Transaction | undefined {
   try {
     return database.transaction(STORE, mode, { durability: 'strict' })
@@ -157,7 +155,7 @@ function open(name: string, done: (database: Database | undefined) => void): voi
     opening?.addEventListener('error', () => end())
     if (opening === undefined) end()
   } catch {
-    // Pages in a closed frame, and those whose visitor forbids storage, may not even ask.
+    // `open` throws in sandboxed frames and when the user blocks storage.
     end()
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Records in a browser's IndexedDB: names with texts. Only the last one who has begun may store anything, so that a
- * page that was frozen does not write over what another one has done since.
+ * String records in IndexedDB, fenced by a term: only the page that called `begin` last may write, so a page that was
+ * frozen cannot overwrite newer data.
  */
 import type { IndexedConnection, ObjectStore } from './indexed-connection.ts'
 import { connectIndexed } from './indexed-connection.ts'
@@ -10,43 +10,40 @@ const TERM = 'term'
 export interface IndexedRecords {
   load(done: (records: ReadonlyMap<string, string> | undefined) => void): void
   /**
-   * `isStored` is undefined if nobody knows. If another page has begun since, nothing is stored, and `overtaken` is
-   * called instead of `done`.
+   * `isStored` is undefined if the outcome is unknown. If another page holds a newer term, nothing is stored and
+   * `overtaken` is called instead of `done`.
    */
   commit(changes: ReadonlyMap<string, string | undefined>, done: (isStored: boolean | undefined) => void): void
   /**
-   * From now on this page may store, and no earlier one. If the disk is full, that comes with the first commit for
-   * which it has room. `done` hears the number of this term, and `overtaken` is called if another page has begun since.
+   * Starts a new term, fencing off earlier pages; on a full disk, with the first successful commit. `done` gets the
+   * term, and `overtaken` is called once another page starts a newer one.
    */
   begin(done: (term: number) => void, overtaken: () => void): void
-  /** Deletes everything. No page that has begun before may store anything after that. */
+  /** Deletes all records and fences off every page with an earlier term. */
   clear(done: () => void): void
   close(done: () => void): void
 }
 
 type Term = {
-  /** 0: this page has not begun. */
+  /** This page's term, or 0 before `begin`. */
   number: number
-  /** Whether the database may still have the term before. */
+  /** Whether this term may not be stored yet. */
   isPending: boolean
-  /**
-   * What the database has. Somebody may delete what a site has stored while its pages are open, and they store
-   * it again.
-   */
+  /** A copy of the stored records, to restore them if site data is cleared while the page is open. */
   records: Map<string, string>
-  /** A program has deleted the database, and wants nothing of it to come back. */
+  /** The database was deleted programmatically, so its records must not be restored. */
   isDeleted: boolean
   overtaken: () => void
 }
 
-/** Resolves with undefined if the browser has no storage for this page. */
+/** Resolves with undefined if the page has no storage. */
 export async function openIndexedRecords(name: string): Promise<IndexedRecords | undefined> {
   const term: Term = { number: 0, isPending: false, records: new Map(), isDeleted: false, overtaken() {} }
   const connection = await connectIndexed(name, () => void (term.isDeleted = true))
   return connection && recordsIn(connection, term)
 }
 
-/** From now on no page may store that has begun before. `make` is called with the next term, before that is stored. */
+/** Increments the stored term, fencing off earlier pages. `make` gets the new term before it is stored. */
 function endTerms(records: ObjectStore, make: (next: number) => void): void {
   const present = records.get(TERM)
   present.addEventListener('success', () => {

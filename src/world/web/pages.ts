@@ -1,7 +1,4 @@
-/**
- * What pages of one origin share, a lock that one of them has and a channel on which all hear each other, and what
- * happens to a page.
- */
+/** Coordination between pages of one origin (Web Locks, BroadcastChannel), and page lifecycle events. */
 
 type Lock = (
   name: string,
@@ -21,14 +18,14 @@ type Browser = PageEvents & {
 }
 const browser = globalThis as unknown as Browser
 
-/** A page that was hidden for longer may have slept, and its connections may have ended without a word. */
+/** A page hidden for longer may have been suspended, silently losing its connections. */
 const SLEEP_MS = 10_000
-/** A browser gives no lock to a page that its visitor has just left, and who may come back to it. */
+/** Retry interval for a lock request, which fails for a page in the back/forward cache. */
 const RETRY_MS = 5_000
 
 /**
- * Resolves with whether pages can agree on one of them. Browsers give locks to pages that came by HTTPS or from this
- * machine, unless the visitor or a frame around the page forbids it.
+ * Resolves with whether pages can elect a leader. Web Locks need a secure context, and may be blocked by the user or an
+ * enclosing frame.
  */
 export async function canShare(name: string): Promise<boolean> {
   const { locks } = browser.navigator ?? {}
@@ -42,8 +39,8 @@ export async function canShare(name: string): Promise<boolean> {
 }
 
 /**
- * Calls back when this page has the lock, with a function that gives it back. With `isTaken` it takes the lock from
- * whoever has it. `lost`: another page has done that. Returns a function that stops waiting.
+ * Requests a Web Lock and passes its release function to `held`. `isTaken` steals the lock; `lost` is called if another
+ * page steals it. Returns a function that cancels the request.
  */
 export function requestLock(
   name: string,
@@ -84,13 +81,13 @@ export type PageChannel = {
   close(): void
 }
 
-/** `arrived` is called before each message is heard. */
+/** `arrived` is called before each message is delivered. */
 export function openChannel(name: string, arrived: () => void): PageChannel {
   const channel = new BroadcastChannel(name)
   const send = channel.postMessage.bind(channel)
   let isClosed = false
   return {
-    // What was stored last may be confirmed after the end, and a closed channel throws.
+    // A last commit may be confirmed after `close`, and a closed channel throws.
     post(message) {
       if (!isClosed) send(message)
     },
@@ -111,10 +108,7 @@ export function isVisible(): boolean {
   return browser.document?.visibilityState !== 'hidden'
 }
 
-/**
- * Asks the browser not to delete what this page has stored. Resolves with whether it agrees. Firefox asks its user, so
- * that may take for ever.
- */
+/** Requests persistent storage, and resolves with whether it was granted. Firefox prompts, so it may never resolve. */
 export async function persist(): Promise<boolean> {
   try {
     return (await browser.navigator?.storage?.persist?.()) ?? false
@@ -123,11 +117,11 @@ export async function persist(): Promise<boolean> {
   }
 }
 
-/** Calls back whenever this page may have got another network, or none. Returns a function that ends it. */
+/** Calls back whenever the page's network may have changed. Returns a function that stops watching. */
 export function watchNetwork(changed: () => void): () => void {
   let hiddenMs: number | undefined
   const look = (): void => {
-    // The clock that never goes back may stand still while a phone sleeps.
+    // Use the wall clock: the monotonic one may pause while a phone sleeps.
     const isLong = hiddenMs !== undefined && Math.abs(Date.now() - hiddenMs) > SLEEP_MS
     hiddenMs = isVisible() ? undefined : (hiddenMs ?? Date.now())
     if (isLong && isVisible()) changed()
@@ -142,8 +136,8 @@ export function watchNetwork(changed: () => void): () => void {
 }
 
 /**
- * `asleep`: the browser stops this page, which hears nothing of others from then on. `awake`: it goes on, perhaps
- * because its visitor has come back to it. Returns a function that ends it.
+ * Calls `asleep` when the browser freezes this page and `awake` when it resumes. Returns a function that stops
+ * watching.
  */
 export function watchSleep(asleep: () => void, awake: () => void): () => void {
   return listenAll([[browser.document, 'freeze', asleep], ...returns(awake)])
@@ -151,7 +145,7 @@ export function watchSleep(asleep: () => void, awake: () => void): () => void {
 
 type Listener = readonly [PageEvents | undefined, string, (event: { readonly persisted?: boolean }) => void]
 
-/** How a page goes on that its browser had stopped, or had kept for a visitor who might come back. */
+/** The events that signal resuming from a freeze or from the back/forward cache. */
 const returns = (awake: () => void): readonly Listener[] => [
   [browser.document, 'resume', awake],
   [browser, 'pageshow', ({ persisted = false }) => persisted && awake()],
@@ -164,9 +158,7 @@ function listenAll(all: readonly Listener[]): () => void {
   }
 }
 
-/**
- * Browsers have no warnings for programs to listen for. People find this one where they look for errors of their page.
- */
+/** Warns on the console, since browsers have no process warnings. */
 export function warnPage(code: string, message: string): void {
   console.warn(`Skein: ${message} (${code})`)
 }

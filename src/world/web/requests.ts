@@ -1,4 +1,4 @@
-/** Requests by `fetch`, whose answers come line by line. Browsers and Node.js have the same function. */
+/** `fetch` requests whose responses are streamed line by line, in browsers and Node.js. */
 const FAILED = 'no server was reached'
 
 export type LinesRequest = {
@@ -9,11 +9,11 @@ export type LinesRequest = {
 
 export type Lines = {
   readonly onLine: (line: string) => void
-  /** `status` is undefined if there was no whole answer. */
+  /** `status` is undefined if no complete response arrived. */
   readonly onEnd: (status: number | undefined, why: string) => void
 }
 
-/** Returns a function that ends the request, after which nothing more is told. */
+/** Returns a function that aborts the request, after which no callback runs. */
 export function askForLines({ url, token, body }: LinesRequest, { onLine, onEnd }: Lines): () => void {
   const controller = new AbortController()
   const { signal } = controller
@@ -26,7 +26,7 @@ export function askForLines({ url, token, body }: LinesRequest, { onLine, onEnd 
     for (;;) {
       const { done, value } = (await reader?.read()) ?? { done: true, value: undefined }
       const lines = decoder.decode(value, { stream: !done }).split('\n')
-      // The last one goes on in the next part.
+      // The last line is incomplete and continues in the next chunk.
       for (const line of lines.slice(0, -1)) {
         parts.push(line)
         if (!signal.aborted) onLine(parts.splice(0).join(''))
