@@ -45,8 +45,8 @@ async function play(
   more: Readonly<Record<string, string>>,
 ): Promise<string> {
   const { status, stdout, stderr } = await run(name, endpoints, more)
-  assert.deepEqual([status, stderr], [0, ''], stdout)
-  return stdout
+  assert.equal(status, 0, stderr)
+  return stdout + stderr
 }
 
 describe('from Redis', { skip: missing('redis-server') }, () => {
@@ -106,7 +106,7 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
         await exit
       }
       const said = await play('from-bullmq', cluster.endpoints, { REDIS_URL: url })
-      assert.match(said, /^\d+ jobs moved\nbegin it with repeat\(\): report, 0 6 \* \* \*\n$/)
+      assert.match(said, /^\d+ jobs moved\nbegin it with repeat\(\): report, 0 6 \* \* \*\n/)
       await until(() => done.size === JOBS)
       const [next, ...others] = await mails.delayed()
       assert.ok(next !== undefined && others.length === 0, 'the mail of the next hour waits')
@@ -133,7 +133,7 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
     await settings.put('title', 'New shop')
     assert.equal(
       await play('from-redis', cluster.endpoints, { REDIS_URL: url, PREFIX: 'app[1]:' }),
-      '3 values copied\n',
+      '3 values copied\nkey "app[1]:title" is not copied: Skein already has "app[1]/title" with another value or expiry\n',
     )
     const found = (await settings.scan().all()).map(({ key, value }) => [key, value])
     assert.deepEqual(found, [

@@ -12,9 +12,7 @@ const MAX_LINES = 60
 const LONGER: Readonly<Record<string, number>> = {
   'fleet.ts': 150,
   'lab-paxos.ts': 120,
-  'to-postgresql.ts': 110,
   'moving-sessions.ts': 80,
-  'from-bullmq.ts': 70,
 }
 
 let cluster: Awaited<ReturnType<typeof startCluster>>

@@ -60,6 +60,8 @@ const KNOWS: Readonly<Record<string, readonly string[] | 'all'>> = {
   backup: ['client', 'replica', 'mvcc', 'chunks', 'files', 's3', 'engine', 'wire', 'messages', 'http'],
   // `notary` follows a space as a client, and signs a tree over it.
   notary: ['client', 'proof'],
+  // `migration` gets its connections to other stores from the command.
+  migration: ['client'],
   // `host` makes one whole member, so only this room joins `server`, `port` and the client APIs. A new member asks the
   // cluster as a client. What a server counts of its past follows from the sentences that `health` makes of it.
   host: [
@@ -282,6 +284,8 @@ function mayUsePackage(path: string, name: string): boolean {
   if (isPage(path)) return name === 'preact'
   if (name === 'lmdb') return isLmdb(path)
   if (name === 'bcryptjs') return roomOf(path) === 'world/node'
+  // Optional peer dependencies, which are loaded on use.
+  if (name === 'ioredis' || name === 'pg') return path === 'src/cli/migration/drivers.ts'
   return name === '@noble/hashes'
 }
 
@@ -347,7 +351,7 @@ export const LAWS: readonly Law[] = [
   },
   {
     name: 'packages only where they belong (law 1)',
-    fix: 'the library may use @noble/hashes anywhere, lmdb in engine/lmdb*.ts and bcryptjs in world/node; do without others',
+    fix: 'the library may use @noble/hashes anywhere, lmdb in engine/lmdb*.ts, bcryptjs in world/node and drivers in cli/migration/drivers.ts; do without others',
     check: (sources) =>
       sources.flatMap((source) =>
         importsOf(source).flatMap(({ specifier, at }) => {

@@ -60,6 +60,8 @@ const ASKING: ReadonlySet<string> = new Set([
   'bucket',
   'compact',
   'defrag',
+  'export',
+  'import',
   'del',
   'doctor',
   'get',

@@ -22,6 +22,7 @@ import { del, DEL_OPTIONS, get, GET_OPTIONS, put, PUT_OPTIONS, txn } from './dat
 import { withYesOption } from './level-needs.ts'
 import { log, LOG_OPTIONS } from './data/log.ts'
 import { member, MEMBER_OPTIONS } from './cluster/member.ts'
+import { MIGRATION_COMMANDS } from './migration/commands.ts'
 import { lease, LEASE_OPTIONS } from './data/lease.ts'
 import { flag, option } from './options.ts'
 import { queue, QUEUE_OPTIONS } from './data/queue.ts'
@@ -543,6 +544,7 @@ const TABLE: readonly Command[] = [
     run: async () =>
       usage(`skein lab needs one of these words: ${(await labCommands()).map(({ name }) => name).join(', ')}`),
   },
+  ...MIGRATION_COMMANDS,
   {
     name: 'bench',
     group: 'data',

@@ -1,0 +1,23 @@
+/** What the export uses of the package `pg`, which has no types of its own. */
+declare module 'pg' {
+  class Client {
+    constructor(options: {
+      readonly connectionString: string | undefined
+      readonly connectionTimeoutMillis?: number
+      readonly keepAlive?: boolean
+    })
+    connect(): Promise<void>
+    on(event: 'error', listener: (error: Error) => void): void
+    query(
+      statement: string,
+      values?: readonly unknown[],
+    ): Promise<{ readonly rows: readonly Readonly<Record<string, unknown>>[] }>
+    end(): Promise<void>
+  }
+  class DatabaseError extends Error {
+    /** The SQLSTATE. */
+    readonly code: string | undefined
+  }
+  const pg: { readonly Client: typeof Client; readonly DatabaseError: typeof DatabaseError }
+  export default pg
+}

@@ -1,0 +1,168 @@
+/** Runs `skein import` and `skein export`: reads the options, connects both stores, and prints the report. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Client } from '../../client/index.ts'
+import type { MigrationClock, RedisConnection, Reporter } from '../../migration/index.ts'
+import { exportPostgresql, importBullmq, importRedis, REDIS_ENCODINGS, RemoteError } from '../../migration/index.ts'
+import { spaceName, withSpace } from '../client-session.ts'
+import { EXIT, refuse, usage } from '../exit.ts'
+import { commandName } from '../name.ts'
+import type { Parsed } from '../options.ts'
+import type { Output } from '../output.ts'
+import { toJson } from '../output.ts'
+import { inOneLine } from '../printable.ts'
+import { connectPostgresql, connectRedis } from './drivers.ts'
+
+const CLOCK: MigrationClock = { now: () => new Date(), sleep: (ms) => sleep(ms) }
+
+export async function runImportBullmq(parsed: Parsed, output: Output): Promise<number> {
+  const queue = onlyArgument(parsed, 'import bullmq QUEUE')
+  const dryRun = parsed.flag('dry-run')
+  const reporter = createReporter(output, 'is not moved')
+  return withRedis(parsed, async (client, redis) => {
+    const { moved, schedulers } = await importBullmq({
+      client,
+      redis,
+      clock: CLOCK,
+      reporter,
+      queue,
+      prefix: parsed.text('prefix') ?? 'bull',
+      dryRun,
+      lossy: parsed.flag('lossy'),
+      onRenamed: (bullmqId, skeinId) => (output.json ? output.object({ bullmqId, skeinId }) : undefined),
+    })
+    if (output.json) {
+      const listed = schedulers.map(({ key, fields }) => ({ key, ...Object.fromEntries(fields) }))
+      output.object({ dryRun, moved, problems: reporter.problems, schedulers: listed })
+    } else {
+      output.print(`${moved} jobs ${dryRun ? 'would be moved' : 'moved'}`)
+      for (const { key, fields } of schedulers)
+        output.print(inOneLine(`begin it with repeat(): ${describeScheduler(key, fields)}`))
+    }
+    if (reporter.problems > 0 && !dryRun)
+      reporter.notice('the BullMQ queue stays paused: queue.resume() lets its workers run what is left')
+    return exitCode(reporter)
+  })
+}
+
+/** Old repeatable jobs have no hash: their key holds the schedule. */
+function describeScheduler(key: string, fields: ReadonlyMap<string, string>): string {
+  const [name = key, pattern, every] = ['name', 'pattern', 'every'].map((field) => fields.get(field))
+  const schedule = pattern ?? (every === undefined ? [] : `every ${every} ms`)
+  const more = ['tz', 'startDate', 'endDate', 'limit', 'data'].flatMap((field) =>
+    fields.has(field) ? `${field} ${fields.get(field)}` : [],
+  )
+  return [name, schedule, more].flat().join(', ')
+}
+
+export async function runImportRedis(parsed: Parsed, output: Output): Promise<number> {
+  const prefix = onlyArgument(parsed, 'import redis PREFIX ("" for all keys)')
+  const asked = parsed.text('encoding') ?? 'text'
+  const encoding =
+    REDIS_ENCODINGS.find((one) => one === asked) ??
+    usage(`--encoding must be one of ${REDIS_ENCODINGS.join(', ')}, not ${JSON.stringify(asked)}`)
+  const dryRun = parsed.flag('dry-run')
+  const reporter = createReporter(output, 'is not copied')
+  return withRedis(parsed, async (client, redis) => {
+    const { copied, unchanged } = await importRedis({
+      client,
+      redis,
+      clock: CLOCK,
+      reporter,
+      prefix,
+      targetPrefix: parsed.text('to') ?? prefix.replaceAll(':', '/'),
+      encoding,
+      dryRun,
+      keepExisting: parsed.flag('keep-existing'),
+      singleNode: parsed.flag('single-node'),
+    })
+    if (output.json) output.object({ dryRun, copied, unchanged, problems: reporter.problems })
+    else output.print(`${copied} values ${dryRun ? 'would be copied' : 'copied'}`)
+    return exitCode(reporter)
+  })
+}
+
+export async function runExportPostgresql(parsed: Parsed, output: Output): Promise<number> {
+  const prefix = onlyArgument(parsed, 'export postgresql PREFIX --table NAME')
+  const table = parsed.text('table') ?? usage('name the table with --table NAME')
+  const dryRun = parsed.flag('dry-run')
+  const mode = dryRun ? 'dry-run' : parsed.flag('once') ? 'once' : 'follow'
+  const reporter = createReporter(output, 'is not exported')
+  const sql = await connectPostgresql(parsed.text('url') ?? process.env['DATABASE_URL'])
+  try {
+    return await withSpace(parsed, async (client) => {
+      await exportPostgresql({
+        client,
+        sql,
+        reporter,
+        space: spaceName(parsed) ?? 'default',
+        prefix,
+        schema: parsed.text('schema'),
+        table,
+        mode,
+        overwrite: parsed.flag('overwrite'),
+        signal: sql.lost,
+        onSynced(synced) {
+          if (output.json) return output.object({ dryRun, ...synced, problems: reporter.problems })
+          output.print(
+            `${synced.type === 'resumed' ? 'goes on' : 'has compared everything'} at revision ${synced.revision}`,
+          )
+          if (synced.type === 'compared' && mode !== 'follow')
+            output.print(`${synced.written} rows ${dryRun ? 'would be written' : 'written'}, ${synced.deleted} deleted`)
+        },
+      }).catch(explainRemote('PostgreSQL'))
+      sql.lost.throwIfAborted()
+      return exitCode(reporter)
+    })
+  } finally {
+    await sql.close()
+  }
+}
+
+/** The first positional is the name of the subcommand. */
+function onlyArgument({ positionals: [, argument, ...rest] }: Parsed, form: string): string {
+  return argument === undefined || rest.length > 0 ? usage(`usage: ${commandName()} ${form}`) : argument
+}
+
+async function withRedis(
+  parsed: Parsed,
+  use: (client: Client, redis: RedisConnection) => Promise<number>,
+): Promise<number> {
+  const url = parsed.text('url') ?? process.env['REDIS_URL'] ?? ''
+  if (url === '') usage('name the Redis server with --url redis://HOST:PORT/DATABASE, or set REDIS_URL')
+  const redis = await connectRedis(url)
+  try {
+    return await withSpace(parsed, (client) => use(client, redis).catch(explainRemote(`Redis at ${redis.address}`)))
+  } finally {
+    redis.close()
+  }
+}
+
+const explainRemote =
+  (store: string) =>
+  (error: unknown): never => {
+    if (!(error instanceof RemoteError)) throw error
+    const hint =
+      error.code === 'MOVED'
+        ? 'Name that node of the Redis Cluster in the URL.'
+        : 'Remove the cause, and run the command again: it resumes.'
+    return refuse('invalid-request', `${store} says: ${error.message}`, hint)
+  }
+
+type CountingReporter = Reporter & { problems: number }
+
+/** Reports go to stderr as they happen, so a run that is killed has named what it skipped. */
+function createReporter(output: Output, verdict: string): CountingReporter {
+  const reporter: CountingReporter = {
+    problems: 0,
+    problem(item, reason) {
+      reporter.problems++
+      output.progress(
+        output.json ? toJson({ problem: { item, reason } }) : inOneLine(`skein: ${item} ${verdict}: ${reason}`),
+      )
+    },
+    notice: (notice) => output.progress(output.json ? toJson({ notice }) : inOneLine(notice)),
+  }
+  return reporter
+}
+
+const exitCode = ({ problems }: CountingReporter): number => (problems === 0 ? EXIT.ok : EXIT.refused)
