@@ -22,15 +22,29 @@ export interface Hold {
   end(): Promise<void>
 }
 
+const BEGIN_ATTEMPTS = 3
+
+/** Resolves with the id of a new hold. A hold whose outcome is unknown is left to expire, and another one is taken. */
+async function beginHold(world: BackupContext['world'], calls: SavingCalls): Promise<string | undefined> {
+  for (let attempt = 1; ; attempt++) {
+    const id = drawName(world)
+    try {
+      return (await calls.hold(id, 'begin')) === 0 ? undefined : id
+    } catch (error) {
+      if (attempt === BEGIN_ATTEMPTS || !(error instanceof SkeinError) || error.code !== 'outcome-unknown') throw error
+    }
+  }
+}
+
 /** Resolves with undefined if the cluster has no files. Rejects with `unimplemented` until its upgrade is finished. */
 export async function holdFiles(
   { world }: Pick<BackupContext, 'world'>,
   calls: SavingCalls,
 ): Promise<Hold | undefined> {
-  const id = drawName(world)
   const { clock } = world
   let renewedMs = clock.monotonicMs()
-  if ((await calls.hold(id, 'begin')) === 0) return undefined
+  const id = await beginHold(world, calls)
+  if (id === undefined) return undefined
   let isOver = false
   let hasEnded = false
   let timer: Timer | undefined

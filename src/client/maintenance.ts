@@ -113,7 +113,7 @@ export function createMaintenance(host: MaintenanceHost): Maintenance {
       return ended
     },
     async finishUpgrade(options) {
-      await host.call({ path: FINISH_UPGRADE_PATH, message: EMPTY, writes: false, decode: () => ok({}) }, options)
+      await host.call({ path: FINISH_UPGRADE_PATH, message: EMPTY, writes: true, decode: () => ok({}) }, options)
     },
     follow(entry, options) {
       const message = encodeFollowEntry(entry)

@@ -69,12 +69,11 @@ export function connectSaving(world: World, options: ClientOptions): SavingCalls
     }),
     readBlob: (range) => ask(SAVING_PATHS.readBlob, false, encodeBlobRange(range), checkedBytes),
     writeBlob: (blob, content) => writeBlob(calls, blob, content),
-    restoreFile: (file) => ask(SAVING_PATHS.restoreFile, true, encodeRestoreFileRequest(file), decodeRestoreResponse),
+    restoreFile: (file) => ask(SAVING_PATHS.restoreFile, file.asks !== true, encodeRestoreFileRequest(file), decodeRestoreResponse),
     restoreBucket: (bucket) =>
       ask(SAVING_PATHS.restoreBucket, true, encodeRestoreBucketRequest(bucket), decodeRestoreResponse),
     restoreKey: (key) => ask(SAVING_PATHS.restoreKey, true, encodeRestoreKeyRequest(key), decodeRestoreResponse),
-    // It does no harm twice, so it is repeated like a read.
-    noteBackup: async () => void (await ask(SAVING_PATHS.noteBackup, false, EMPTY, () => ok({}))),
+    noteBackup: async () => void (await ask(SAVING_PATHS.noteBackup, true, EMPTY, () => ok({}))),
     close: () => calls.asker.close(),
   }
 }

@@ -11,6 +11,7 @@ import type { SessionSlot } from '../client/index.ts'
 import { createSessions } from '../client/index.ts'
 import type { InnerCalls } from '../etcd/index.ts'
 import type { GrpcStatus, Metadata } from '../http/index.ts'
+import { decodeGrpcMessage } from '../http/index.ts'
 import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from '../messages/index.ts'
 import type { DescribeResponse } from '../wire/index.ts'
 import { decodeDescribeResponse, DESCRIBE_PATH, FILES_SPACE, FREES_METADATA, SPACE_METADATA } from '../wire/index.ts'
@@ -24,6 +25,8 @@ const PAUSE_MS = 100
 export type StoreProblem = {
   readonly code: 'InsufficientStorage' | 'InternalError' | 'InvalidAccessKeyId' | 'ServiceUnavailable' | 'SlowDown'
   readonly message: string
+  /** The transaction may have been committed, or may still be. */
+  readonly mayHaveEffect?: true
 }
 
 /**
@@ -132,6 +135,7 @@ export function createStore({ world, calls, token }: StoreContext): FilesStore {
     ])
     let attempts = 0
     let isStale = false
+    let mayHaveEffect = false
     const ended: Done<TxnResponse, StoreProblem> = (result) => {
       sessions.settle(slot)
       if (result.ok) hear(result.value)
@@ -139,11 +143,12 @@ export function createStore({ world, calls, token }: StoreContext): FilesStore {
       // used.
       if (isStale && attempts === 1 && world.clock.monotonicMs() < patience.untilMs)
         store.commit(request, patience, done)
-      else done(result)
+      else done(!result.ok && mayHaveEffect ? err({ ...result.error, mayHaveEffect }) : result)
     }
     persist<TxnResponse>(patience, ended, (answered, failed) => {
       attempts++
       calls.txn(outer(patience.untilMs, metadata), request, answered, (status) => {
+        mayHaveEffect ||= UNCERTAIN.has(codeOf(status))
         isStale = codeOf(status) === 'session-stale'
         if (isStale) {
           sessions.retire(session)
@@ -198,7 +203,14 @@ const PASSING: ReadonlySet<string | undefined> = new Set([
   'unreachable',
 ])
 
+const UNCERTAIN: ReadonlySet<string | undefined> = new Set(['timed-out', 'outcome-unknown', 'connection-lost'])
+
 const isPassing = (status: GrpcStatus): boolean => PASSING.has(codeOf(status))
+
+function reasonOf({ metadata, message }: GrpcStatus): string {
+  const detail = metadata?.get('skein-detail')
+  return detail === undefined ? message.replace(/^skein: /, '') : decodeGrpcMessage(detail)
+}
 
 function problemOf(status: GrpcStatus): Result<never, StoreProblem> {
   const code = codeOf(status)
@@ -206,7 +218,8 @@ function problemOf(status: GrpcStatus): Result<never, StoreProblem> {
   if (code === 'too-many-requests') return TOO_MUCH
   if (code === 'quota-exceeded' || code === 'disk-full')
     return problem('InsufficientStorage', 'The cluster has no room for this: delete objects, or raise its quota.')
-  if (isPassing(status) || code === 'stopping')
-    return problem('ServiceUnavailable', 'Most copies of the files cannot be reached: try again.')
+  if (code === 'stopping') return problem('ServiceUnavailable', 'The server is shutting down: try again.')
+  if (isPassing(status))
+    return problem('ServiceUnavailable', `Object metadata (${FILES_SPACE}) is unavailable: ${reasonOf(status)}. Try again.`)
   return problem('InternalError', status.message)
 }

@@ -9,24 +9,10 @@ import { toStatus } from '../etcd/index.ts'
 import type { Call } from '../port/index.ts'
 import type { GrpcStatus, Metadata } from '../http/index.ts'
 import { EMPTY } from '../base/index.ts'
-import { AVAILABLE_PATHS, PASSED_ON_METADATA } from '../wire/index.ts'
+import { CALL_EFFECTS, PASSED_ON_METADATA } from '../wire/index.ts'
 import { GRPC_STATUS } from '../http/index.ts'
 import type { Address } from '../world/index.ts'
 import type { Pool } from './pool.ts'
-
-/** Calls that change nothing, so that they can be asked again if their answer is lost. */
-const READS: ReadonlySet<string> = new Set([
-  '/etcdserverpb.KV/Range',
-  '/etcdserverpb.Lease/LeaseTimeToLive',
-  '/etcdserverpb.Lease/LeaseLeases',
-  '/etcdserverpb.Cluster/MemberList',
-  '/etcdserverpb.Maintenance/Status',
-  '/etcdserverpb.Maintenance/Hash',
-  '/etcdserverpb.Maintenance/HashKV',
-  '/skein.v1.Server/Describe',
-  AVAILABLE_PATHS.read,
-  AVAILABLE_PATHS.distance,
-])
 
 /** Callbacks for a stream that is being passed on. */
 export type StreamEnds = {
@@ -61,9 +47,9 @@ export function createPassOn(pool: Pool): PassOn {
   return {
     unary({ path, servers, message, call, metadata: given, untilMs }, nobody) {
       const metadata = marked(given)
-      const isRead = READS.has(path)
-      // With a session, the group recognises a repeated write. Copies of an available space do not.
-      const isRepeatable = isRead || (call.metadata.has('skein-session') && path !== AVAILABLE_PATHS.write)
+      const effect = CALL_EFFECTS.get(path)
+      const isRead = effect === 'read'
+      const isRepeatable = isRead || (effect === 'session' && call.metadata.has('skein-session'))
       /**
        * What the caller is told if no other server answers. It is set once an attempt to write may have taken effect,
        * because a refusal by another server then says nothing about that attempt.

@@ -216,7 +216,9 @@ function randomFor({ random }: World, { metadata }: Call): Uint8Array {
 }
 
 /** Returns the failure that a problem is for callers who do not speak S3. */
-export function failureOf({ code, message }: Problem): ReturnType<typeof failure> {
+export function failureOf({ code, message, mayHaveEffect }: Problem): ReturnType<typeof failure> {
+  // Any other code tells the client that nothing happened, so that it retries at another server.
+  if (mayHaveEffect === true) return failure('outcome-unknown', message)
   if (code === 'ServiceUnavailable') return failure('no-leader', message)
   if (code === 'SlowDown') return failure('too-many-requests', message)
   if (code === 'InsufficientStorage') return failure('quota-exceeded', message)

@@ -51,6 +51,8 @@ export const STATUS_OF = {
 export type Problem = {
   readonly code: keyof typeof STATUS_OF
   readonly message: string
+  /** The write may have been committed, or may still be. */
+  readonly mayHaveEffect?: true
   /** Header fields of the answer, which say more to programs. */
   readonly fields?: readonly (readonly [name: string, value: string])[]
 }

@@ -14,6 +14,8 @@
  * | not yet, and reads are hedged | another server as well | it waits |
  * | any other answer | reported | reported, but as unknown if an earlier attempt may have taken effect |
  *
+ * Only methods that `wire/call-effects.ts` lists as `session` get a session. Any other write is sent at most once.
+ *
  * If several attempts run at once, the first decisive answer counts and the others are withdrawn. But a refusal of a
  * write says nothing about an attempt that is still under way: a lease that one server does not find may be there when
  * the other attempt enters the log. So that one has another half second to be answered. Sending a call again
@@ -24,6 +26,7 @@
 import { failure, SkeinError } from '../../base/index.ts'
 import type { Failure } from '../../base/index.ts'
 import type { Metadata } from '../../http/index.ts'
+import { alwaysWrites, CALL_EFFECTS } from '../../wire/index.ts'
 import type { World } from '../../world/index.ts'
 import { askAround, ENDED, endOf } from './attempts.ts'
 import { cancelled } from './cancellation.ts'
@@ -81,12 +84,14 @@ export function createAsker(world: World, parts: AskerParts): Asker {
   }
 
   return {
-    async ask(asking) {
+    async ask(given) {
+      const asking = !given.writes && alwaysWrites(given.path) ? { ...given, writes: true } : given
+      const mayResend = resendWrites && CALL_EFFECTS.get(asking.path) === 'session'
       for (let renewals = 0; ; renewals++) {
         if (asking.signal?.aborted === true) throw cancelled('the call', asking.signal)
         const own = asking.isOpen === true ? credentials.open : credentials.metadata
         const metadata = asking.as ?? own ?? (await fetched(asking))
-        const claim = createClaim(sessions, metadata, resendWrites)
+        const claim = createClaim(sessions, metadata, mayResend)
         try {
           return await askAround(world, parts, { asking, claim, metadata, isClosed: () => isClosed })
         } catch (error) {

@@ -70,6 +70,9 @@ export function undelete(context: Context, ask: Ask, asked: Undeletion, done: Do
       if (clock.monotonicMs() >= endMs && passed !== undefined) return done(ok({ keys, expirations, next: passed }))
       const key = keyOf(bucket, marker)
       return putBack(context, { ...ask, key }, marker, asked, (back) => {
+        // A retry of the whole page would not report the objects that are restored already, so the page ends here.
+        if (!back.ok && keys.length > 0 && back.error.mayHaveEffect !== true)
+          return done(ok({ keys, expirations, next: passed }))
         if (!back.ok) return done(back)
         if (back.value !== undefined) {
           keys.push(key)
