@@ -86,8 +86,8 @@ function wholeStory({ past, answers, range }: PastRecord): Story {
 const linesOf = (isAll: boolean): typeof FIRST_LINES => (isAll ? [...FIRST_LINES, ...MORE_LINES] : FIRST_LINES)
 
 type Props = LatelyState & {
-  /** The names of the servers that answer other questions. */
-  readonly up: readonly string[]
+  /** The servers whose version keeps no history. */
+  readonly tooOld: readonly string[]
 }
 
 export function Lately(props: Props): JSX.Element {
@@ -113,7 +113,7 @@ export function Lately(props: Props): JSX.Element {
   )
 }
 
-function Happened({ record, story, up, isAll, setAll }: Props & LatelyKnown): JSX.Element {
+function Happened({ record, story, tooOld, isAll, setAll }: Props & LatelyKnown): JSX.Element {
   const { past, answers, range } = record
   /** The server whose figures are shown alone. */
   const [server, setServer] = useState<string>()
@@ -126,7 +126,12 @@ function Happened({ record, story, up, isAll, setAll }: Props & LatelyKnown): JS
   const plots = plotsOf(linesOf(isAll), own, { ...axis, stepMs })
   return (
     <>
-      <Notes record={record} story={story} up={up} beginMs={first?.fromMs === past.fromMs ? first.toMs : undefined} />
+      <Notes
+        record={record}
+        story={story}
+        tooOld={tooOld}
+        beginMs={first?.fromMs === past.fromMs ? first.toMs : undefined}
+      />
       <Sentences past={past} story={story} />
       <Strip
         axis={axis}

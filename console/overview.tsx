@@ -1,5 +1,6 @@
 /** The first view: whether all is well and since when, what has happened, which servers there are, and the spaces. */
 import type { JSX } from 'preact'
+import { keepsNoHistory } from '../src/health/index.ts'
 import { useRef } from 'preact/hooks'
 import { HOME } from './cluster.ts'
 import { Lately, useLately } from './lately.tsx'
@@ -29,7 +30,7 @@ export function Overview(): JSX.Element {
       {(found) => (
         <>
           {found.isWhole ? <Verdict health={found.health} known={lately.known} /> : <Looking />}
-          <Lately {...lately} up={found.health.standing.asked.flatMap(({ name, status }) => (status ? name : []))} />
+          <Lately {...lately} tooOld={found.health.standing.asked.filter(keepsNoHistory).map(({ name }) => name)} />
           <div class={`columns ${found.servers.length > FEW ? 'many' : 'few'}`}>
             <Spaces survey={found} uptimes={lately.uptimes} cuts={lately.cuts} />
             <Servers survey={found} />

@@ -12,7 +12,7 @@ export function Servers({ survey: { health, servers } }: { readonly survey: Surv
   const busy = busyIn(health.standing)
   const rows = asked.map((server, at) => ({
     server,
-    state: busy.includes(server) ? 'is busy' : stateOf(server, at === leader, takesPart[at] === true),
+    state: busy.includes(server) ? 'is slow to answer' : stateOf(server, at === leader, takesPart[at] === true),
     address: servers.find(({ member }) => member.id === server.id)?.address ?? server.address,
   }))
   return (

@@ -38,7 +38,7 @@ export function Shown<T>({ of, space, children }: Props<T>): JSX.Element {
       {problem !== undefined && (
         <div class="late">
           {isSlowness(problem) ? (
-            <p>They are busy: no server has answered in time.</p>
+            <p>No server has answered in time.</p>
           ) : isLost(problem) ? (
             <p>No server answers.</p>
           ) : (

@@ -52,23 +52,27 @@ function mostImportant(told: readonly Told[]): readonly Told[] {
 type NotesProps = {
   readonly record: PastRecord
   readonly story: Story
-  /** The servers that answer other questions. */
-  readonly up: readonly string[]
+  /** The servers whose version keeps no history. */
+  readonly tooOld: readonly string[]
   /** When the record begins, if that is within the range. */
   readonly beginMs: number | undefined
 }
 
 /** Says what the sentences and the picture cannot tell. */
-export function Notes({ record, story, up, beginMs }: NotesProps): JSX.Element {
+export function Notes({ record, story, tooOld, beginMs }: NotesProps): JSX.Element {
   const { past } = record
   const { silent, servers } = past
-  const [older, away] = [silent.filter((name) => up.includes(name)), silent.filter((name) => !up.includes(name))]
+  const [older, away] = [
+    silent.filter((name) => tooOld.includes(name)),
+    silent.filter((name) => !tooOld.includes(name)),
+  ]
   const witnesses = servers.filter((name) => !silent.includes(name))
   const notes = [
     story.told.length === 0 && 'No server was away, and every space took writes all the time.',
     doneIn(record),
     beginMs !== undefined && `The record begins at ${momentOn(past, beginMs)}.`,
-    away.length > 0 && `${who(away, 'does', 'do')} not answer, so this is what ${who(witnesses, 'knows', 'know')}.`,
+    away.length > 0 &&
+      `${who(away, 'has', 'have')} sent no history, so this is what ${who(witnesses, 'knows', 'know')}.`,
     older.length > 0 && `${who(older, 'keeps', 'keep')} no history, because of an older version.`,
   ].filter((note) => note !== false)
   return <>{notes.length > 0 && <p class="dim">{spell(notes.join(' '))}</p>}</>

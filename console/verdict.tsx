@@ -1,6 +1,6 @@
 /** Says in one sentence whether all is well, and lists each problem below it with what to do. */
 import type { JSX } from 'preact'
-import { type Finding, type Health, withSince } from '../src/health/index.ts'
+import { describeGroup, type Finding, type Health, withSince } from '../src/health/index.ts'
 import { adviceIn } from './advice.ts'
 import { Copied } from './command.tsx'
 import type { LatelyKnown } from './lately.tsx'
@@ -29,7 +29,7 @@ export function Verdict({ health, known }: Props): JSX.Element {
         <h1>{sentence}</h1>
         <p class="dim">
           {sinceMs !== undefined && `Since ${moment(sinceMs)}. `}
-          {spareOf(health)}
+          {spell(marginText(health))}
         </p>
       </div>
       {findings.length > 0 && (
@@ -58,7 +58,14 @@ export function Looking(): JSX.Element {
 }
 
 /** These problems stop all writes, so they are mentioned first. */
-const GRAVEST: readonly string[] = ['unreachable', 'servers-busy', 'no-leader', 'too-few-store', 'alarm']
+const GRAVEST: readonly string[] = [
+  'unreachable',
+  'servers-busy',
+  'no-leader',
+  'too-few-store',
+  'alarm',
+  'files-without-quorum',
+]
 
 /** Returns the error to be told first, if there is one. */
 function worstOf(findings: readonly Finding[]): Finding | undefined {
@@ -75,11 +82,19 @@ function sentenceOf(findings: readonly Finding[]): string {
     : `All works. ${findings.length} things could be better.`
 }
 
-function spareOf({ spare, standing: { asked, leader } }: Health): string {
-  if (leader === undefined) return 'Nothing can be written now.'
+function marginText({ margin, standing: { asked, leader } }: Health): string {
+  const { servers, groups, isComplete } = margin
+  const group = describeGroup(margin.group)
+  if (leader === undefined) return 'Nothing can be written to default now.'
   if (asked.length === 1) return 'There is one server. If it fails, nothing can be read or written.'
-  if (spare === 0) return 'If one more server fails, nothing can be written.'
-  return spare === 1 ? 'One more server can fail, and all goes on.' : `${spare} more servers can fail, and all goes on.`
+  if (servers < 0) return `Unavailable: ${group}.`
+  if (!isComplete) return 'How many more servers can fail is not known.'
+  if (servers === 0)
+    return margin.group === 'default'
+      ? `If one more server fails, nothing can be written${groups > 1 ? ' to default' : ''}.`
+      : `If one more server fails, ${group} may become unavailable.`
+  const weakest = groups > 1 ? ` The weakest group is ${group}.` : ''
+  return `${servers === 1 ? 'One more server' : `${servers} more servers`} can fail, and all goes on.${weakest}`
 }
 
 type FoundProps = {

@@ -35,6 +35,6 @@ test('servers that answer after more than a second are shown as they are', async
 
 test('servers that take connections and do not answer are busy, not absent', async (t) => {
   const { stdout } = await skein(['status', '--endpoints', await slowly(t, 0)])
-  assert.match(stdout, /They are busy: .*Do not restart them/)
+  assert.match(stdout, /No answer in time from .*Do not restart them/)
   assert.doesNotMatch(stdout, /No server answers|down/)
 })

@@ -260,13 +260,13 @@ describe('the console', { skip: missing('chromium') }, () => {
     await shows(page, 'One more server can fail')
     for (const i of [0, 1, 2]) servers.signal(i, 'SIGSTOP')
     try {
-      await shows(page, 'They are busy')
+      await shows(page, 'No server has answered in time')
       await shows(page, 'Below is what was there at')
       await shows(page, 'One more server can fail')
     } finally {
       for (const i of [0, 1, 2]) servers.signal(i, 'SIGCONT')
     }
-    await page.getByText('They are busy').waitFor({ state: 'detached' })
+    await page.getByText('No server has answered in time').waitFor({ state: 'detached' })
     await page.close()
   })
 

@@ -54,8 +54,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: PROPOSALS,
-        text: "return failure('timed-out', 'the write was not agreed before the deadline; whether it takes effect is unknown')",
-        replacement: "return failure('no-leader', 'the write was not agreed before the deadline')",
+        text: "return failure('timed-out', `${late}; whether it takes effect is unknown`)",
+        replacement: "return failure('no-leader', late)",
       },
     ],
     test: {

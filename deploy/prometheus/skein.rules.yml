@@ -46,6 +46,14 @@ groups:
         annotations:
           summary: 'The space {{ $labels.space }} of {{ $labels.job }} has no leader: it cannot be written.'
           action: 'See `skein space list`: most of the servers that have its copies must be up. What happened: `skein status --since 15m`.'
+      # Groups without a running replica, and placement groups, have no skein_space_has_leader.
+      - alert: SkeinGroupUnavailable
+        expr: max by (namespace, job, space, placement_group) (skein_failure_margin) < 0 unless on (namespace, job, space, placement_group) skein_space_has_leader
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Too few replicas of {{ $labels.space }} in {{ $labels.job }} can be reached.'
+          action: 'See `skein doctor`, and bring back the servers that it names. What happened: `skein status --since 15m`.'
       - alert: SkeinSpaceCopyBehind
         expr: max by (namespace, job, space, copy) (skein_space_behind_seconds) > 60
         for: 5m

@@ -166,7 +166,7 @@ async function saveNames(context: BackupContext, pieces: Pieces, { hold, servers
     if (names !== undefined && names.revision >= revision) return names
     await sleep(context.world, PAUSE_MS)
   }
-  throw new SkeinError(failure('no-leader', 'no server has the newest files: most of them cannot be reached'))
+  throw new SkeinError(failure('no-leader', 'no server that answered has the newest object metadata (.files)'))
 }
 
 /** Saves the records as one server has them. */

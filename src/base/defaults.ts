@@ -12,3 +12,6 @@ export const DEFAULT_ATTEMPTS = 10
 export const DEFAULT_COPIES = 3
 /** Minimum number of replicas that survives the loss of any one disk. Only a smaller cluster keeps fewer. */
 export const SAFE_COPIES = 2
+
+/** The replication factor of object metadata on this many servers or more, so that objects survive two failures. */
+export const METADATA_REPLICAS = 5

@@ -29,7 +29,14 @@ export {
 export { callback, exceptionsOf } from './callbacks.ts'
 export { crc32 } from './crc32.ts'
 export { crc32c } from './crc32c.ts'
-export { DEFAULT_ATTEMPTS, DEFAULT_COPIES, DEFAULT_TIMEOUT_MS, DEFAULT_TTL_SECONDS, SAFE_COPIES } from './defaults.ts'
+export {
+  DEFAULT_ATTEMPTS,
+  DEFAULT_COPIES,
+  METADATA_REPLICAS,
+  DEFAULT_TIMEOUT_MS,
+  DEFAULT_TTL_SECONDS,
+  SAFE_COPIES,
+} from './defaults.ts'
 export type { AnyFailure, Failure, FailureCode } from './failure.ts'
 export { failure, KINDS as FAILURE_KINDS, SkeinError } from './failure.ts'
 export { FAILURES } from './failures.ts'

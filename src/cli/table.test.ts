@@ -172,16 +172,16 @@ test('servers that only have not answered in time are busy, and nobody is told t
   const late = { isSilent: true, problem: 'no answer within 5 s' }
   const told = (...servers: readonly Partial<Asked>[]): string =>
     summary(standingOf(servers.map((server, i) => asked(`S${i + 1}`, server))), HERE)
-  assert.match(told(late, late), /^They are busy: S1, S2 \(no answer within 5 s\)\. Do not restart them/)
-  assert.match(told(late, { problem: 'nothing listens there' }), /^They are busy: S1 /)
+  assert.match(told(late, late), /^No answer in time from S1, S2 \(no answer within 5 s\)\. Do not restart them/)
+  assert.match(told(late, { problem: 'nothing listens there' }), /^No answer in time from S1 /)
   assert.match(told({ ...late, process: 'paused' }), /^No server answers\. Let them go on/)
   const [leader] = cluster([1n, 3]).asked as [Asked]
   const [seen, lost] = [asked('S2', { ...late, seenBy: 'S1' }), asked('S3', late)]
   const running = { ...late, process: 'up' } as const
   const known = summary(standingOf([leader, asked('S2', running), asked('S3', running)]), HERE)
-  assert.match(known, /^They are busy: S2, S3 .* S1 leads\. Do not restart/)
+  assert.match(known, /^No answer in time from S2, S3 .* S1 leads\. Do not restart/)
   const rows = render(standingOf([leader, seen, lost]), output({ columns: 200 }), HERE)
-  assert.match(rows.find((row) => row.includes('S2')) ?? '', /busy .*S1 has a connection with it/)
+  assert.match(rows.find((row) => row.includes('S2')) ?? '', /slow .*S1 has a connection with it/)
   assert.match(rows.find((row) => row.includes('S3')) ?? '', /down/)
 })
 

@@ -69,7 +69,8 @@ export function connectSaving(world: World, options: ClientOptions): SavingCalls
     }),
     readBlob: (range) => ask(SAVING_PATHS.readBlob, false, encodeBlobRange(range), checkedBytes),
     writeBlob: (blob, content) => writeBlob(calls, blob, content),
-    restoreFile: (file) => ask(SAVING_PATHS.restoreFile, file.asks !== true, encodeRestoreFileRequest(file), decodeRestoreResponse),
+    restoreFile: (file) =>
+      ask(SAVING_PATHS.restoreFile, file.asks !== true, encodeRestoreFileRequest(file), decodeRestoreResponse),
     restoreBucket: (bucket) =>
       ask(SAVING_PATHS.restoreBucket, true, encodeRestoreBucketRequest(bucket), decodeRestoreResponse),
     restoreKey: (key) => ask(SAVING_PATHS.restoreKey, true, encodeRestoreKeyRequest(key), decodeRestoreResponse),

@@ -79,7 +79,7 @@ export function follow({ world, tasks, watches, exists, read }: FollowingContext
   const step = (ended: EndStep): void => {
     if (!exists()) return ended()
     const heard = (answer: RangeResponse | undefined): void => {
-      if (answer === undefined) return ended(err(failure('no-leader', 'most copies of the records cannot be reached')))
+      if (answer === undefined) return ended(err(failure('no-leader', 'object metadata (.files) could not be read')))
       next = (answer.header?.revision ?? 0) + 1
       onRead(answer.kvs)
       const subscription = watches.add(watcher)

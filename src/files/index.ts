@@ -56,6 +56,7 @@ export {
   holdKey,
   HOLDS,
   LAST_BACKUP_KEY,
+  REPLICAS_PINNED_KEY,
   listKey,
   LISTS,
   LOST_BLOBS,

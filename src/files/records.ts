@@ -13,6 +13,7 @@
  *   (`s3/rules/`).
  * - `h/ID` keeps all blobs that are listed under `g/` after it (`s3/saving/holds.ts`).
  * - `t/backup` says when the last backup of everything was made (`s3/saving/last-backup.ts`).
+ * - `t/replicas` exists if the operator has set this space's replication factor (`host/metadata-replicas.ts`).
  * - `m/SHARD/BLOB` says that bytes of this blob are missing on all servers. It goes when they have come back, or with `c/SHARD/BLOB`.
  *
  * The numbers of fields never change, and new fields may be added. Keys of objects are texts with one character for
@@ -186,6 +187,7 @@ export const HOLDS = 'h/'
 export const holdKey = (id: string): Uint8Array => fromLatin1(`${HOLDS}${id}`)
 
 export const LAST_BACKUP_KEY: Uint8Array = fromLatin1('t/backup')
+export const REPLICAS_PINNED_KEY: Uint8Array = fromLatin1('t/replicas')
 
 /** Returns the first text after all texts that begin with this one. It is empty if there is none. */
 export function behind(prefix: string): string {

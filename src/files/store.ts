@@ -220,6 +220,9 @@ function problemOf(status: GrpcStatus): Result<never, StoreProblem> {
     return problem('InsufficientStorage', 'The cluster has no room for this: delete objects, or raise its quota.')
   if (code === 'stopping') return problem('ServiceUnavailable', 'The server is shutting down: try again.')
   if (isPassing(status))
-    return problem('ServiceUnavailable', `Object metadata (${FILES_SPACE}) is unavailable: ${reasonOf(status)}. Try again.`)
+    return problem(
+      'ServiceUnavailable',
+      `Object metadata (${FILES_SPACE}) is unavailable: ${reasonOf(status)}. Try again.`,
+    )
   return problem('InternalError', status.message)
 }

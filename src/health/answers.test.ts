@@ -43,11 +43,14 @@ const told = ({ findings }: Health): readonly string[] => findings.map(({ code, 
 
 test('who leads, what is wrong, and how many more servers may fail', () => {
   const well = examine([1, 2, 3])
-  assert.deepEqual([told(well), well.spare, well.standing.leader], [[], 1, 0])
+  assert.deepEqual([told(well), well.margin.servers, well.standing.leader], [[], 1, 0])
   const two = examine([1, 2])
-  assert.deepEqual([told(two), two.spare], [['server-down: S3 does not answer at 10.0.0.3:7701.'], 0])
+  assert.deepEqual([told(two), two.margin.servers], [['server-down: S3 does not answer at 10.0.0.3:7701.'], 0])
   const one = examine([1])
-  assert.deepEqual([one.findings.map(({ code }) => code), one.spare], [['server-down', 'server-down', 'no-leader'], 0])
+  assert.deepEqual(
+    [one.findings.map(({ code }) => code), one.margin.servers],
+    [['server-down', 'server-down', 'no-leader'], -1],
+  )
   assert.deepEqual(told(examine([])), ['unreachable: No server answers at 10.0.0.1:7701.'])
 })
 
@@ -90,8 +93,8 @@ test('a server that another one reaches is not called dead', () => {
     [1n, readScrape('etcd_network_active_peers{Remote="3"} 1\n')],
     [2n, readScrape('')],
   ])
-  const { findings, standing, spare } = examine([1, 2], { figures })
-  assert.deepEqual([findings.map(({ code }) => code), spare], [['not-reachable-from-here'], 1])
+  const { findings, standing, margin } = examine([1, 2], { figures })
+  assert.deepEqual([findings.map(({ code }) => code), margin.servers], [['not-reachable-from-here'], 1])
   assert.equal(standing.asked[2]?.seenBy, 'S1')
   const answers: Answers['answers'] = new Map([1n, 2n].map((id) => [id, { status: statusOf(Number(id)) }]))
   const witnessed = new Map([...answers, [3n, { seenBy: 'S2' }]])

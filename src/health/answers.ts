@@ -11,9 +11,11 @@ import type { Scrape } from './figures.ts'
 import type { Finding } from './findings.ts'
 import { ordered, together } from './findings.ts'
 import { examineLeaving } from './leaving.ts'
+import type { Margin } from './margin.ts'
+import { examineObjectGroups, marginOf } from './margin.ts'
 import { examineSpaces } from './spaces.ts'
 import type { Asked, Standing } from './standing.ts'
-import { majorityOf, standingOf, storing, votersIn } from './standing.ts'
+import { standingOf } from './standing.ts'
 import { unreadMetrics } from './unknown.ts'
 import { withWitnesses } from './witnesses.ts'
 
@@ -46,8 +48,7 @@ export type Health = {
   readonly standing: Standing
   /** Errors first. The list is empty if all is well. */
   readonly findings: readonly Finding[]
-  /** How many more servers can fail before nothing can be written to `default`. */
-  readonly spare: number
+  readonly margin: Margin
 }
 
 /** `nowMs` is the time since 1970-01-01 UTC. */
@@ -70,11 +71,11 @@ export function examineAnswers({ members, answers, spaces, figures, commands }: 
   const findings = [
     ...examineCluster({ standing, scrapes, strangers: [], commands }, nowMs),
     ...examineSpaces(spaces, commands),
+    ...examineObjectGroups({ standing, spaces, scrapes }),
     ...(figures === undefined ? [] : unreadMetrics(standing, scrapes)),
     ...examineLeaving(standing.asked, spaces, commands),
   ]
-  const spare = standing.leader === undefined ? 0 : Math.max(0, storing(standing) - majorityOf(votersIn(standing)))
-  return { standing, findings: together(ordered(causesOf(findings))), spare }
+  return { standing, findings: together(ordered(causesOf(findings))), margin: marginOf({ standing, spaces, scrapes }) }
 }
 
 /** Describes one member by its entry in the list of members. */

@@ -28,4 +28,4 @@ export function busyIn({ asked }: Pick<Standing, 'asked'>): readonly Asked[] {
 
 /** What to do about servers that are busy. */
 export const LET_THEM_WORK =
-  'Do not restart them: writes may still go through. Ask again, and look what takes the processors or the disks.'
+  'Do not restart them: writes may still go through. Ask again, and check their CPU, their disks and the network.'

@@ -100,7 +100,7 @@ function nobodyThere({ standing: { asked }, commands }: Live): Finding {
     return {
       code: 'servers-busy',
       severity: 'error',
-      what: `They are busy: ${busy.map(({ name, address }) => (name === '?' ? address : name)).join(', ')} did not answer in time.`,
+      what: `${busy.map(({ name, address }) => (name === '?' ? address : name)).join(', ')} did not answer in time.`,
       evidence: problems.length > 1 ? asked.map(({ address, problem }) => `${address}: ${problem}`) : problems,
       fix: LET_THEM_WORK,
     }
@@ -189,7 +189,7 @@ function busyServers(standing: Standing): Finding[] {
     code: 'server-busy',
     severity: 'warning',
     server: name,
-    what: `${name} is busy: it runs, and did not answer in time.`,
+    what: `${name} runs, but did not answer in time.`,
     evidence: [problem ?? 'no answer', ...(seenBy === undefined ? [] : [`${seenBy} has a connection with it`])],
     fix: LET_THEM_WORK,
   }))
@@ -235,7 +235,7 @@ function missingLeader({ asked, leader }: Standing): Finding[] {
     {
       code: 'no-leader',
       severity: 'error',
-      what: 'No server leads: nothing can be written, and only serializable reads are answered.',
+      what: 'No server leads the space default: nothing can be written to it, and only serializable reads are answered.',
       evidence: [`${up} of ${asked.length} servers answer; ${needed} must reach each other to elect one`],
       fix:
         up < needed

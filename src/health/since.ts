@@ -68,6 +68,7 @@ const SINCE: Readonly<Record<string, SinceOf>> = {
   alarm: outage,
   'space-without-leader': outage,
   'space-not-stored': outage,
+  'files-without-quorum': outage,
   'cut-off': disconnection,
   'peer-unreachable': disconnection,
   'slow-disk': figure('syncMs', (value) => value > SLOW_MS),

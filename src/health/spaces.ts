@@ -4,33 +4,37 @@ import type { Finding } from './findings.ts'
 import { majorityOf } from './standing.ts'
 import type { Commands } from './commands.ts'
 
-/** The most spaces that a finding names. */
+/** The most spaces that a warning names. An error names all. */
 const MAX_EVIDENCE = 5
 
 export function examineSpaces(all: readonly SpaceInfo[], commands: Pick<Commands, 'name'>): readonly Finding[] {
   // The findings about the cluster cover the space `default`, which is on all members.
   const spaces = all.filter(({ name }) => name !== 'default')
-  const leaderless = spaces.filter(({ leader, kind }) => leader === undefined && kind !== 'available')
+  const leaderless = spaces.filter(
+    (space) => space.kind !== 'available' && (space.leader === undefined || lacksQuorum(space)),
+  )
   const unstored = spaces.filter((space) => !leaderless.includes(space) && !canStore(space))
   const moving = spaces.filter((space) => movesOf(space) !== '')
   const missing = spaces.filter((space) => !moving.includes(space) && space.copies.length < space.wanted)
   return [
-    ...finding(leaderless, (space) => `${space.name} is on ${space.copies.map(({ name }) => name).join(', ')}`, {
+    ...finding(leaderless, placesOf, {
       code: 'space-without-leader',
       severity: 'error',
-      what: `No server leads ${count(leaderless)}: a majority of the copies cannot be reached.`,
+      what: `No server leads ${count(leaderless)}${leaderless.every(lacksQuorum) ? ': too few replicas can be reached for a quorum' : ''}.`,
       fix: `Bring back the servers that have them: ${commands.name} space list`,
     }),
-    ...finding(unstored, (space) => `${space.name} is on ${space.copies.map(nameAndDisk).join(', ')}`, {
+    ...finding(unstored, placesOf, {
       code: 'space-not-stored',
       severity: 'error',
       what: `Nothing can be written to ${count(unstored)}: too few of the copies can store.`,
-      fix: 'Free space on the full disks, or make them larger.',
+      fix: unstored.some(({ copies }) => copies.some(({ isFull }) => isFull))
+        ? 'Free space on the full disks, or make them larger.'
+        : `Bring back the servers that have them: ${commands.name} space list`,
     }),
     ...finding(missing, ({ name, copies, wanted }) => `${name} has ${copies.length} of ${wanted} copies`, {
       code: 'copies-missing',
       severity: 'warning',
-      what: `There are not enough servers for all copies of ${count(missing)}.`,
+      what: `Replicas of ${count(missing)} are missing.`,
       fix: 'Add a server, or bring one back: it gets copies by itself.',
     }),
     ...finding(moving, (space) => `${space.name}: ${movesOf(space)}`, {
@@ -42,8 +46,15 @@ export function examineSpaces(all: readonly SpaceInfo[], commands: Pick<Commands
   ]
 }
 
-const nameAndDisk = ({ name, isFull }: SpaceInfo['copies'][number]): string =>
-  isFull === true ? `${name} (disk full)` : name
+function lacksQuorum({ copies }: SpaceInfo): boolean {
+  const voters = copies.filter(({ state }) => state !== 'joining')
+  return voters.filter(({ isAway }) => isAway !== true).length < majorityOf(voters.length)
+}
+
+const nameAndState = ({ name, isFull, isAway }: SpaceInfo['copies'][number]): string =>
+  isFull === true ? `${name} (disk full)` : isAway === true ? `${name} (unreachable)` : name
+
+const placesOf = ({ name, copies }: SpaceInfo): string => `${name} is on ${copies.map(nameAndState).join(', ')}`
 
 const count = ({ length }: readonly SpaceInfo[]): string => (length === 1 ? 'one space' : `${length} spaces`)
 
@@ -53,8 +64,9 @@ function finding(
   found: Omit<Finding, 'evidence'>,
 ): readonly Finding[] {
   if (spaces.length === 0) return []
-  const more = spaces.length > MAX_EVIDENCE ? [`and ${spaces.length - MAX_EVIDENCE} more`] : []
-  return [{ ...found, evidence: [...spaces.slice(0, MAX_EVIDENCE).map(describe), ...more] }]
+  const named = found.severity === 'error' ? spaces : spaces.slice(0, MAX_EVIDENCE)
+  const more = spaces.length > named.length ? [`and ${spaces.length - named.length} more`] : []
+  return [{ ...found, evidence: [...named.map(describe), ...more] }]
 }
 
 /** Returns whether enough copies can store a write: a majority in a strong space, and one in an available space. */

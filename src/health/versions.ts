@@ -1,6 +1,6 @@
 /** Finds out which version of Skein each server runs, and which level the cluster uses. */
 import { LEVELS, versionKnowing } from '../base/index.ts'
-import type { Standing } from './standing.ts'
+import type { Asked, Standing } from './standing.ts'
 
 /**
  * Returns the version of each server, in the order of `asked`. It is undefined for etcd, and if the server did not
@@ -34,3 +34,7 @@ export function canFinishUpgrade(standing: Standing): boolean {
   // Servers that know less than this do not know how to finish an upgrade either.
   return common >= LEVELS.commands && levelIn(standing) < common
 }
+
+/** Whether a server is known to be too old for an event history. Silence alone says nothing about its version. */
+export const keepsNoHistory = ({ status }: Asked): boolean =>
+  status !== undefined && (status.knownLevel ?? 0) < LEVELS.events

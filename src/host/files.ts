@@ -15,6 +15,8 @@ import { FILES_SPACE } from '../wire/index.ts'
 import type { World } from '../world/index.ts'
 import { measureRoom } from './files-room.ts'
 import { knownHosts } from './known-hosts.ts'
+import type { MetadataReplicas } from './metadata-replicas.ts'
+import { manageMetadataReplicas } from './metadata-replicas.ts'
 import { createPool } from './pool.ts'
 import { savingStreams } from './saving-streams.ts'
 import type { SpaceServices } from './space-lookup.ts'
@@ -40,7 +42,9 @@ export type FilesFigures = ShardsFigures & {
   readonly lastBackupMs: number | undefined
 }
 
-export type HostedFiles = Files & Pick<Shards, 'services' | 'look' | 'close'> & { readonly figures: () => FilesFigures }
+export type HostedFiles = Files &
+  Pick<Shards, 'services' | 'look' | 'close'> &
+  Pick<MetadataReplicas, 'resize'> & { readonly figures: () => FilesFigures }
 
 export type FilesRoutes = {
   /** They reach every space, wherever its copies are. */
@@ -109,9 +113,11 @@ export function hostFiles(
     rules,
     ...knowledgeOf(world, options, server),
   })
-  const background = beginEnding(files, timed, { tasks: server.tasks, store, leads })
+  const replicas = manageMetadataReplicas(world, server, store, leads)
+  const background = [...beginEnding(files, timed, { tasks: server.tasks, store, leads }), replicas]
   return {
     ...files,
+    resize: replicas.resize,
     streaming: savingStreams(world, server, routes, files.streaming),
     services: shards.services,
     look: shards.look,

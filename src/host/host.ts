@@ -21,7 +21,7 @@ import { advertisedBy, clientTlsOf, LIMITS, peerTlsOf } from '../server/index.ts
 import { createValueUsers, openServer } from '../spaces/index.ts'
 import { AUTHENTICATE_PATH } from '../messages/index.ts'
 import type { Address, Vitals, World } from '../world/index.ts'
-import { addFileRequests, addFiles, addPort, addValidities, addVitals } from './metrics.ts'
+import { addFileRequests, addFiles, addMargins, addPort, addValidities, addVitals } from './metrics.ts'
 import { createAvailableServices } from './available-services.ts'
 import type { PageFiles } from './console.ts'
 import { consoleOf } from './console.ts'
@@ -97,8 +97,10 @@ export function startServer(
           addPort(metrics, stats)
           addValidities(metrics, stats.validities, world.clock.wallMs())
         }
-        addFiles(metrics, files.figures())
-        addFileRequests(metrics, files.figures().requests)
+        const objects = files.figures()
+        addFiles(metrics, objects)
+        addFileRequests(metrics, objects.requests)
+        addMargins(metrics, server.spaces.margins(), objects.weakest)
         if (now !== undefined) addVitals(metrics, now)
         return [...server.requests.metrics(), ...server.spaces.metrics(), ...metrics.list]
       },
@@ -177,7 +179,10 @@ export function startServer(
         unary: new Map([
           ...services.unary,
           ...files.services.unary,
-          ...guardedSpaces(server.requests, [...spaceHandlers(server.spaces), ...files.unary]),
+          ...guardedSpaces(server.requests, [
+            ...spaceHandlers({ ...server.spaces, resize: files.resize }),
+            ...files.unary,
+          ]),
         ]),
         streaming: new Map([...services.streaming, ...files.services.streaming, ...files.streaming]),
         console: consoleOf(options, server.requests, page),

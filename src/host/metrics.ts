@@ -4,6 +4,8 @@ import { Metrics } from '../base/index.ts'
 import type { MethodStats, PortStats } from '../port/index.ts'
 import type { Vitals } from '../world/index.ts'
 import type { RequestFigures } from '../s3/index.ts'
+import type { Spaces } from '../spaces/index.ts'
+import { FILES_SPACE } from '../wire/index.ts'
 import type { FilesFigures } from './files.ts'
 
 /** The names of the gRPC status codes, as go-grpc-prometheus writes them. */
@@ -98,6 +100,14 @@ export function addFiles(to: Metrics, { stored, damage, refused, roomBytes, last
   for (const [code, count] of refused) to.counter('skein_files_refused_uploads_total', help, count, { code })
   const last = 'When the last backup of everything was made, since 1970-01-01 UTC.'
   if (lastBackupMs !== undefined) to.gauge('skein_backup_last_success_timestamp_seconds', last, lastBackupMs / 1000)
+}
+
+/** Of the placement groups only the weakest is reported. */
+export function addMargins(to: Metrics, spaces: ReturnType<Spaces['margins']>, weakest: FilesFigures['weakest']): void {
+  const help = 'How many more servers the group can lose, as this server sees it. Negative if it is unavailable.'
+  for (const { space, margin } of spaces) to.gauge('skein_failure_margin', help, margin, { space })
+  if (weakest === undefined) return
+  to.gauge('skein_failure_margin', help, weakest.margin, { space: FILES_SPACE, placement_group: `${weakest.number}` })
 }
 
 /** Adds the requests for S3. What nobody has asked for is left out. */

@@ -48,7 +48,7 @@ export interface Reads extends WaitingRequests {
 const OK: Result<void> = ok()
 
 /** If a context has no answer after `retryAfterMs`, it is asked for again. The first answer counts. */
-export function createReads(maxReads: number, retryAfterMs: number): Reads {
+export function createReads(maxReads: number, retryAfterMs: number, space = 'default'): Reads {
   let fresh: Waiting[] = []
   const asked = new Map<number, Asked>()
   let confirmedReads: { index: LogIndex; reads: Waiting[] }[] = []
@@ -181,7 +181,12 @@ export function createReads(maxReads: number, retryAfterMs: number): Reads {
       confirmedReads = confirmedReads
         .map(({ index, reads }) => ({ index, reads: split(reads, unapplied) }))
         .filter(({ reads }) => reads.length > 0)
-      answer(unconfirmed, err(failure('no-leader', NOT_CONFIRMED)))
+      answer(
+        unconfirmed,
+        err(
+          failure('no-leader', `the space ${space} has no leader that a quorum confirmed before the read's deadline`),
+        ),
+      )
       answer(unapplied, err(failure('timed-out', NOT_APPLIED)))
     },
     failWithoutLeader(error) {
@@ -197,7 +202,5 @@ export function createReads(maxReads: number, retryAfterMs: number): Reads {
   }
 }
 
-const NOT_CONFIRMED =
-  'no leader confirmed the read before its deadline: a linearizable read needs a majority of servers'
 const NOT_APPLIED =
   'the read is confirmed, but this server had not caught up with it before the deadline: ask another server'

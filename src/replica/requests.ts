@@ -28,9 +28,10 @@ export function isLeaderless(replica: ReplicaState, nowMs: number): boolean {
   return isLogFull || !votesAlone
 }
 
-export function noLeader({ raft }: ReplicaState): Failure {
+export function noLeader({ raft, options: { name = 'default' } }: ReplicaState): Failure {
   const voters = raft.status().config.voters.length
-  return failure('no-leader', `no server leads: fewer than a majority of the ${voters} voters can reach each other`)
+  const quorum = `a quorum of ${Math.floor(voters / 2) + 1} of its ${voters} voters`
+  return failure('no-leader', `the space ${name} has no leader: it needs ${quorum}`)
 }
 
 /**

@@ -39,6 +39,8 @@ export interface Transport {
 
 export type ReplicaOptions = {
   readonly group: GroupId
+  /** The name of the group's space, for error messages. `default` if it is left out. */
+  readonly name?: string
   readonly space: SpaceId
   readonly self: MemberId
   /** The number of this run of the server. It grows with every start and is on disk before it is used. */

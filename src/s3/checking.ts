@@ -94,7 +94,7 @@ const awayWithNames = (names: readonly bigint[], { servers, away }: FilesHealth)
     .filter((id) => away.has(id) && servers.every(({ memberId }) => memberId !== id))
     .map((memberId) => ({ memberId, isAway: true, parts: 0, bytes: 0, late: 0, unchecked: 0, isFull: false }))
 
-const UNREACHED = problem('ServiceUnavailable', 'Most copies of the files cannot be reached: try again.')
+const UNREACHED = problem('ServiceUnavailable', 'Object metadata (.files) could not be read: try again.')
 
 /** The lost bytes of each blob that has any. */
 function readLost({ store }: CheckingContext, untilMs: number, done: Done<ReadonlyMap<string, number>, Problem>): void {

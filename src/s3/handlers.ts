@@ -206,8 +206,8 @@ function listed<T>(
 }
 
 /**
- * Returns the random part of a new access key. If the answer is lost, the client repeats the call under the same
- * session and number, and gets the same key instead of a second one.
+ * Returns the random part of a new access key. Clients before 0.5.0 resend the call under the same session and number,
+ * and get the same key instead of a second one.
  */
 function randomFor({ random }: World, { metadata }: Call): Uint8Array {
   const session = metadata.get('skein-session')

@@ -106,3 +106,4 @@ export function createFiles(context: FilesContext): Files {
     streaming: new Map([[SAVING_PATHS.writeBlob, newBlobHandler(context)]]),
   }
 }
+export { failureOf } from './handlers.ts'

@@ -2,8 +2,10 @@
 import type { MemberId } from '../base/index.ts'
 import { DEFAULT_COPIES } from '../base/index.ts'
 import type { ServerPlace } from '../placement/index.ts'
+import { failureMargin } from '../wire/index.ts'
 import type { Damage, Keeper } from './keeper.ts'
 import type { ShardRecord } from './records.ts'
+import { wholeCopies } from './records.ts'
 import type { ShardMap } from './shard-map.ts'
 import type { Tally } from './tally.ts'
 
@@ -14,6 +16,8 @@ import type { Tally } from './tally.ts'
 export type ShardsFigures = {
   readonly stored: Tally & { readonly thin: number; readonly uncheckedShards: number }
   readonly damage: Damage
+  /** The placement group with the lowest failure margin. Undefined before the first large object. */
+  readonly weakest: { readonly number: number; readonly margin: number } | undefined
 }
 
 export type FiguresContext = {
@@ -31,7 +35,11 @@ export function addUp(
   const stored = { blobs: 0, bytes: 0, late: 0, lost: 0, thin: 0, uncheckedShards: 0 }
   const reached = new Set(places().flatMap(({ server, awayMs }) => (awayMs === 0 ? [server] : [])))
   const possible = Math.min(DEFAULT_COPIES, expected())
+  let weakest: ShardsFigures['weakest']
   for (const shard of map.all()) {
+    const replicas = wholeCopies(shard)
+    const margin = failureMargin('one', replicas.length, replicas.filter(({ server }) => reached.has(server)).length)
+    if (weakest === undefined || margin < weakest.margin) weakest = { number: shard.number, margin }
     const tally = keeper?.tallies.get(shard.number)
     if (tally === undefined) {
       if (shard.copies.some(({ server }) => server === self)) stored.uncheckedShards++
@@ -43,7 +51,7 @@ export function addUp(
     stored.lost += tally.lost
     if (reachedCopies(shard, reached) < possible) stored.thin += tally.blobs
   }
-  return { stored, damage: keeper?.damage ?? { found: 0, mended: 0 } }
+  return { stored, weakest, damage: keeper?.damage ?? { found: 0, mended: 0 } }
 }
 
 const reachedCopies = ({ copies }: ShardRecord, reached: ReadonlySet<MemberId>): number =>

@@ -33,7 +33,7 @@ import { BLOB_RECORDS, createFilesSpace, createBlobLeases } from '../files/index
 
 /** How often a server that has no files yet looks whether it should. */
 const LOOK_MS = 5_000
-const UNREACHED = err(failure('no-leader', 'most copies of the records of files cannot be reached'))
+const UNREACHED = err(failure('no-leader', 'object metadata (.files) could not be read'))
 const PATIENCE_MS = 10_000
 
 export type ShardsContext = FilesSpaceContext &

@@ -25,6 +25,8 @@ export interface SpaceMoves {
     deadlineMs: number,
     done: Done<SpaceView>,
   ): void
+  /** Resizes the space only if its record is still this one. Failures: config-change-refused, and those of any write. */
+  resizeFrom(record: SpaceRecord, wanted: number, deadlineMs: number, done: Done<SpaceView>): void
   /** Begins to move a copy. Failures: space-unknown, invalid-request, member-not-found, config-change-refused. */
   move(
     ask: { readonly name: string; readonly from: bigint; readonly to: bigint },
@@ -119,6 +121,8 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
       if (refusal !== undefined) return done(refusal)
       return replace(name, session, deadlineMs, done, ({ copies }) => ok({ wanted, copies }))
     },
+    resizeFrom: ({ number, version, copies }, wanted, deadlineMs, done) =>
+      change({ type: 'place', number, version, wanted, copies }, undefined, deadlineMs, done),
     move: ({ name, from, to }, session, deadlineMs, done) =>
       replace(name, session, deadlineMs, done, (space) => planMove(space, memberId(from), memberId(to))),
     drain({ member: id, undo, diskLost }, session, deadlineMs, done) {

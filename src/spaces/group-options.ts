@@ -39,6 +39,7 @@ export function spaceGroupOptions(member: MemberState, home: Replica, { space, c
   const heartbeatIntervalMs = electionTimeoutMs / HEARTBEATS
   return {
     ...common,
+    name: space.name,
     ...(part && { bounds: part, isHeir: part.cutFrom !== undefined }),
     raft: { ...common.raft, electionTimeoutMs, heartbeatIntervalMs, alignHeartbeats: true },
     timerGridMs: heartbeatIntervalMs * TIMER_GRID,

@@ -82,8 +82,6 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     SPACE_PATHS.drain,
     SPACE_PATHS.lead,
     SPACE_PATHS.allow,
-    // The key's id is derived from the session.
-    FILES_PATHS.createKey,
   ],
   // A batch has its device's number, and an entry of a followed etcd its revision or turn.
   sequenced: [DEVICE_PATHS.push, FOLLOW_PATH],
@@ -100,6 +98,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     AVAILABLE_PATHS.write,
     FILES_PATHS.createBucket,
     FILES_PATHS.deleteBucket,
+    FILES_PATHS.createKey,
     FILES_PATHS.deleteKey,
     FILES_PATHS.allow,
     FILES_PATHS.keep,

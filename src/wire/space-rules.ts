@@ -41,3 +41,11 @@ export function isStoredSpaceName(name: string): boolean {
 export function isPlaceName(name: string): boolean {
   return /^[\w.-]{0,253}$/.test(name)
 }
+
+/**
+ * How many more servers a group can lose. It is negative if the group is unavailable already. A Raft group needs a
+ * quorum of its replicas; an available space or a placement group needs one replica.
+ */
+export function failureMargin(needs: 'quorum' | 'one', replicas: number, usable: number): number {
+  return usable - (needs === 'one' ? 1 : Math.floor(replicas / 2) + 1)
+}

@@ -1,6 +1,6 @@
 /** `skein status --since 1h` says what has happened lately, from what the servers remember. */
 import type { Standing, Told } from '../../health/index.ts'
-import { FIGURES_OF_SLOWNESS, isWritable, storyOf, toldWithSlowness } from '../../health/index.ts'
+import { FIGURES_OF_SLOWNESS, isWritable, keepsNoHistory, storyOf, toldWithSlowness } from '../../health/index.ts'
 import type { CommandSession } from '../client-session.ts'
 import { EXIT } from '../exit.ts'
 import type { Output } from '../output.ts'
@@ -23,10 +23,7 @@ export async function showPast(session: CommandSession, output: Output, since: s
   const figures = { stepMs, names: FIGURES_OF_SLOWNESS }
   const { past, answers } = await askPast(session, standing.asked, { lengthMs, figures })
   const story = toldWithSlowness(storyOf(past), past, answers, stepMs)
-  // A server that answers, but not this question, is one of an older version.
-  const older = standing.asked.filter(
-    ({ name, status }) => status !== undefined && answers.every((answer) => answer.name !== name),
-  )
+  const older = standing.asked.filter((server) => keepsNoHistory(server) && past.silent.includes(server.name))
   if (output.json) {
     const { fromMs, toMs, silent } = past
     output.object({ from: timeOf(fromMs), to: timeOf(toMs), events: story.toReversed().map(plainTold), silent })
@@ -37,7 +34,7 @@ export async function showPast(session: CommandSession, output: Output, since: s
     if (past.silent.length === past.servers.length) output.print('No server told anything about the past.')
     else if (story.length === 0) output.print('No server was away, and every space took writes all the time.')
     if (older.length > 0)
-      output.print(`${older.map(({ name }) => name).join(', ')} did not tell: an older version keeps no history.`)
+      output.print(`${older.map(({ name }) => name).join(', ')} did not tell: that version keeps no history.`)
     const away = past.silent.filter((name) => !older.some((one) => one.name === name))
     if (away.length > 0 && away.length < past.servers.length)
       output.print(`This is what the others know: ${away.join(', ')} did not answer.`)

@@ -2,6 +2,7 @@
 import {
   aboutFollowing,
   busyIn,
+  describeGroup,
   followingIn,
   fullVoters,
   isFull,
@@ -10,6 +11,7 @@ import {
   LET_THEM_WORK,
   levelIn,
   majorityOf,
+  marginOf,
   storing,
   takingPart,
   versionsIn,
@@ -21,13 +23,14 @@ import { surveyCluster } from './ask-members.ts'
 import { howToBringBack } from '../up/bring-back.ts'
 import type { CommandSession } from '../client-session.ts'
 import { howToReach, tlsHint } from '../client-session.ts'
+import { scrape } from '../doctor/scrape.ts'
 import type { Endpoints } from '../endpoints.ts'
 import { EXIT } from '../exit.ts'
-import { commandLine } from '../name.ts'
+import { commandLine, commandName } from '../name.ts'
 import type { Output, Style } from '../output.ts'
 import { paint } from '../output.ts'
 import { sizeText } from '../size.ts'
-import type { Asked, ServerState, Standing } from '../../health/index.ts'
+import type { Asked, Margin, ServerState, Standing } from '../../health/index.ts'
 import { lastingIn, plainTold, toldLine } from './status-past.ts'
 import { plainSpace, spaceLines, surveySpaces } from './status-spaces.ts'
 import { taskLines } from './status-tasks.ts'
@@ -35,22 +38,30 @@ import type { Cell, Column, Row } from '../table.ts'
 import { table } from '../table.ts'
 import { aboutVersions } from './versions.ts'
 
+const SCRAPE_MS = 2_000
+
 export async function showStatus(session: CommandSession, output: Output): Promise<number> {
   const { endpoints, options } = session
   const [{ standing, strangers }, surveyed] = await Promise.all([surveyCluster(session), surveySpaces(session)])
   const { spaces, distances, zones } = surveyed
+  const scrapes = await Promise.all(
+    standing.asked.map(async ({ address, status }) => status && scrape(address, options.tls, SCRAPE_MS)),
+  )
+  const margin = marginOf({ standing, spaces: surveyed.problem === undefined ? spaces : undefined, scrapes })
   const isWhole = isWritable(standing) && storing(standing) === votersIn(standing)
   const lasting = isWhole ? [] : await lastingIn(session, standing)
   if (output.json)
     output.object({
       ...plain(standing),
+      failureMargin: { servers: margin.servers, group: margin.group, complete: margin.isComplete },
       ...(strangers.length > 0 && { others: strangers.map(plainOther) }),
       ...(lasting.length > 0 && { lasting: lasting.map(plainTold) }),
       ...(zones.size > 0 && { zones: Object.fromEntries(zones) }),
       ...(spaces.length > 0 && { spaces: spaces.map((space) => plainSpace(space, distances)) }),
     })
   else {
-    for (const line of render(standing, output, endpoints, options.tls !== undefined)) output.print(line)
+    for (const line of render(standing, output, endpoints, { speaksTls: options.tls !== undefined, margin }))
+      output.print(line)
     for (const told of lasting) output.print(toldLine(told, output))
     for (const stranger of strangers) output.print(`${stranger.address}: ${whatIsThere(stranger)}.`)
     // If no server answers, the lines above say why.
@@ -143,16 +154,19 @@ const COLUMNS: readonly Column[] = [
   { title: 'ANSWERS IN', right: true, leaveOut: 3 },
 ]
 
-export function render(standing: Standing, output: Output, endpoints: Endpoints, speaksTls = false): string[] {
+/** Without `margin`, `default` is taken to be the only group. */
+type Known = { readonly speaksTls?: boolean; readonly margin?: Margin }
+
+export function render(standing: Standing, output: Output, endpoints: Endpoints, known: Known = {}): string[] {
   const { asked, leader, takesPart } = standing
-  const writable = isWritable(standing)
+  const writable = isWritable(standing) && (known.margin?.servers ?? 0) >= 0
   const style: Style = !writable ? 'red' : storing(standing) === votersIn(standing) ? 'green' : 'yellow'
   const busy = busyIn(standing)
   const rows = asked.map((server, i) => {
     const role = { leads: i === leader, takesPart: takesPart[i] === true, isBusy: busy.includes(server) }
     return rowOf(server, role, endpoints.directory)
   })
-  const lines = [...table(output, COLUMNS, rows), '', paint(output, style, summary(standing, endpoints, speaksTls))]
+  const lines = [...table(output, COLUMNS, rows), '', paint(output, style, summary(standing, endpoints, known))]
   const line = (words: string): string => commandLine(words, endpoints.directory)
   return [...lines, ...aboutFollowing(standing, line), ...aboutVersions(standing)]
 }
@@ -162,7 +176,7 @@ function rowOf(server: Asked, { leads, takesPart, isBusy }: Role, directory: str
   const who: Cell[] = [leads ? { text: name, style: 'bold' } : { text: name }, { text: address }]
   if (isBusy) {
     const witness = seenBy === undefined ? '' : `; ${seenBy} has a connection with it`
-    return { cells: [...who, { text: 'busy', style: 'yellow' }], remark: { text: `${problem ?? ''}${witness}` } }
+    return { cells: [...who, { text: 'slow', style: 'yellow' }], remark: { text: `${problem ?? ''}${witness}` } }
   }
   if (status === undefined && seenBy !== undefined) {
     const remark = `not reachable from here (${problem}); ${seenBy} has a connection with it`
@@ -217,7 +231,7 @@ function absence(
   }
 }
 
-export function summary(standing: Standing, endpoints: Endpoints, speaksTls = false): string {
+export function summary(standing: Standing, endpoints: Endpoints, { speaksTls = false, margin }: Known = {}): string {
   const servers = votersIn(standing)
   const majority = majorityOf(servers)
   const up = votersUp(standing)
@@ -239,14 +253,25 @@ export function summary(standing: Standing, endpoints: Endpoints, speaksTls = fa
   const stored = count - full.length
   if (stored < majority)
     return `The disks of ${full.join(', ')} are full. ${stored} of ${servers} servers can store and ${majority} are needed: nothing can be written. Free space there.`
-  const spare = stored - majority
-  const more = spare === 0 ? 'no further server may fail' : spare === 1 ? 'one more may fail' : `${spare} more may fail`
   const others = standing.asked.length - servers
   // These are learners, and servers that join. The latter may not even have started.
   const also = others === 0 ? '' : ` ${others} more ${others === 1 ? 'has' : 'have'} no vote.`
   const but =
     full.length === 0 ? '' : `, but ${full.join(', ')} ${full.length === 1 ? 'has a full disk' : 'have full disks'}`
-  return `${leader} leads. ${count} of ${servers} servers ${are}${but}, ${majority} ${majority === 1 ? 'is' : 'are'} needed: ${more}.${also}`
+  return `${leader} leads. ${count} of ${servers} servers ${are}${but}, ${majority} ${majority === 1 ? 'is' : 'are'} needed${aboutMargin(stored - majority, margin)}${also}`
+}
+
+const mayFail = (servers: number): string =>
+  servers === 0 ? 'no further server may fail' : servers === 1 ? 'one more may fail' : `${servers} more may fail`
+
+/** Ends the sentence about the quorum of `default`, whose own margin is `ofDefault`. */
+function aboutMargin(ofDefault: number, margin: Margin | undefined): string {
+  if (margin === undefined) return `: ${mayFail(ofDefault)}.`
+  const { group, servers, groups, isComplete } = margin
+  if (servers < 0) return ` for default. But ${describeGroup(group)} is unavailable: see ${commandName()} doctor.`
+  if (!isComplete) return ' for default. The failure margin is unknown, because not all groups could be examined.'
+  if (group !== 'default') return ` for default. The weakest group is ${describeGroup(group)}: ${mayFail(servers)}.`
+  return `: ${mayFail(servers)}.${groups > 1 ? ' No group is weaker than default.' : ''}`
 }
 
 /** Says that servers are slow, and who leads if another one has said that. */
@@ -254,7 +279,7 @@ function busyText(busy: readonly Asked[], leader: string | undefined): string {
   const names = busy.map(({ name, address }) => (name === '?' ? address : name)).join(', ')
   const late = [...new Set(busy.map(({ problem }) => problem ?? 'no answer in time'))].join(', ')
   const known = leader === undefined ? '' : ` ${leader} leads.`
-  return `They are busy: ${names} (${late}).${known} ${LET_THEM_WORK}`
+  return `No answer in time from ${names} (${late}).${known} ${LET_THEM_WORK}`
 }
 
 /** What to do if no server answers. */

@@ -103,7 +103,7 @@ test('slow servers are not dead ones, and are not to be restarted', () => {
   assert.deepEqual(codesOf([one, two, asked(3, undefined, { ...late, seenBy: 'S1' })]), ['server-busy S3'])
   assert.deepEqual(codesOf([one, two, asked(3, undefined, late)]), ['server-down S3'])
   const [finding] = examine([asked(1, undefined, late)])
-  assert.match(`${finding?.what} ${finding?.fix}`, /^They are busy: S1 did not answer in time\. Do not restart them/)
+  assert.match(`${finding?.what} ${finding?.fix}`, /^S1 did not answer in time\. Do not restart them/)
 })
 
 test('certificates are reported days before they end', () => {

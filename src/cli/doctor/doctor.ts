@@ -15,6 +15,7 @@ import {
   examineCluster,
   examineGrowth,
   examineLeaving,
+  examineObjectGroups,
   examineSlowWrites,
   examineSpaces,
   FIGURES_OF_SLOWNESS,
@@ -76,6 +77,7 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
       ...remembered.findings,
       ...unreadMetrics(live.standing, live.scrapes),
       ...(await examineSpacesOf(session, live)),
+      ...examineObjectGroups({ ...live, spaces: undefined }),
       ...(where === undefined ? [] : await examineDisk(where, areSilent)),
       ...logs.flatMap((log) => examineLogOf(log, live)),
     ]
@@ -139,14 +141,16 @@ async function examineSpacesOf(
 ): Promise<readonly Finding[]> {
   const endpoints = standing.asked.flatMap(({ address, status }) => (status === undefined ? [] : [address]))
   // Other findings say then what is wrong.
-  if (endpoints.length === 0 || standing.leader === undefined) return []
+  if (endpoints.length === 0) return []
+  // Spaces have quorums of their own, so they are examined also while `default` has no leader.
+  const serializable = standing.leader === undefined
   try {
     const client = connect({ ...options, endpoints })
-    const spaces = await client.spaces.list({ timeoutMs: SCRAPE_MS })
+    const spaces = await client.spaces.list({ timeoutMs: SCRAPE_MS, serializable })
     return [
       ...examineSpaces(spaces, commands),
       ...examineLeaving(standing.asked, spaces, commands),
-      ...(await examineLifecycle(client)),
+      ...(serializable ? [] : await examineLifecycle(client)),
     ]
   } catch (error) {
     // etcd has no spaces.

@@ -99,7 +99,7 @@ async function asked(
     const deadlineMs = world.clock.monotonicMs() + timeoutMs
     const startMs = simulation.nowMs
     try {
-      const value = await asker.ask({ path: '/x', message: new Uint8Array(0), writes, deadlineMs })
+      const value = await asker.ask({ path: '/etcdserverpb.KV/Txn', message: new Uint8Array(0), writes, deadlineMs })
       return { result: text(value), message: '', seen, tookMs: simulation.nowMs - startMs }
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
@@ -366,7 +366,9 @@ test('calls that gave up in a storm leave no debt: the next one is asked again a
     })
     const read = async (): Promise<string> => {
       const deadlineMs = world.clock.monotonicMs() + 1_000
-      return text(await asker.ask({ path: '/x', message: new Uint8Array(0), writes: false, deadlineMs }))
+      return text(
+        await asker.ask({ path: '/etcdserverpb.KV/Txn', message: new Uint8Array(0), writes: false, deadlineMs }),
+      )
     }
     const storm = await Promise.allSettled(Array.from({ length: 2_000 }, read))
     assert.ok(storm.every(({ status }) => status === 'rejected'))
@@ -408,7 +410,7 @@ test('after a moment in which all calls were late, a lost one is asked again at 
       hedging: createHedging(false, createBudget(world, { capacity: 0, perSecond: 0, perSuccess: 0 })),
     })
     const ask = async (): Promise<unknown> =>
-      asker.ask({ path: '/x', message: new Uint8Array(0), writes: true, deadlineMs: 60_000 })
+      asker.ask({ path: '/etcdserverpb.KV/Txn', message: new Uint8Array(0), writes: true, deadlineMs: 60_000 })
     await Promise.all(Array.from({ length: 700 }, ask))
     assert.ok(world.clock.monotonicMs() < 2 * stallMs, `${world.clock.monotonicMs()} ms`)
   })
@@ -430,7 +432,7 @@ test('who waits for a token waits no longer than the call may take, nor after it
     })
     const ask = (timeoutMs: number, signal?: AbortSignal): Promise<unknown> => {
       const deadlineMs = world.clock.monotonicMs() + timeoutMs
-      return asker.ask({ path: '/x', message: new Uint8Array(0), writes: true, deadlineMs, signal })
+      return asker.ask({ path: '/etcdserverpb.KV/Txn', message: new Uint8Array(0), writes: true, deadlineMs, signal })
     }
     const given = new AbortController()
     world.clock.setTimer(100, () => given.abort())

@@ -61,7 +61,10 @@ export interface Proposals extends WaitingRequests {
   sequences(): readonly number[]
 }
 
-export function createProposals(limits: { readonly maxPending: number; readonly maxBytes: number }): Proposals {
+export function createProposals(
+  limits: { readonly maxPending: number; readonly maxBytes: number },
+  space = 'default',
+): Proposals {
   const pending = new Map<number, Pending>()
   let next = 1
   /** Every sequence below this one has been answered. */
@@ -169,7 +172,7 @@ export function createProposals(limits: { readonly maxPending: number; readonly 
       }
       for (const entry of late) remove(entry)
       failed += late.length
-      for (const entry of late) entry.done(err(expired(entry)))
+      for (const entry of late) entry.done(err(expired(entry, space)))
     },
     failWithoutLeader(error) {
       // A proposal that was sent to a leader may still take effect, so it waits for its deadline.
@@ -199,12 +202,13 @@ export function createProposals(limits: { readonly maxPending: number; readonly 
 }
 
 /** A proposal that no leader has taken certainly has no effect. Any other may still take effect. */
-function expired(entry: Pending): Failure {
+function expired(entry: Pending, space: string): Failure {
   if (entry.open === 0) {
     if (entry.refusal?.code === 'config-change-refused') return entry.refusal
-    return failure('no-leader', 'no leader took the write before the deadline; it has no effect')
+    return failure('no-leader', `no leader of the space ${space} took the write before the deadline; it has no effect`)
   }
-  return failure('timed-out', 'the write was not agreed before the deadline; whether it takes effect is unknown')
+  const late = `the space ${space} did not commit the write before the deadline`
+  return failure('timed-out', `${late}; whether it takes effect is unknown`)
 }
 
 const KEEPS_WAITING: ReadonlySet<Failure['code']> = new Set([

@@ -195,3 +195,21 @@ test('in a bucket without versions, ended files are deleted', () => {
   walk(rulesIn('<Prefix></Prefix><Expiration><Days>1</Days></Expiration>'))
   assert.deepEqual(list(), ['dog x'])
 })
+
+test('a refusal in the middle of a page ends the page, so that no restored object goes unreported', () => {
+  const { context, now, put, remove } = bench()
+  for (const key of ['a', 'b']) put(key, key)
+  for (const key of ['a', 'b']) remove(key)
+  let commits = 0
+  const commit: Context['store']['commit'] = (request, patience, done) =>
+    ++commits === 2
+      ? done({ ok: false, error: { code: 'SlowDown', message: '' } })
+      : context.store.commit(request, patience, done)
+  const page = (after: string): unknown =>
+    now((done) => {
+      const asked = { prefix: '', after, sinceMs: 0, withExpired: false, isDryRun: false }
+      undelete({ ...context, store: { ...context.store, commit } }, askOf('POST', ''), asked, done)
+    })
+  assert.deepEqual(page(''), { ok: true, value: { keys: ['a'], expirations: [], next: 'a' } })
+  assert.deepEqual(page('a'), { ok: true, value: { keys: ['b'], expirations: [], next: undefined } })
+})
