@@ -46,6 +46,8 @@ story(
     nobody.close()
     const root = connectClient(operator.world, asRoot)
     const key = await root.accessKeys.create()
+    await root.spaces.resize(FILES_SPACE, 3)
+    await simulation.sleep(10_000)
     const { spaces } = await root.spaces.drain()
     root.close()
     // Behind its three copies, the list has the servers that can keep the content of large files.

@@ -21,7 +21,7 @@ import { advertisedBy, clientTlsOf, LIMITS, peerTlsOf } from '../server/index.ts
 import { createValueUsers, openServer } from '../spaces/index.ts'
 import { AUTHENTICATE_PATH } from '../messages/index.ts'
 import type { Address, Vitals, World } from '../world/index.ts'
-import { addFileRequests, addFiles, addMargins, addPort, addValidities, addVitals } from './metrics.ts'
+import { addPort, addStorage, addValidities, addVitals } from './metrics.ts'
 import { createAvailableServices } from './available-services.ts'
 import type { PageFiles } from './console.ts'
 import { consoleOf } from './console.ts'
@@ -97,10 +97,7 @@ export function startServer(
           addPort(metrics, stats)
           addValidities(metrics, stats.validities, world.clock.wallMs())
         }
-        const objects = files.figures()
-        addFiles(metrics, objects)
-        addFileRequests(metrics, objects.requests)
-        addMargins(metrics, server.spaces.margins(), objects.weakest)
+        addStorage(metrics, files.figures(), server.spaces.margins())
         if (now !== undefined) addVitals(metrics, now)
         return [...server.requests.metrics(), ...server.spaces.metrics(), ...metrics.list]
       },

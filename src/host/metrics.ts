@@ -79,7 +79,13 @@ export function addValidities(to: Metrics, validities: PortStats['validities'], 
     to.gauge('skein_tls_lifetime_seconds', whole, (untilMs - fromMs) / 1000, { of })
 }
 
-export function addFiles(to: Metrics, { stored, damage, refused, roomBytes, lastBackupMs }: FilesFigures): void {
+export function addStorage(to: Metrics, files: FilesFigures, margins: ReturnType<Spaces['margins']>): void {
+  addFiles(to, files)
+  addFileRequests(to, files.requests)
+  addMargins(to, margins, files.weakest)
+}
+
+function addFiles(to: Metrics, { stored, damage, refused, roomBytes, lastBackupMs }: FilesFigures): void {
   to.gauge('skein_files_parts', 'Parts of large files that belong on this server.', stored.blobs)
   to.gauge('skein_files_bytes', 'Their bytes.', stored.bytes)
   to.gauge('skein_files_late_parts', 'Parts that this server should have and has not whole yet.', stored.late)
@@ -103,7 +109,7 @@ export function addFiles(to: Metrics, { stored, damage, refused, roomBytes, last
 }
 
 /** Of the placement groups only the weakest is reported. */
-export function addMargins(to: Metrics, spaces: ReturnType<Spaces['margins']>, weakest: FilesFigures['weakest']): void {
+function addMargins(to: Metrics, spaces: ReturnType<Spaces['margins']>, weakest: FilesFigures['weakest']): void {
   const help = 'How many more servers the group can lose, as this server sees it. Negative if it is unavailable.'
   for (const { space, margin } of spaces) to.gauge('skein_failure_margin', help, margin, { space })
   if (weakest === undefined) return
@@ -111,7 +117,7 @@ export function addMargins(to: Metrics, spaces: ReturnType<Spaces['margins']>, w
 }
 
 /** Adds the requests for S3. What nobody has asked for is left out. */
-export function addFileRequests(to: Metrics, { operations, open, receivedBytes, sentBytes }: RequestFigures): void {
+function addFileRequests(to: Metrics, { operations, open, receivedBytes, sentBytes }: RequestFigures): void {
   const ended = 'Answered requests for files. The code is that of S3, or OK.'
   for (const [operation, figures] of operations)
     for (const [code, count] of figures.ended)

@@ -181,12 +181,7 @@ export function createReads(maxReads: number, retryAfterMs: number, space = 'def
       confirmedReads = confirmedReads
         .map(({ index, reads }) => ({ index, reads: split(reads, unapplied) }))
         .filter(({ reads }) => reads.length > 0)
-      answer(
-        unconfirmed,
-        err(
-          failure('no-leader', `the space ${space} has no leader that a quorum confirmed before the read's deadline`),
-        ),
-      )
+      answer(unconfirmed, err(failure('no-leader', notConfirmed(space))))
       answer(unapplied, err(failure('timed-out', NOT_APPLIED)))
     },
     failWithoutLeader(error) {
@@ -202,5 +197,7 @@ export function createReads(maxReads: number, retryAfterMs: number, space = 'def
   }
 }
 
+const notConfirmed = (space: string): string =>
+  `the space ${space} has no leader that a quorum confirmed before the read's deadline`
 const NOT_APPLIED =
   'the read is confirmed, but this server had not caught up with it before the deadline: ask another server'

@@ -234,10 +234,12 @@ test('figures add up the shards of a server, and count blobs as thin whose other
   const damage = { found: 2, mended: 1 }
   assert.deepEqual(addUp(map, { tallies: { get }, damage }, context), {
     stored: { blobs: 111, bytes: 15, late: 6, lost: 3, thin: 110, uncheckedShards: 1 },
+    weakest: { number: 1, margin: 0 },
     damage,
   })
   assert.deepEqual(addUp(map, undefined, context), {
     stored: { blobs: 0, bytes: 0, late: 0, lost: 0, thin: 0, uncheckedShards: 4 },
+    weakest: { number: 1, margin: 0 },
     damage: { found: 0, mended: 0 },
   })
 })

@@ -155,9 +155,9 @@ const COLUMNS: readonly Column[] = [
 ]
 
 /** Without `margin`, `default` is taken to be the only group. */
-type Known = { readonly speaksTls?: boolean; readonly margin?: Margin }
+type SummaryOptions = { readonly speaksTls?: boolean; readonly margin?: Margin }
 
-export function render(standing: Standing, output: Output, endpoints: Endpoints, known: Known = {}): string[] {
+export function render(standing: Standing, output: Output, endpoints: Endpoints, known: SummaryOptions = {}): string[] {
   const { asked, leader, takesPart } = standing
   const writable = isWritable(standing) && (known.margin?.servers ?? 0) >= 0
   const style: Style = !writable ? 'red' : storing(standing) === votersIn(standing) ? 'green' : 'yellow'
@@ -231,7 +231,11 @@ function absence(
   }
 }
 
-export function summary(standing: Standing, endpoints: Endpoints, { speaksTls = false, margin }: Known = {}): string {
+export function summary(
+  standing: Standing,
+  endpoints: Endpoints,
+  { speaksTls = false, margin }: SummaryOptions = {},
+): string {
   const servers = votersIn(standing)
   const majority = majorityOf(servers)
   const up = votersUp(standing)
