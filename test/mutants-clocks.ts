@@ -16,7 +16,7 @@ export const CLOCK_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/raft/dissertation-reads.test.ts',
-      name: '6.4.1: under a lease reads need no round, for an election timeout less the drift of the clocks',
+      name: '6.4.1: lease reads need no round trip, for an election timeout minus the clock drift',
     },
   },
   {
@@ -33,7 +33,7 @@ export const CLOCK_MUTANTS: readonly Mutant[] = [
     edits: [{ file: PROMISES, text: 'Math.max(core.promisedUntil, core.now + durationMs)', replacement: 'core.now' }],
     test: {
       file: 'src/raft/leader-lost.test.ts',
-      name: 'followers that have promised to help no election keep that, and begin right after it',
+      name: 'followers that granted a leader lease wait it out, and campaign right after',
     },
   },
   {
@@ -42,7 +42,7 @@ export const CLOCK_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/raft/transfer.ts', text: 'core.isLeaseVoid = true', replacement: 'core.isLeaseVoid = false' }],
     test: {
       file: 'src/raft/dissertation-reads.test.ts',
-      name: '6.4.1: no lease once an election was invited in this term, which may come late',
+      name: '6.4.1: no leader lease after TimeoutNow was sent in this term',
     },
   },
 ]

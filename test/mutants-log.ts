@@ -64,7 +64,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/log/full.test.ts',
-      name: 'a compaction that the disk refuses at the end of a segment is not taken for the next batch',
+      name: 'a failed compaction at the end of a segment is not mistaken for the next batch',
     },
   },
   {
@@ -78,7 +78,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
           'if (!read.ok) return done(read)\n      const last = Math.min(place.last, through)\n      for (const entry of read.value) {\n        if (entry.index < next || entry.index > last) continue',
       },
     ],
-    test: { file: 'src/log/log.test.ts', name: 'a read that an append overtakes finds every entry' },
+    test: { file: 'src/log/log.test.ts', name: 'a read concurrent with an append finds every entry' },
   },
   {
     name: 'checksum-ignored',
@@ -107,7 +107,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/log/recovery.test.ts',
-      name: 'damage of the last batch, without a marker, is a torn tail: it is cut, and the log goes on',
+      name: 'a corrupt last batch without a sync marker is a torn tail, which is truncated',
     },
   },
   {
@@ -120,7 +120,10 @@ export const LOG_MUTANTS: readonly Mutant[] = [
         replacement: '',
       },
     ],
-    test: { file: 'src/log/recovery.test.ts', name: 'damage of any earlier batch is refused with file and offset' },
+    test: {
+      file: 'src/log/recovery.test.ts',
+      name: 'corruption of any earlier batch is rejected with file and offset',
+    },
   },
   {
     name: 'last-batch-not-rewritten',

@@ -15,14 +15,14 @@ const plus = (...more: readonly Header[]): Header[] => [...GET, ...more]
 const long = (count: number): Uint8Array => new Uint8Array(count)
 const block = encodeHeaders(GET)
 
-test('RFC 9113 3.4: the greeting of both sides', () => {
+test('RFC 9113 3.4: both sides send their connection preface', () => {
   assert.deepEqual(server().output(), ['settings', 'windowUpdate 0 65537'])
   const greeting = client().connection.takeOutput() as Uint8Array
   assert.deepEqual(greeting.subarray(0, PREFACE.length), PREFACE)
   assert.deepEqual(describe(greeting), ['settings', 'windowUpdate 0 65537'])
 })
 
-test('RFC 9113 3.4: a wrong preface, or another first frame than SETTINGS', () => {
+test('RFC 9113 3.4: a wrong preface, or a first frame other than SETTINGS, is a connection error', () => {
   for (const first of [
     new TextEncoder().encode('GET / HTTP/1.1\r\n'),
     concatBytes([PREFACE, ping()]),
@@ -53,7 +53,7 @@ test('RFC 9113 5.1: half closed (remote): DATA and HEADERS reset the stream', ()
   }
 })
 
-test('RFC 9113 5.1: what was on its way to a stream that we reset is ignored, but counted and decoded', () => {
+test('RFC 9113 5.1: frames in flight to a stream that we reset are ignored, but counted and decoded', () => {
   const { connection, output } = server()
   connection.receive(hello(), 0)
   connection.receive(concatBytes([head(1), data(1, [1])]), 0)
@@ -70,7 +70,7 @@ test('RFC 9113 5.1: what was on its way to a stream that we reset is ignored, bu
   assert.deepEqual(output(), [CONNECTION('streamClosed', 3)])
 })
 
-test('RFC 9113 5.2: the windows that we give are renewed at half, and enforced', () => {
+test('RFC 9113 5.2: receive windows are replenished at half, and enforced', () => {
   const { connection, output } = server()
   connection.receive(hello(), 0)
   connection.receive(head(1), 0)
@@ -103,7 +103,7 @@ test('RFC 9113 5.2: padding counts against the windows', () => {
   assert.deepEqual(output(), ['windowUpdate 1 32768'])
 })
 
-test('RFC 9113 6.9: the connection window is renewed by what comes, over all streams, also by what is dropped', () => {
+test('RFC 9113 6.9: DATA on all streams, even discarded DATA, replenishes the connection window', () => {
   const { connection, output } = server('', { ...LIMITS, connectionWindowBytes: 65_535, streamWindowBytes: 20_000 })
   connection.receive(hello(), 0)
   output()
@@ -136,7 +136,7 @@ test('RFC 9113 6.9.2: a lowered initial window may make a window negative, and D
   assert.equal(connection.streams.size, 0)
 })
 
-test('RFC 9113 6.9: the connection window holds back DATA, which then takes turns by the frame', () => {
+test('RFC 9113 6.9: DATA blocked by the connection window resumes round-robin', () => {
   const { connection, output } = server('x'.repeat(40_000))
   connection.receive(hello(), 0)
   output()
@@ -148,7 +148,7 @@ test('RFC 9113 6.9: the connection window holds back DATA, which then takes turn
   assert.deepEqual(output(), ['data 3 14465 end', 'data 5 16384', 'data 5 16384', 'data 5 7232 end'])
 })
 
-test('RFC 7541 4.2: a peer that lowers its table is told in the next block', () => {
+test('RFC 7541 4.2: a lowered table size is acknowledged in the next header block', () => {
   const { connection } = server()
   connection.receive(hello(), 0)
   connection.takeOutput()
@@ -159,7 +159,7 @@ test('RFC 7541 4.2: a peer that lowers its table is told in the next block', () 
   assert.deepEqual([...output.subarray(9, 20)].at(-2), 0x20)
 })
 
-test('RFC 9113 6.8: a drain announces itself, takes what is on its way, and then names the last', () => {
+test('RFC 9113 6.8: a drain sends GOAWAY, accepts in-flight requests, then names the last stream', () => {
   const { connection, output } = server()
   connection.receive(hello(), 0)
   connection.receive(head(1), 0)
@@ -183,7 +183,7 @@ test('RFC 9113 6.8: a drain announces itself, takes what is on its way, and then
   assert.equal(connection.failed, undefined)
 })
 
-test('a head that is too large is a matter of its stream alone', () => {
+test('oversized headers fail only their own stream', () => {
   const { connection, output, events } = server()
   connection.receive(hello(), 0)
   output()
@@ -193,7 +193,7 @@ test('a head that is too large is a matter of its stream alone', () => {
   assert.deepEqual(output(), ['rstStream 1 enhanceYourCalm', 'headers 3 end :status=200'])
 })
 
-test('client: interim responses, body and trailers; then nothing is left', () => {
+test('client: interim responses, body and trailers leave no stream open', () => {
   const { connection, events, output } = client()
   output()
   connection.receive(concatBytes([settings(), settingsAck()]), 0)
@@ -225,7 +225,7 @@ test('client: GOAWAY says which requests were not processed; no more are opened'
   assert.equal(events.at(-1), 'head 3 end 200')
 })
 
-test('client: the server bounds how many are open; before it has said so, a hundred', () => {
+test('client: obeys the server’s stream limit, and assumes 100 until SETTINGS arrives', () => {
   const { connection } = client()
   let opened = 0
   while (connection.open(block) !== undefined) opened++
@@ -235,7 +235,7 @@ test('client: the server bounds how many are open; before it has said so, a hund
   assert.deepEqual([other.open(block)?.id, other.open(block)?.id, other.open(block)], [1, 3, undefined])
 })
 
-test('while the byte stream is full, bodies wait and control frames do not', () => {
+test('under socket backpressure, bodies queue and control frames do not', () => {
   const { connection, output } = server('hello')
   connection.receive(hello(), 0)
   output()
@@ -246,7 +246,7 @@ test('while the byte stream is full, bodies wait and control frames do not', () 
   assert.deepEqual(output(), ['data 1 5 end'])
 })
 
-test('what is large leaves in pieces of bounded size', () => {
+test('a large body is output in bounded pieces', () => {
   const { connection } = server('x'.repeat(5 << 20), { ...LIMITS, maxOutputBytes: 64 << 20 })
   connection.receive(hello(), 0)
   connection.receive(settings([SETTING.initialWindowSize, 2 ** 30]), 0)

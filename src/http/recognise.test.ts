@@ -6,7 +6,7 @@ import { PREFACE } from './http2-constants.ts'
 import { recognise } from './recognise.ts'
 import { SEED } from '../base/property-seed.testkit.ts'
 
-test('what first bytes say, and from which byte on', () => {
+test('each protocol is detected from its shortest distinguishing prefix', () => {
   for (const [bytes, what, needed] of [
     [PREFACE, 'http2', 24],
     [utf8('GET / HTTP/1.1\r\n'), 'http1', 4],

@@ -1,4 +1,4 @@
-/** WebSockets as RFC 6455 has them: its examples, what must be refused, and random frames that are cut anywhere. */
+/** RFC 6455: its examples, required rejections, and random frames split at any offset. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -10,7 +10,7 @@ import { clientFrame, serverFrames, upgradeFields } from './websocket.testkit.ts
 
 const RUNS = Number(process.env['SKEIN_SEEDS'] ?? 300)
 
-/** What the reader says about these pieces: the bytes in one text, the pings, and the end. */
+/** Feeds the pieces to a reader, and returns the payload and the ping and close events. */
 function read(...pieces: readonly Uint8Array[]): { readonly bytes: string; readonly events: readonly string[] } {
   const events: string[] = []
   let bytes = ''
@@ -26,13 +26,13 @@ function read(...pieces: readonly Uint8Array[]): { readonly bytes: string; reado
 const ask = (fields: Readonly<Record<string, string>> = {}): HttpReply =>
   acceptSocket({ method: 'GET', path: '/', fields: new Map(Object.entries({ ...upgradeFields('a:1'), ...fields })) })
 
-test('the answer to a request is the one of the RFC', () => {
+test('the upgrade response matches the RFC’s example', () => {
   const { status, fields } = ask()
   assert.equal(status, 101)
   assert.equal(new Map(fields).get('sec-websocket-accept'), 's3pPLMBiTxaQ9kYGzzhZRbK+xOo=')
 })
 
-test('other requests are refused', () => {
+test('invalid upgrade requests are rejected', () => {
   assert.equal(ask({ upgrade: 'h2c' }).status, 426)
   assert.equal(ask({ connection: 'keep-alive' }).status, 426)
   assert.equal(ask({ 'sec-websocket-version': '8' }).status, 426)
@@ -40,7 +40,7 @@ test('other requests are refused', () => {
     assert.equal(ask({ 'sec-websocket-key': key }).status, 400, key)
 })
 
-test('the bytes of messages come out, whatever frames they are in', () => {
+test('message payloads are delivered however they are fragmented', () => {
   const parts = concatBytes([
     clientFrame(2, utf8('He'), 0),
     clientFrame(9, utf8('there?')),
@@ -60,7 +60,7 @@ test('a message in 100,000 parts needs no memory', () => {
   assert.equal(read(all).bytes.length, 2 * 100_001)
 })
 
-test('whatever breaks a rule ends the WebSocket with the code of the RFC', () => {
+test('protocol violations close the WebSocket with the RFC’s code', () => {
   const unmasked = Uint8Array.of(0x82, 1, 65)
   const huge = Uint8Array.of(0x82, 0xff, 0x80, 0, 0, 0, 0, 0, 0, 0, 1, 2, 3, 4)
   const cases = [
@@ -111,7 +111,7 @@ const anyBytes = fc.oneof(
   { weight: 1, arbitrary: fc.uint8Array({ maxLength: 100 }) },
 )
 
-test('any frames and bytes, cut anywhere', () => {
+test('arbitrary frames and bytes, split anywhere', () => {
   fc.assert(
     fc.property(anyBytes, fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 9 }), (bytes, sizes) => {
       const pieces: Uint8Array[] = []

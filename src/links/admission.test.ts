@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { memberId } from '../base/index.ts'
 import { createAdmission } from './admission.ts'
 
-test('a persisting that failed is asked for again, though others have waited since before it', () => {
+test('a failed persist of the instance id is retried even while earlier handshakes wait', () => {
   const instance = new Uint8Array(16).fill(1)
   const asked: ((isPersisted: boolean) => void)[] = []
   const admission = createAdmission(memberId(1n), undefined, (_peer, _instance, done) => void asked.push(done))

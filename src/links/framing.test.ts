@@ -25,7 +25,7 @@ function read(reader: FrameReader, chunks: Iterable<Uint8Array>): Uint8Array[] {
   return frames
 }
 
-/** Cuts the bytes into pieces of these sizes, again and again. */
+/** Splits the bytes into pieces, cycling through `sizes`. */
 function* cut(bytes: Uint8Array, sizes: readonly number[]): Generator<Uint8Array> {
   let at = 0
   for (let i = 0; at < bytes.length; i++) {
@@ -40,7 +40,7 @@ const someFrame = fc.oneof(
   fc.integer({ min: 0, max: 3 * RECORD_BYTES }).map((size) => new Uint8Array(size).map((_, i) => i * 7 + size)),
 )
 
-test('frames come out as they went in, however they are grouped, split into parts and cut into chunks', () => {
+test('frames round-trip however they are batched and split', () => {
   fc.assert(
     fc.property(
       fc.array(fc.array(someFrame, { minLength: 1, maxLength: 6 }), { minLength: 1, maxLength: 4 }),
@@ -70,7 +70,7 @@ function split(frame: Uint8Array, parts: number): Uint8Array[] {
   return [...cut(frame, [size])]
 }
 
-test('the layout: length, tag, then frames with their lengths; the tag as another library makes it', () => {
+test('a record is length, tag and length-prefixed frames, and the tag matches node:crypto', () => {
   const writer = writerOf()
   writer.beat()
   const out = writer.frames([[utf8('ab'), utf8('c')], []])
@@ -83,7 +83,7 @@ test('the layout: length, tag, then frames with their lengths; the tag as anothe
   assert.deepEqual(out, concatBytes([word, tag, body]))
 })
 
-test('the HMAC of the world and the plain one make the same tags', () => {
+test('the native and the portable HMAC produce the same tags', () => {
   const native = createTagger(
     KEY,
     (key, parts) => new Uint8Array(createHmac('sha256', key).update(concatBytes(parts)).digest()),
@@ -99,7 +99,7 @@ test('the HMAC of the world and the plain one make the same tags', () => {
   }
 })
 
-/** Three records: the first has two frames, the second is a beat, the third has one frame. */
+/** Three records: two frames, a heartbeat, and one frame. */
 function small(): { stream: Uint8Array; records: Uint8Array[]; frames: Uint8Array[] } {
   const writer = writerOf()
   const frames = [utf8('first'), utf8('second, longer'), utf8('third')]
@@ -111,7 +111,7 @@ function small(): { stream: Uint8Array; records: Uint8Array[]; frames: Uint8Arra
   return { stream: concatBytes(records), records, frames }
 }
 
-test('every flipped bit is found out: what came before stands, nothing false comes', () => {
+test('every bit flip is detected, and only the intact frames before it are delivered', () => {
   const { stream, frames } = small()
   for (let bit = 0; bit < stream.length * 8; bit++) {
     const bytes = stream.slice()
@@ -124,7 +124,7 @@ test('every flipped bit is found out: what came before stands, nothing false com
   }
 })
 
-test('records that are dropped, repeated, swapped, or of another session or direction are found out', () => {
+test('dropped, replayed, reordered and cross-session or reflected records are detected', () => {
   const { records } = small()
   const [one, two, three] = records as [Uint8Array, Uint8Array, Uint8Array]
   const wrong = [[two], [three], [one, three], [one, one], [one, two, two], [two, one], [one, two, one]]
@@ -140,7 +140,7 @@ test('records that are dropped, repeated, swapped, or of another session or dire
   assert.equal(other.failure?.code, 'protocol-error')
 })
 
-test('a changed length is found out at once, whatever the size: it would be waited for while later records come', () => {
+test('a corrupt record length is detected at once, whatever the size', () => {
   for (const sizeBytes of [0, 1, 100, 4_095, 32_768, 65_536 - 4]) {
     const record = sizeBytes === 0 ? writerOf().beat() : writerOf().frames([[new Uint8Array(sizeBytes)]])
     for (let bit = 0; bit < 32; bit++) {
@@ -153,7 +153,7 @@ test('a changed length is found out at once, whatever the size: it would be wait
   }
 })
 
-test('lengths beyond the bounds are refused before anything is kept for them', () => {
+test('oversized lengths are rejected before any allocation', () => {
   const record = readerOf()
   read(record, [Uint8Array.of(0, 1, 0, 1), new Uint8Array(16)])
   assert.match(record.failure?.message ?? '', /length was changed/)
@@ -165,7 +165,7 @@ test('lengths beyond the bounds are refused before anything is kept for them', (
   assert.equal(read(readerOf(100), [whole]).length, 1)
 })
 
-test('hostile bytes never throw and never make a frame', () => {
+test('hostile bytes never throw and never yield a forged frame', () => {
   const { stream } = small()
   fc.assert(
     fc.property(
@@ -194,7 +194,7 @@ function copiedBytes(t: TestContext, run: () => void): number {
   return mock.calls.reduce((sum, { arguments: [from] }) => sum + from.length, 0)
 }
 
-test('copying is linear: a big frame in small chunks twice at most, small frames in one chunk hardly at all', (t) => {
+test('a large fragmented frame is copied at most twice, and contiguous small frames hardly at all', (t) => {
   const bigBytes = 4 * 1_048_576
   const big = writerOf().frames([[new Uint8Array(bigBytes)]])
   const chunks = [...cut(big, [1000])]

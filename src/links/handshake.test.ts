@@ -87,7 +87,7 @@ function shake(
   }
 }
 
-test('both sides prove themselves, learn who the other is, and share a session', () => {
+test('both sides authenticate, learn the peer’s identity, and share a session', () => {
   const { said, dialler, acceptor } = shake(dial(), answer())
   assert.equal(said.length, 4)
   assert.deepEqual(dialler.who, {
@@ -114,7 +114,7 @@ test('both sides prove themselves, learn who the other is, and share a session',
   assert.notDeepEqual(dialler.agreement?.sendKey, dialler.agreement?.receiveKey)
 })
 
-test('every session has its own keys: either nonce, the lane or an id makes all the difference', () => {
+test('session keys depend on both nonces, the lane and the member ids', () => {
   const sessions = [
     shake(dial(), answer()),
     shake(dial({}, 'control', 12), answer()),
@@ -131,7 +131,7 @@ test('every session has its own keys: either nonce, the lane or an id makes all 
   assert.equal(new Set(secrets).size, 3 * sessions.length)
 })
 
-test('every flipped bit of every message is found out by whom it reaches', () => {
+test('the receiver detects every bit flip in every message', () => {
   const { said } = shake(dial(), answer())
   for (const [at, message] of said.entries()) {
     for (let bit = 0; bit < message.length * 8; bit++) {
@@ -148,7 +148,7 @@ test('every flipped bit of every message is found out by whom it reaches', () =>
   }
 })
 
-test('another key: the dialler finds it out, and so does an acceptor that a dialler without key tries to pass', () => {
+test('both dialler and acceptor detect a wrong cluster key', () => {
   const { dialler, said } = shake(dial({ key: fill(32, 8) }), answer())
   assert.equal(dialler.end.type === 'refuse' && dialler.end.reason, 'proof')
   assert.equal(said.length, 2)
@@ -159,7 +159,7 @@ test('another key: the dialler finds it out, and so does an acceptor that a dial
   assert.equal(end.type === 'refuse' && end.reason, 'proof')
 })
 
-test('a recorded dialler gets nowhere with an acceptor, nor a recorded acceptor with a dialler', () => {
+test('replayed dialler and acceptor messages are rejected', () => {
   const { said } = shake(dial(), answer())
   const [hello, challenge, finish, ready] = said as [Uint8Array, Uint8Array, Uint8Array, Uint8Array]
   const acceptor = answer({}, 23)
@@ -180,7 +180,7 @@ test('a recorded dialler gets nowhere with an acceptor, nor a recorded acceptor 
   assert.equal(late.receive(ready).type, 'malformed')
 })
 
-test('reflection: what a side says is no answer to itself', () => {
+test('reflected messages are rejected', () => {
   // The acceptor is the same member as the dialler, and recognises its own id.
   const own = createAcceptorHandshake(DIALLER, fill(32, 30))
   const end = own.receive(dial().hello)
@@ -195,7 +195,7 @@ test('reflection: what a side says is no answer to itself', () => {
   assert.equal(dialler.receive(dialler.finish(NO_SESSION)).type, 'malformed')
 })
 
-test('versions: the highest that both speak; none is refused by the acceptor; a downgrade is found out', () => {
+test('version negotiation picks the highest common one, rejects disjoint ranges and detects a downgrade', () => {
   const chosen = (a: [number, number], b: [number, number]): number | string => {
     const { dialler, acceptor } = shake(dial({ lowest: a[0], highest: a[1] }), answer({ lowest: b[0], highest: b[1] }))
     if (acceptor.end.type === 'refuse') return acceptor.end.reason
@@ -235,7 +235,7 @@ test('versions: the highest that both speak; none is refused by the acceptor; a 
   assert.equal(end.type === 'refuse' && end.reason, 'version')
 })
 
-test('a hello of a later handshake is told so, in words that every version understands', () => {
+test('a hello with a newer handshake version gets a rejection that every version can decode', () => {
   const hello = dial().hello.slice()
   hello[8 + 2 + 1] = 2
   const end = answer().receive(hello)
@@ -253,14 +253,14 @@ test('a hello of a later handshake is told so, in words that every version under
   })
 })
 
-test('another cluster, or another member than was dialled, is told before any proof', () => {
+test('a wrong cluster or member id is rejected before any proof', () => {
   const cluster = answer({ cluster: 0xc2n }).receive(dial().hello)
   assert.equal(cluster.type === 'refuse' && cluster.reason, 'wrong-cluster')
   const member = answer({ self: 3n }).receive(dial().hello)
   assert.equal(member.type === 'refuse' && member.reason, 'wrong-member')
 })
 
-test('a proven member that answers for another is refused by the dialler', () => {
+test('the dialler rejects an authenticated member other than the one it dialled', () => {
   const dialler = dial()
   const { hello } = createDiallerHandshake(DIALLER, 3n, 'control', 5, fill(32, 11))
   // The challenge belongs to another hello, so its proof is wrong already.
@@ -290,7 +290,7 @@ test('messages arrive in any pieces, and what follows the last one is kept', () 
   assert.deepEqual(opened.agreement.rest, utf8('record'))
 })
 
-test('messages out of turn are refused in every stage', () => {
+test('out-of-order messages are rejected in every stage', () => {
   const { said } = shake(dial(), answer())
   const [hello, challenge, finish, ready] = said as [Uint8Array, Uint8Array, Uint8Array, Uint8Array]
   for (const wrong of [finish, ready]) assert.equal(dial().receive(wrong).type, 'malformed')
@@ -350,7 +350,7 @@ test('hostile bytes in every stage: never an exception, never a proof', () => {
   )
 })
 
-test('what a stranger can make a handshake hold is bounded', () => {
+test('an unauthenticated peer can make a handshake buffer only a bounded amount', () => {
   const endless = answer()
   const claim = concatBytes([
     dial().hello.subarray(0, 8),
@@ -464,14 +464,14 @@ test('the layout on the wire, byte by byte', () => {
   )
 })
 
-test('proofs are HMAC-SHA256 of label, zero, and what was said', () => {
+test('a proof is the HMAC-SHA256 of label, zero byte and transcript', () => {
   const expected = createHmac('sha256', DIALLER.key).update('label\0one two').digest()
   const proof = prove(DIALLER.key, 'label', [utf8('one '), utf8('two')])
   assert.ok(equalProofs(proof, expected))
   assert.ok(!equalProofs(proof, expected.subarray(1)))
 })
 
-/** Runs a handshake until the dialler must decide how to answer an acceptor that has proved itself. */
+/** Runs a handshake until the dialler has authenticated the acceptor and must decide. */
 function challenged(nonce = 11): { readonly dialler: DiallerHandshake; readonly acceptor: AcceptorHandshake } {
   const dialler = dial({}, 'control', nonce)
   const acceptor = answer()
@@ -481,19 +481,19 @@ function challenged(nonce = 11): { readonly dialler: DiallerHandshake; readonly 
   return { dialler, acceptor }
 }
 
-/** Runs a handshake until the acceptor must decide how to answer a dialler that has proved itself. */
+/** Runs a handshake until the acceptor has authenticated the dialler and must decide. */
 function proven(): { readonly dialler: DiallerHandshake; readonly acceptor: AcceptorHandshake } {
   const { dialler, acceptor } = challenged()
   assert.equal(acceptor.receive(dialler.finish(NO_SESSION)).type, 'proved')
   return { dialler, acceptor }
 }
 
-test('a member that was removed is told so beyond doubt', () => {
+test('a removed member gets an authenticated removal notice', () => {
   const { dialler, acceptor } = proven()
   assert.deepEqual(dialler.receive(acceptor.farewell()), { type: 'removed' })
 })
 
-test('nobody without the key, and nobody from another handshake, can say that a member was removed', () => {
+test('a removal notice cannot be forged without the key or replayed from another handshake', () => {
   const { acceptor } = proven()
   const other = dial({}, 'control', 12)
   const greeted = answer().receive(other.hello)
@@ -510,14 +510,14 @@ test('nobody without the key, and nobody from another handshake, can say that a 
   assert.equal(dial().receive(acceptor.farewell()).type, 'malformed')
 })
 
-test('a member that is known as another instance is told so beyond doubt, whoever dials', () => {
+test('an instance id mismatch is reported with authentication, in both dial directions', () => {
   const dialled = challenged()
   assert.deepEqual(dialled.acceptor.receive(dialled.dialler.disown()), { type: 'changed', by: 1n })
   const { dialler, acceptor } = proven()
   assert.deepEqual(dialler.receive(acceptor.disown()), { type: 'changed', by: 2n })
 })
 
-test('nobody without the key, and nobody from another handshake, can say that a member is another instance', () => {
+test('an instance mismatch notice cannot be forged without the key or replayed from another handshake', () => {
   const { acceptor } = challenged(12)
   const late = acceptor.receive(challenged().dialler.disown())
   assert.equal(late.type === 'refuse' && late.reason, 'proof')

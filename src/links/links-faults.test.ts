@@ -6,7 +6,7 @@ import type { Lane } from './index.ts'
 import { type Cluster, createCluster, type Member, pairUp } from './links.testkit.ts'
 import { SILENCE_MS, TICK_MS } from './session.ts'
 
-/** A dead connection may count as up for this long at most. The simulated network adds a little. */
+/** Upper bound for detecting a dead connection, not counting simulated latency. */
 const NOTICED_MS = SILENCE_MS + 2 * TICK_MS
 
 test('connections that are reset come back at once', () => {
@@ -21,7 +21,7 @@ test('connections that are reset come back at once', () => {
   assert.equal(ups(b), 22)
 })
 
-test('an idle connection stays, with a few bytes a second', () => {
+test('an idle connection stays up on a few heartbeat bytes a second', () => {
   const { a, b, run } = pairUp('idle')
   const before = a.links.stats().map(({ sentBytes }) => sentBytes)
   run(60_000)
@@ -32,7 +32,7 @@ test('an idle connection stays, with a few bytes a second', () => {
   }
 })
 
-test('a partition is noticed by both sides within the bound; after it both are back, and old frames stay lost', () => {
+test('both sides detect a partition in time and reconnect after it heals, without resending old frames', () => {
   const { simulation, a, b, until, run } = pairUp('partition')
   simulation.partition('a', 'b')
   a.send(b, 'control', 'into the void')
@@ -62,7 +62,7 @@ test('a one-way partition is noticed by both sides, whichever way', () => {
   }
 })
 
-test('half open: a machine that is gone without a word is noticed within the bound, and replaced when it is back', () => {
+test('half open: a silently crashed peer is detected in time, and reconnects when it is back', () => {
   for (const gone of ['a', 'b'] as const) {
     const { a, b, until, run } = pairUp(`half open ${gone}`)
     const [lost, left] = gone === 'a' ? [a, b] : [b, a]
@@ -83,7 +83,7 @@ test('half open: a machine that is gone without a word is noticed within the bou
   }
 })
 
-test('half open: a machine that is back before it was missed replaces its old connections at once', () => {
+test('half open: a peer that restarts before detection replaces its old connections at once', () => {
   for (const gone of ['a', 'b'] as const) {
     const { a, b, until, run } = pairUp(`back early ${gone}`)
     const [lost, left] = gone === 'a' ? [a, b] : [b, a]
@@ -103,7 +103,7 @@ test('half open: a machine that is back before it was missed replaces its old co
   }
 })
 
-test('a dial whose last word is lost does not keep the peer out until its handshake times out', () => {
+test('a dial whose last handshake message is lost does not block the peer until the timeout', () => {
   const patient = { handshakeTimeoutMs: 10_000 }
   const cluster = createCluster('lost finish', ['a', 'b'], { a: patient, b: patient })
   const [a, b] = cluster.members as [Member, Member]
@@ -132,7 +132,7 @@ test('a dial whose last word is lost does not keep the peer out until its handsh
   assert.ok(dials >= 2)
 })
 
-test('a restarted peer is reached quickly, however long the other side pauses between dials', () => {
+test('a restarted peer reconnects quickly, whatever the other side’s backoff', () => {
   for (const gone of ['a', 'b'] as const) {
     const patient = { redialMaxMs: 60_000 }
     const { a, b, until, run } = pairUp(`patience ${gone}`, { a: patient, b: patient })
@@ -144,7 +144,7 @@ test('a restarted peer is reached quickly, however long the other side pauses be
   }
 })
 
-test('a peer that is down is dialled seldom, ever more seldom up to the longest pause, at times that differ', () => {
+test('a peer that is down is redialled with capped exponential backoff and jitter', () => {
   const cluster = createCluster('seldom', ['a', 'b'])
   const [a] = cluster.members
   assert.ok(a !== undefined)
@@ -300,7 +300,7 @@ test('campaign: one seed gives one trace', () => {
   assert.equal(campaign(5), campaign(5))
 })
 
-test('peers connect at any distance, come back sooner after a cut, and keep no near one waiting', () => {
+test('peers connect at any latency, reconnect faster after a partition, and do not delay near peers', () => {
   const patient = { longestHandshakeMs: 60_000 }
   const cluster = createCluster('far', ['a', 'b', 'c'], { a: patient, b: patient, c: patient })
   const [a, b, c] = cluster.members as [Member, Member, Member]
@@ -326,7 +326,7 @@ test('peers connect at any distance, come back sooner after a cut, and keep no n
   assert.equal(a.heard.filter((line) => line.startsWith('down c')).length, 0)
 })
 
-test('a near peer is reached soon after it is back, however long it was away and although it cannot dial itself', () => {
+test('a near peer that cannot dial is reached soon after any length of downtime', () => {
   const patient = { longestHandshakeMs: 60_000 }
   const { a, b, until, run } = pairUp('away', { a: patient, b: patient })
   b.routes.set('a', 'a:1')

@@ -27,7 +27,7 @@ function assertApart({ a, b }: Two): void {
   }
 }
 
-/** Checks that refused members do not dial too often in this time. */
+/** Asserts that rejected members do not redial too often within `forMs`. */
 function assertSeldom(member: Member, forMs: number): void {
   for (const { dials } of member.links.stats()) {
     assert.ok(dials >= forMs / 2000 && dials <= forMs / 500 + 2, `${dials} dials in ${forMs} ms`)
@@ -70,7 +70,7 @@ for (const { what, code, overrides, message } of REFUSED) {
     assertApart(cluster)
     for (const member of [a, b]) {
       assert.deepEqual(new Set(member.refusals.map((refusal) => refusal.code)), new Set([code]))
-      // Each member refuses and is refused, as dialler and as acceptor. Each of these is reported once.
+      // Each member rejects and is rejected, as dialler and as acceptor, and reports each case once.
       assert.ok(member.refusals.length <= 4, `${member.refusals.length}`)
       assert.ok(member.refusals.some(({ details }) => details?.['by'] === 'us'))
       assert.ok(member.refusals.some(({ details }) => details?.['by'] === 'them'))
@@ -92,7 +92,7 @@ test('different version ranges that overlap: the highest common protocol', () =>
   assert.deepEqual(a.refusals, [])
 })
 
-test('addresses mixed up: whoever answers is another member, and is told apart', () => {
+test('a mixed-up address is detected when another member answers', () => {
   const cluster = two('mixed up', {}, ['c'])
   const [a, b, c] = cluster.members as [Member, Member, Member]
   a.routes.set('b', `c:${PORT}`)
@@ -122,7 +122,7 @@ function afterLostDisk(seed: string): Two {
   return cluster
 }
 
-test('a member that lost its disk is refused by whoever knew it, and both are told', () => {
+test('a member that lost its disk is rejected by peers that knew it, and both sides report it', () => {
   const cluster = afterLostDisk('instance')
   const { a, b } = cluster
   b.restart()
@@ -141,7 +141,7 @@ test('a member that lost its disk is refused by whoever knew it, and both are to
   assert.ok(!a.isUp(b, 'control'))
 })
 
-test('a member that lost its disk is told so by a proven member, whoever of the two dials', () => {
+test('a member that lost its disk gets an authenticated notice, whichever side dials', () => {
   for (const one of ['a', 'b']) {
     const cluster = afterLostDisk(`only ${one} dials`)
     const { a, b } = cluster
@@ -156,7 +156,7 @@ test('a member that lost its disk is told so by a proven member, whoever of the 
   }
 })
 
-test('nothing is handed over before the instance is persisted, and a persisting that fails is tried again', () => {
+test('no frame is delivered before the instance id is persisted, and a failed persist is retried', () => {
   const cluster = two('persist')
   const { a, b } = cluster
   a.persistMs = undefined
@@ -236,7 +236,7 @@ function intercepted(
   return { ...cluster, m }
 }
 
-test('recorded bytes, replayed to the member that they were for, get nobody in and hand nothing over', () => {
+test('replaying recorded traffic opens no session and delivers no frame', () => {
   const recorded: Uint8Array[][] = []
   const cluster = intercepted('replay', (bytes, direction, connection) => {
     if (direction === 'there') (recorded[connection] ??= []).push(bytes)
@@ -275,7 +275,7 @@ test('recorded bytes, replayed to the member that they were for, get nobody in a
   assert.ok(b.refusals.some(({ code }) => code === 'authentication-failed'))
 })
 
-test('bytes changed, repeated or dropped in between end the connection, and nothing false is handed over', () => {
+test('modified, repeated or dropped bytes close the connection, and no corrupt frame is delivered', () => {
   type Attack = (record: Uint8Array) => Uint8Array | undefined
   const attacks: Readonly<Record<string, Attack>> = {
     changed(record) {
@@ -317,7 +317,7 @@ test('bytes changed, repeated or dropped in between end the connection, and noth
   }
 })
 
-test('a flood of strangers is bounded in number and time, and members still come through', () => {
+test('unauthenticated connections are bounded in number and time, and members still connect', () => {
   const cluster = two('flood')
   const { a, b } = cluster
   const m = cluster.simulation.process('m')

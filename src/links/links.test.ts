@@ -4,7 +4,7 @@ import { text } from '../base/index.ts'
 import type { Connection, World } from '../world/index.ts'
 import { createCluster, pairUp } from './links.testkit.ts'
 
-test('two members find each other, persist who they are, and exchange frames on both lanes', () => {
+test('two members connect, persist each other’s instance ids, and exchange frames on both lanes', () => {
   const { a, b, until } = pairUp('first')
   assert.equal(a.send(b, 'control', 'one'), 'sent')
   assert.equal(a.send(b, 'control', 'two'), 'sent')
@@ -59,7 +59,7 @@ function lateResets(world: World): World {
   })
 }
 
-test('dials that cross: one connection per lane on both sides, whatever the order (100 seeds)', () => {
+test('simultaneous dials leave one connection per lane on both sides, in any order (100 seeds)', () => {
   let crossed = 0
   for (let seed = 0; seed < 100; seed++) {
     // The side with the higher id dials as early as the other one.
@@ -80,7 +80,7 @@ test('dials that cross: one connection per lane on both sides, whatever the orde
       )
     }
     const dials = [a, b].map((member) => member.links.stats().map((of) => of.dials))
-    // The dial of the lower id counts, or gives way to one that came first. There are never two connections.
+    // The lower id's dial wins, unless the other came first. There are never two connections.
     assert.ok(
       dials[0]?.every((count) => count <= 1),
       `seed ${seed}: ${dials.join(' and ')} dials`,
@@ -90,7 +90,7 @@ test('dials that cross: one connection per lane on both sides, whatever the orde
   assert.ok(crossed > 50, `only ${crossed} crossed`)
 })
 
-test('only one side can dial: that is enough, from either side', () => {
+test('it suffices if either side alone can dial', () => {
   for (const [blind, seeing] of [
     ['a', 'b'],
     ['b', 'a'],
@@ -106,7 +106,7 @@ test('only one side can dial: that is enough, from either side', () => {
   }
 })
 
-test('frames leave in one write a turn, also if a sender fills the queue again as soon as it hears that there is room', () => {
+test('frames are sent in one write per turn, even if the sender refills the queue in onDrain', () => {
   const cluster = createCluster('refill', ['a', 'b'])
   const [a, b] = cluster.members
   assert.ok(a !== undefined && b !== undefined)
@@ -136,7 +136,7 @@ test('frames leave in one write a turn, also if a sender fills the queue again a
   assert.equal(new Set(writes).size, writes.length)
 })
 
-test('what cannot be sent says so: down before the first connection, full beyond the limits', () => {
+test('send returns down before the first connection, and full above the limits', () => {
   const cluster = createCluster('limits', ['a', 'b'])
   const [a, b] = cluster.members
   assert.ok(a !== undefined && b !== undefined)
@@ -188,7 +188,7 @@ test('the frames of one turn leave in one write per lane', () => {
   )
 })
 
-test('back-pressure: a paused lane fills up to its limit, says full, drains in order; the other lane goes on', () => {
+test('backpressure: a paused lane fills, reports full and drains in order, while the other lane continues', () => {
   const { a, b, until, run } = pairUp('pressure')
   b.links.pause(a.id, 'bulk')
   const chunk = new Uint8Array(65_536)
@@ -205,7 +205,7 @@ test('back-pressure: a paused lane fills up to its limit, says full, drains in o
   }
   a.onDrain = pump
   a.process.world.clock.setTimer(0, pump)
-  // This is longer than silence is allowed to last. A paused side cannot hear, but the other one hears its beats.
+  // Longer than the silence timeout. The paused side reads nothing, but still sends heartbeats.
   run(20_000)
   assert.ok(sent < 100, `${sent} sent`)
   assert.ok(most <= 4_194_304 + 262_144, `${most} queued`)
@@ -256,7 +256,7 @@ test('a pause ends with its connection', () => {
   until(() => b.frames.length === 1)
 })
 
-test('a peer that is left out is disconnected and refused; taken in again it is back', () => {
+test('a peer dropped from the list is disconnected and rejected, and reconnects when added again', () => {
   const { a, b, until, run } = pairUp('left out')
   a.setPeers([])
   assert.ok(!a.links.isUp(b.id, 'control'))
@@ -292,7 +292,7 @@ test('a peer that moves is dialled at its new address', () => {
   cluster.until(() => a.isUp(b) && b.isUp(a), 100)
 })
 
-test('close sends what is queued, and then nothing is heard any more', () => {
+test('close flushes the queue, and no events follow', () => {
   const { a, b, until, run } = pairUp('close')
   a.process.world.clock.setTimer(0, () => {
     for (let i = 0; i < 10; i++) a.send(b, 'control', `${i}`)
@@ -307,7 +307,7 @@ test('close sends what is queued, and then nothing is heard any more', () => {
   assert.deepEqual(a.links.stats(), [])
 })
 
-test('statistics count what travelled, over all connections', () => {
+test('statistics count bytes across reconnects', () => {
   const { simulation, a, b, until, run } = pairUp('stats')
   a.links.send(b.id, 'bulk', [new Uint8Array(1000)])
   until(() => b.frames.length === 1)

@@ -4,7 +4,7 @@ import { utf8 } from '../base/index.ts'
 import { recognise } from '../http/index.ts'
 import { MAGIC, recognisePeer } from './recognise.ts'
 
-test('a member is recognised by its magic bytes, as early as can be', () => {
+test('a peer connection is detected by its magic bytes, as early as possible', () => {
   for (let size = 0; size < MAGIC.length; size++) assert.equal(recognisePeer(MAGIC.subarray(0, size)), 'need-more')
   assert.equal(recognisePeer(MAGIC), 'yes')
   assert.equal(recognisePeer(Uint8Array.of(...MAGIC, 1, 2)), 'yes')

@@ -63,7 +63,7 @@ function rig(
   return { session, written, told, buffered, authenticate: world.authenticate }
 }
 
-test('beats go out while there is nothing else to say, and silence ends it', () => {
+test('an idle session sends heartbeats, and closes when the peer is silent', () => {
   const { session, written, told } = rig()
   let nowMs = 0
   for (; nowMs <= SILENCE_MS; nowMs += TICK_MS) tick(session, nowMs, 0)
@@ -78,7 +78,7 @@ test('beats go out while there is nothing else to say, and silence ends it', () 
   assert.equal(told.length, 2)
 })
 
-test('a stall of its own process is no silence of the other', () => {
+test('a stall of the local process does not count as peer silence', () => {
   const { session, told } = rig()
   tick(session, TICK_MS, 0)
   tick(session, 60_000, 60_000 - 3 * TICK_MS)
@@ -87,7 +87,7 @@ test('a stall of its own process is no silence of the other', () => {
   assert.equal(told.length, 2)
 })
 
-test('who has paused cannot hear, and is not impatient', () => {
+test('a paused session does not time out', () => {
   const { session, told } = rig()
   pause(session)
   tick(session, 60_000, 0)
@@ -95,7 +95,7 @@ test('who has paused cannot hear, and is not impatient', () => {
   assert.deepEqual(told, ['paused'])
 })
 
-test('a connection that cannot take more gets no beats', () => {
+test('no heartbeats are sent under backpressure', () => {
   const { session, written } = rig(() => false)
   sendOn(session, [new Uint8Array(10)])
   flush(session)
@@ -107,7 +107,7 @@ test('a connection that cannot take more gets no beats', () => {
   assert.equal(written.length, 2)
 })
 
-test('full is followed by drain: at the flush where the connection takes it all, else when it drains', () => {
+test('full is followed by onDrain, at the flush or when the socket drains', () => {
   let writable = true
   const { session, told, buffered } = rig(() => writable)
   assert.equal(sendOn(session, [new Uint8Array(400)]), 'sent')
@@ -147,7 +147,7 @@ test('one turn writes a bounded amount; the rest waits for the next, in order', 
   assert.deepEqual(first, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
 })
 
-test('an end by its owner tells nobody; close sends what is queued, reset does not', () => {
+test('endSession does not call onEnd; close flushes the queue and reset does not', () => {
   for (const how of ['close', 'reset'] as const) {
     const { session, written, told } = rig()
     sendOn(session, [new Uint8Array(10)])

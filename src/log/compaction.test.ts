@@ -26,7 +26,7 @@ function load(rig: Rig, from: number, through: number, keep: number): void {
   }
 }
 
-test('compaction gives space back under load', () => {
+test('compaction reclaims space under load', () => {
   const rig = started('load')
   let most = 0
   for (let at = 0; at < 400; at += 10) {
@@ -42,7 +42,7 @@ test('compaction gives space back under load', () => {
   assert.deepEqual(rig.entriesOf(group), entries(group.base.index + 1, group.lastIndex, 1, 3000))
 })
 
-test('an idle group does not pin old segments: its entries are written forward', () => {
+test('an idle group does not pin old segments: its entries are relocated', () => {
   const rig = started('idle')
   const idle: LogEntry[] = [...entries(1, 3, 1), ...entries(4, 9, 2, 700)]
   idle[5] = { ...(idle[5] as LogEntry), type: 'config' }
@@ -71,7 +71,7 @@ test('an idle group does not pin old segments: its entries are written forward',
     { term: 2, firstIndex: 4 },
     { term: 3, firstIndex: 10 },
   ])
-  // The idle group becomes active again. Its log is cut, compacted, and copied to a newer segment once more.
+  // The idle group becomes active: its log is truncated, compacted and relocated again.
   rig.append([{ group: G2, entries: entries(8, 14, 4) }])
   rig.log.compact(G2, base(5, 2))
   load(rig, 401, 600, 10)
@@ -84,7 +84,7 @@ test('an idle group does not pin old segments: its entries are written forward',
   assert.deepEqual(again.configEntries, [idle[5]], 'the later one was cut')
 })
 
-test('writing forward costs no more than what was appended', () => {
+test('relocation writes no more than was appended', () => {
   const rig = started('amplification')
   // Half of the log belongs to an idle group that still needs its entries.
   rig.append([{ group: G2, base: base(0, 0) }])
@@ -101,7 +101,7 @@ test('writing forward costs no more than what was appended', () => {
   assert.deepEqual(readAll(rig, G2, 1, 60, 10_000), entries(1, 60, 1, 3000))
 })
 
-test('crashes at any moment of writing forward and removing lose nothing', () => {
+test('a crash at any point of relocation or segment deletion loses nothing', () => {
   let removedSome = 0
   for (let seed = 0; seed < 30; seed++) {
     const rig = started(`moving ${seed}`)
@@ -134,7 +134,7 @@ test('crashes at any moment of writing forward and removing lose nothing', () =>
   assert.ok(removedSome > 15, `${removedSome}`)
 })
 
-test('an idle group that is rewritten, compacted or removed while it is written forward keeps what it said last', () => {
+test('an idle group that is overwritten, compacted or removed during relocation keeps its latest state', () => {
   let whileMoving = 0
   for (let seed = 0; seed < 40; seed++) {
     const rig = started(`wakes ${seed}`)

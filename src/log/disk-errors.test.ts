@@ -1,7 +1,4 @@
-/**
- * What a log says and keeps if any single operation of its disk fails: while it opens, while it is read, and while it
- * is written.
- */
+/** The WAL's behaviour when any single disk operation fails during open, read or write. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../base/index.ts'
@@ -13,8 +10,8 @@ const ENTRY_BYTES = 3_000
 const LAST = 12
 
 /**
- * Lets the operation with this number fail, and returns a function that ends that and says which one it was. A full
- * disk refuses only what needs space.
+ * Makes the nth disk operation fail. Returns a function that heals the fault and names that operation. A full disk
+ * fails only operations that need space.
  */
 function failing(
   { machine: { disk } }: Rig,
@@ -65,7 +62,7 @@ test('a log opens with everything or not at all, whichever operation of the disk
       if (failed === undefined) break
       seen.add(failed)
       const when = `seed ${seed}, ${failed}`
-      // What recovery reports must be durable, so only what tidies up may fail.
+      // Recovered data must be durable, so only cleanup operations may fail.
       assert.ok(!opened.ok || failed === 'close' || failed === 'trim', when)
       if (opened.ok) assert.ok(recoveredOf(opened.value, G1).lastIndex >= LAST, when)
       else assert.equal(opened.error.code, 'disk-failed', when)
@@ -76,7 +73,7 @@ test('a log opens with everything or not at all, whichever operation of the disk
     assert.ok(seen.has(operation), `${operation} is not among ${[...seen].join()}`)
 })
 
-test('a read that the disk fails says so, and the next one finds the entries', () => {
+test('a failed disk read is reported, and the next read succeeds', () => {
   const seen = new Set<string>()
   for (let which = 1; ; which++) {
     const rig = crashed(1)
@@ -99,7 +96,7 @@ test('a read that the disk fails says so, and the next one finds the entries', (
   assert.deepEqual([...seen].sort(), ['open', 'read'])
 })
 
-test('what was acknowledged is there, whichever operation of the disk fails while segments begin and end', () => {
+test('acknowledged entries survive any disk failure during segment rotation and deletion', () => {
   const seen = new Set<string>()
   for (const code of ['disk-failed', 'disk-full'] as const)
     for (let which = 1; ; which++) {
@@ -116,7 +113,7 @@ test('what was acknowledged is there, whichever operation of the disk fails whil
       const failed = end()
       if (failed === undefined) break
       seen.add(`${failed} ${code}`)
-      // A full disk only makes the log wait. After any other error the server ends or goes on, and never hangs.
+      // A full disk only delays the WAL. After any other error the server stops or continues, but never hangs.
       if (code === 'disk-full' || rig.machine.running) assert.equal(acknowledged, LAST, `${failed} ${which}`)
       rig.crash()
       assert.ok(recoveredOf(rig.open(), G1).lastIndex >= acknowledged, `${failed} ${code} ${which}`)
@@ -125,8 +122,8 @@ test('what was acknowledged is there, whichever operation of the disk fails whil
     assert.ok(seen.has(one), `${one} is not among ${[...seen].join()}`)
 })
 
-test('a server ends rather than use numbers again that a refused batch or segment may still have on the disk', () => {
-  // The disk is full, and then an operation fails that takes back what was written.
+test('the server stops rather than reuse the numbers of a failed batch or segment that may still be on disk', () => {
+  // The disk is full, and then an operation of the rollback fails.
   for (const failed of ['close', 'remove', 'sync-directory', 'truncate']) {
     const rig = new Rig(failed, { segmentBytes: 16 * 1024, fullRetryMs: 5 })
     rig.open()
@@ -135,7 +132,7 @@ test('a server ends rather than use numbers again that a refused batch or segmen
     let isFull = false
     let hasFailed = false
     rig.machine.disk.fault = (operation, path) => {
-      // Only a batch within a segment is cut off. A new segment is removed.
+      // A batch within a segment is truncated; a new segment is deleted.
       const isHere = path.endsWith(failed === 'truncate' ? '1.log' : '2.log')
       if (!isFull && operation === 'write' && isHere) {
         isFull = true

@@ -1,4 +1,4 @@
-/** What a log tells about itself, and how much it reads, writes and keeps for its work. */
+/** The WAL's metrics, and the bounds on what it reads, writes and caches. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { err, failure, groupId, logIndex, ok, type Result } from '../base/index.ts'
@@ -14,7 +14,7 @@ function begun(options: ConstructorParameters<typeof Rig>[1] = {}): { readonly r
   return { rig, counts }
 }
 
-test('the figures of a log are those of its disk, also after a restart', () => {
+test('the WAL’s metrics match its files, also after a restart', () => {
   const { rig, counts } = begun({ segmentBytes: 16_384 })
   const sameFiles = (): void => {
     const { sizeBytes, segments, waitingBytes } = rig.log.stats()
@@ -37,7 +37,7 @@ test('the figures of a log are those of its disk, also after a restart', () => {
   sameFiles()
 })
 
-test('a write that takes more than a second is told, and measured in seconds', () => {
+test('a write slower than a second is logged, and measured in seconds', () => {
   const rig = new Rig('slow')
   let aheadMs = 0
   const { world } = rig.machine
@@ -59,7 +59,7 @@ test('a write that takes more than a second is told, and measured in seconds', (
   assert.equal(Math.floor(rig.log.stats().syncSeconds.sum), 2)
 })
 
-test('a marker comes a while after the last batch and not between batches, and compactions wait for it', () => {
+test('a sync marker follows the last batch after a delay, not between batches, and carries pending compactions', () => {
   const { rig, counts } = begun()
   const writesIn = (step: () => void): number => {
     const before = counts.writes
@@ -132,7 +132,7 @@ test('a read returns as much as fits, and takes little else from the disk, howev
   assert.equal(!late.ok && late.error.code, 'stopping')
 })
 
-test('entries of an idle group that cannot be read are told once and keep their segment, and the log goes on', () => {
+test('unreadable entries of an idle group are logged once and keep their segment, and the WAL continues', () => {
   const { rig } = begun({ segmentBytes: 16_384 })
   rig.append([{ group: G2, entries: entries(1, 1, 1) }])
   rig.machine.disk.fault = (operation) => (operation === 'read' ? 'disk-failed' : undefined)
@@ -144,7 +144,7 @@ test('entries of an idle group that cannot be read are told once and keep their 
   assert.deepEqual([rig.logged, readAll(rig, G2, 1, 1)], [['log-not-cleaned'], entries(1, 1, 1)])
 })
 
-test('a compaction that replaces a waiting one leaves everything else that waits', () => {
+test('a compaction that replaces a queued one keeps all other queued items', () => {
   const { rig } = begun()
   const done: number[] = []
   for (let index = 1; index <= 4; index++)
@@ -165,7 +165,7 @@ test('a file grows by a megabyte at a time, so that no append waits for a whole 
   assert.ok((counts.mostBytes ?? 0) < 1_200_000, `${counts.mostBytes} bytes at once`)
 })
 
-test('an idle group is written forward in small portions, also after the disk has refused one', () => {
+test('an idle group is relocated in small pieces, even after one hit a full disk', () => {
   const G3 = groupId(3)
   const rig = new Rig('forward', { segmentBytes: 1_048_576 })
   const { world } = rig.machine
@@ -177,7 +177,7 @@ test('an idle group is written forward in small portions, also after the disk ha
       const sizeBytes = parts[0]?.length ?? 0
       const isMoved = isIdle && sizeBytes > 270_000
       if (!isMoved || batches.push(sizeBytes) !== 3) return file.write(offset, parts, done)
-      // The last portion of one group is refused, and the other group goes, which has all that was still to be read.
+      // One group's last piece fails, and the other group, which owns all unread extents, is removed.
       rig.log.removeGroup(G3, () => {})
       return world.endOfTurn(() => done(err(failure('disk-full', 'the disk is full'))))
     },

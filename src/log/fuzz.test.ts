@@ -1,7 +1,7 @@
 /**
- * Every byte of a small log is changed, the log is cut off at every length, and random damage of many kinds is done to
- * it. Recovery must return everything that is known to be synced, or refuse with file and offset. It must never return
- * wrong data or throw an exception. SKEIN_SEEDS is the number of random changes.
+ * Corrupts every byte of a small WAL, truncates it at every length, and applies random damage. Recovery must return all
+ * synced data or fail with file and offset, and never return wrong data or throw. SKEIN_SEEDS is the number of random
+ * changes.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -60,7 +60,7 @@ function make(marker: boolean): Made {
   return { files: new Map(world.files), states }
 }
 
-/** Returns the recovered state, or undefined if recovery has refused correctly. */
+/** Returns the recovered state, or undefined if recovery correctly rejected the WAL. */
 function outcome(files: Files): string | undefined {
   const world = new FilesWorld(files)
   const result = world.open({ segmentBytes: SEGMENT_BYTES })
@@ -86,7 +86,7 @@ function flipped(files: Files, name: string, at: number, mask: number): Files {
   return new Map([...files, [name, bytes]])
 }
 
-test('the log under test has several segments, and is sound', () => {
+test('the WAL under test has several segments and is valid', () => {
   const { files, states } = make(true)
   assert.equal(files.size, 3)
   assert.equal(outcome(files), states.at(-1))
@@ -112,7 +112,7 @@ for (const marker of [true, false]) {
   })
 }
 
-test('cut at every length: the prefix that is left, or a refusal', () => {
+test('truncation at every length recovers a prefix or is rejected', () => {
   const { files, states } = make(true)
   const names = [...files.keys()]
   for (const name of names) {
@@ -137,7 +137,7 @@ test('cut at every length: the prefix that is left, or a refusal', () => {
   }
 })
 
-test('random damage of many kinds: a state that the log once had, or a refusal', () => {
+test('random corruption recovers an earlier state or is rejected', () => {
   const { files, states } = make(true)
   const known = new Set([undefined, ...states])
   const names = [...files.keys()]
@@ -184,7 +184,7 @@ test('random damage of many kinds: a state that the log once had, or a refusal',
   assert.ok(sound > runs / 50, `${sound} of ${runs} recovered`)
 })
 
-test('bytes that were never a log: refused or empty, never an exception', () => {
+test('random bytes are rejected or read as an empty WAL, and never throw', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 3 * SECTOR_BYTES }), fc.integer({ min: 1, max: 3 }), (bytes, number) => {
       const found = outcome(new Map([[`${number}`.padStart(16, '0') + '.log', bytes]]))

@@ -92,7 +92,7 @@ class Host {
     return this.world.clock.monotonicMs()
   }
 
-  /** Tells the cores regularly that time has passed, if their deadline is over. */
+  /** Periodically ticks the Raft nodes whose deadline has passed. */
   private tick(): void {
     this.world.clock.setTimer(TICK_MS, () => {
       for (const core of this.cores.values()) if (core.nextDeadline() <= this.now) core.step({ type: 'tick' }, this.now)
@@ -119,7 +119,7 @@ class Host {
     return this.process.running && this.cores.get(group)?.status().role === 'leader'
   }
 
-  /** Carries out what all cores ask for at the end of the turn. */
+  /** Processes the Readies of all Raft nodes at the end of the turn. */
   private later(): void {
     if (this.isScheduled) return
     this.isScheduled = true
@@ -213,7 +213,7 @@ function leaderOf(hosts: readonly Host[], group: GroupId): Host | undefined {
   return hosts.find((host) => host.leads(group))
 }
 
-test('64 groups on 3 servers: one write and one fdatasync on each server for what all of them do in a turn', () => {
+test('64 groups on 3 servers: each server does one write and one fdatasync per turn for all groups', () => {
   const { simulation, hosts } = cluster('64 groups')
   until(simulation, () => GROUPS.every((group) => leaderOf(hosts, group) !== undefined))
   // One server leads all groups, so that one turn has work for each of them.

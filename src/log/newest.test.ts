@@ -17,7 +17,7 @@ function remove(rig: Rig, name: string): void {
   rig.must<void>((done) => rig.machine.world.disk.syncDirectory('log', done))
 }
 
-test('a log without its newest segment is refused, and the error names it', () => {
+test('a WAL missing its newest segment is rejected, and the error names it', () => {
   const rig = withSegments('without the newest')
   rig.crash()
   const newest = rig.files().at(-1) ?? ''
@@ -28,7 +28,7 @@ test('a log without its newest segment is refused, and the error names it', () =
   assert.equal(opened.error.details?.['file'], `log/${newest}`)
 })
 
-test('a log that an earlier version has written is noted when it is opened', () => {
+test('opening a WAL from an older version records its newest segment', () => {
   const rig = withSegments('of an earlier version')
   rig.crash()
   remove(rig, NOTE)
@@ -39,7 +39,7 @@ test('a log that an earlier version has written is noted when it is opened', () 
   assert.equal(!opened.ok && opened.error.code, 'log-damaged')
 })
 
-test('a note that names no segment is damage', () => {
+test('a newest-segment file that names no segment is corruption', () => {
   const rig = withSegments('a damaged note')
   rig.crash()
   rig.put(NOTE, new Uint8Array(20))

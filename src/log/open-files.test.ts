@@ -1,7 +1,4 @@
-/**
- * Which files a log keeps open: a server that runs for months reads from many segments, and frees the space of those
- * that it removes.
- */
+/** The WAL's open file handles stay bounded, and deleted segments release their space. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../base/index.ts'
@@ -56,7 +53,7 @@ function filled(open: DiskFile[]): Rig {
 const read = (rig: Rig, index: number): Result<readonly LogEntry[]> =>
   rig.settle((done) => rig.log.read(G1, logIndex(index), logIndex(index), 1, done))
 
-test('of the segments that were read the last eight stay open, beside the one that is written', () => {
+test('the eight most recently read segments stay open, besides the one being written', () => {
   const open: DiskFile[] = []
   const rig = filled(open)
   assert.equal(open.length, 1)
@@ -96,7 +93,7 @@ test('a removed segment is closed, also if it was being read, and its space come
     )
 })
 
-test('the place of a group that is gone, or was compacted further, is not compacted again', () => {
+test('compacting a removed or already compacted group writes nothing', () => {
   const rig = filled([])
   rig.rest(1_000)
   const { batches } = rig.log.stats()
@@ -124,7 +121,7 @@ test('reads that come together open their segment once, and none stays open afte
   assert.deepEqual(open, [])
 })
 
-test('a log that is closed while it tries a full disk again ends that write first, and writes nothing afterwards', () => {
+test('closing during a full-disk retry finishes that write first, and writes nothing afterwards', () => {
   const rig = new Rig('closing', { markerDelayMs: 1_000 })
   const { disk } = rig.machine
   const open: DiskFile[] = []

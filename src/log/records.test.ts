@@ -1,4 +1,4 @@
-/** The bytes of the log: those that released versions have written, and those that no version writes. */
+/** The WAL's encoding: compatibility with released versions, and rejection of invalid bytes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32, logIndex, term, toHex } from '../base/index.ts'
@@ -53,7 +53,7 @@ const RECORDS: readonly (readonly [LogRecord, string])[] = [
 
 const bytesOf = (hex: string): Uint8Array => Uint8Array.from(Buffer.from(hex.replaceAll(' ', ''), 'hex'))
 
-test('records are on disk as the format says, which released versions have written', () => {
+test('records match the documented format of released versions', () => {
   for (const [record, hex] of RECORDS) {
     const bytes = new Uint8Array(recordBytes(record))
     assert.equal(writeRecord(bytes, new DataView(bytes.buffer), 0, record), bytes.length)
@@ -61,7 +61,7 @@ test('records are on disk as the format says, which released versions have writt
   }
 })
 
-test('headers are on disk as the format says, and count only whole and with their own number and salt', () => {
+test('headers match the documented format, and are valid only when intact and with their own number and salt', () => {
   const sealed = (magic: string, rest: string): Uint8Array => {
     const bytes = bytesOf(`${magic} 00000000 ${rest}`)
     const at = magic.length / 2
@@ -93,13 +93,13 @@ test('headers are on disk as the format says, and count only whole and with thei
   )
 })
 
-test('a record that is cut, or has a number that counts nothing, is no record, whatever follows it', () => {
+test('a truncated record, or one with an invalid number, is rejected whatever follows it', () => {
   const following = RECORDS.map(([, hex]) => hex).join('')
   for (const [record, hex] of RECORDS) {
     const bytes = bytesOf(hex)
     for (let length = 1; length < bytes.length; length++)
       assert.equal(decodeRecords(bytes.subarray(0, length)), undefined)
-    // A configuration can have any length, and a promise may be missing.
+    // A configuration can have any length, and the leader lease field is optional.
     const spare = 'base' in record ? 1 : record.type === 'hardState' ? bytes.length - 33 : 0
     for (let length = 9; length < bytes.length - spare; length++) {
       const short = toHex(bytes.with(5, length - 9).subarray(0, length))
@@ -118,7 +118,7 @@ test('a record that is cut, or has a number that counts nothing, is no record, w
     assert.equal(decodeRecords(bytesOf(hex)), undefined, hex)
 })
 
-test('a record that contradicts those before it is told', () => {
+test('a record that contradicts earlier ones is reported', () => {
   const isTaken = (record: LogRecord): boolean => {
     const groups = new Map<LogRecord['group'], GroupLog>()
     const spot = {

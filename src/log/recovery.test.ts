@@ -90,7 +90,7 @@ function assertDamaged(files: Files, file: string, offset: number): void {
   assert.match(error.message, new RegExp(`${file} at offset ${offset}`))
 }
 
-test('damage of the last batch, without a marker, is a torn tail: it is cut, and the log goes on', () => {
+test('a corrupt last batch without a sync marker is a torn tail, which is truncated', () => {
   const { files, states } = make(6)
   const last = batchesOf(get(files, FIRST)).at(-1) ?? 0
   for (const at of [0, 5, 9, 17, 25, 33, 37, BATCH_HEADER_BYTES, BATCH_HEADER_BYTES + 12]) {
@@ -102,7 +102,7 @@ test('damage of the last batch, without a marker, is a torn tail: it is cut, and
   }
 })
 
-test('with the marker after it, the same damage is refused with file and offset', () => {
+test('a corrupt last batch followed by a sync marker is rejected with file and offset', () => {
   const { files, states } = make(6, { marker: true })
   const offsets = batchesOf(get(files, FIRST))
   const last = offsets.at(-2) ?? 0
@@ -112,7 +112,7 @@ test('with the marker after it, the same damage is refused with file and offset'
   assert.equal(stateOf(damage(files, FIRST, (offsets.at(-1) ?? 0) + 20)), states[6])
 })
 
-test('what a disk misreads as the last batch is written again never becomes what it holds', () => {
+test('a misread of the last batch is never written back to disk', () => {
   for (const count of [1, 6]) {
     const { files, states } = make(count)
     const opening = (misread: (bytes: Uint8Array, read: number) => void): [FilesWorld, number, Failure | undefined] => {
@@ -133,7 +133,7 @@ test('what a disk misreads as the last batch is written again never becomes what
   }
 })
 
-test('what the disk changes while the log runs is told with its file, and no wrong entry is read', () => {
+test('corruption while the WAL is open is reported with its file, and no wrong entry is returned', () => {
   const { files } = make(6)
   const world = new FilesWorld(files)
   const log = opened(world)
@@ -162,7 +162,7 @@ test('what the disk changes while the log runs is told with its file, and no wro
   assert.deepEqual(read(), sound)
 })
 
-test('a log is recovered whole wherever one read of it ends', () => {
+test('recovery works wherever a read window ends', () => {
   const world = new FilesWorld()
   const log = opened(world, 8 * 1024 * 1024)
   world.settle<void>((done) => log.append([{ group: G1, base: base(0, 0) }], done))
@@ -174,7 +174,7 @@ test('a log is recovered whole wherever one read of it ends', () => {
   assert.equal(again.recovered[0]?.lastIndex, LAST)
 })
 
-test('damage of any earlier batch is refused with file and offset', () => {
+test('corruption of any earlier batch is rejected with file and offset', () => {
   const { files } = make(6)
   for (const offset of batchesOf(get(files, FIRST)).slice(0, -1)) {
     assertDamaged(damage(files, FIRST, offset + 2), FIRST, offset)
@@ -182,14 +182,14 @@ test('damage of any earlier batch is refused with file and offset', () => {
   }
 })
 
-test('a torn batch bears witness: damage before it is refused although nothing sound follows', () => {
+test('a torn batch’s header proves earlier batches durable, so their corruption is rejected', () => {
   const { files } = make(6)
   const [damagedAt = 0, tornAt = 0] = batchesOf(get(files, FIRST)).slice(-2)
   const torn = damage(files, FIRST, tornAt + BATCH_HEADER_BYTES + 1)
   assertDamaged(damage(torn, FIRST, damagedAt + BATCH_HEADER_BYTES + 1), FIRST, damagedAt)
 })
 
-test('damage in an older segment is refused, wherever it is', () => {
+test('corruption anywhere in an older segment is rejected', () => {
   const { files, states } = make(6, { segmentBytes: SEGMENT_BYTES })
   assert.deepEqual([...files.keys()], [FIRST, SECOND, THIRD])
   assert.equal(stateOf(files), states[6])
@@ -204,7 +204,7 @@ test('damage in an older segment is refused, wherever it is', () => {
   assertDamaged(new Map([...files].filter(([name]) => name !== FIRST)), SECOND, 0)
 })
 
-test('damage of the last segment, where something sound follows, is refused', () => {
+test('corruption in the last segment is rejected if a valid batch follows', () => {
   const { files } = make(6, { segmentBytes: SEGMENT_BYTES, marker: true })
   const name = [...files.keys()].at(-1) ?? ''
   const offsets = batchesOf(get(files, name))
@@ -253,13 +253,13 @@ test('an interrupted rotation is undone, whatever was written of the new segment
   assert.equal(stateOf(new Map([...older, [THIRD, fresh]])), before)
 })
 
-test('a segment that begins with a number already used is refused, because it may hold what was acknowledged', () => {
+test('a segment that starts with an already used batch number is rejected', () => {
   const { files } = make(6, { segmentBytes: SEGMENT_BYTES })
   const third = get(files, THIRD)
   const [first = 0, second = third.length] = batchesOf(third)
   const header = decodeBatchHeader(third, first, undefined, crc32)
   assert.ok(header !== undefined)
-  // A disk had refused this batch and kept it. The next segment then began with the same number.
+  // This batch failed on a full disk but stayed there. The next segment then reused its number.
   const before = get(files, SECOND)
   const stale = new Uint8Array(SECTOR_BYTES)
   writeBatchHeader(stale, before.subarray(24, 32), { number: header.number, synced: 0, payloadBytes: 0 }, crc32)
@@ -302,7 +302,7 @@ test('the very first segment, unfinished, is an empty log', () => {
   }
 })
 
-test('a newer format is refused as such; a damaged format is damage', () => {
+test('a newer format is reported as data-newer, and a corrupt format field as corruption', () => {
   const { files } = make(6)
   const bytes = get(files, FIRST).slice()
   const view = new DataView(bytes.buffer)
@@ -314,7 +314,7 @@ test('a newer format is refused as such; a damaged format is damage', () => {
   assert.deepEqual(error.details, { file: `log/${FIRST}`, format: 2 })
 })
 
-test('a sound batch that cannot be understood is refused, also at the end', () => {
+test('an undecodable batch with a valid checksum is rejected, even at the tail', () => {
   const { files } = make(6)
   const bytes = get(files, FIRST).slice()
   const last = batchesOf(bytes).at(-1) ?? 0
@@ -335,7 +335,7 @@ test('a sound batch that cannot be understood is refused, also at the end', () =
   }
 })
 
-test('what earlier content of the same blocks left behind is not taken for a batch', () => {
+test('stale disk content is not mistaken for a batch', () => {
   const { files, states } = make(4)
   // This is the same log from another run, which differs only in the salt. Its next batches lie exactly where ours end.
   const other = new FilesWorld(new Map(), 100)
@@ -365,7 +365,7 @@ test('a value that looks like a batch is not taken for one', () => {
   assert.equal(stateOf(bytes), states[3])
 })
 
-test('a segment header of another number is damage', () => {
+test('a segment header with the wrong number is corruption', () => {
   const { files } = make(3)
   const bytes = get(files, FIRST).slice()
   bytes.set(encodeSegmentHeader(2, bytes.slice(24, 32), crc32).subarray(0, 32))

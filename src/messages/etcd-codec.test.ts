@@ -468,7 +468,7 @@ test('responses put together from encoded pairs are those that the codec writes'
 
 const raw = (hex: string): Uint8Array => fromHex(hex.replaceAll(' ', '')) as Uint8Array
 
-test('the wire format: what is refused, and why', () => {
+test('the wire format: malformed input is rejected with a reason', () => {
   const refused: readonly (readonly [string, RegExp])[] = [
     ['0a', /PutRequest.key: cut off/],
     ['0a 05 61', /a length beyond/],
@@ -497,7 +497,7 @@ test('the wire format: unknown fields of every wire type are skipped', () => {
   same(request.key, utf8('a'))
 })
 
-test('what Skein adds to a range is a field that etcd skips, and is only there if it is asked for', () => {
+test('Skein’s range extension is skipped by etcd, and encoded only when set', () => {
   const request = { ...wire.RANGE_DEFAULTS, key: utf8('a') }
   const encoded = wire.encodeRangeRequest({ ...request, withoutCount: true })
   same(decoded(wire.decodeRangeRequest(encoded)).withoutCount, true)
@@ -519,7 +519,7 @@ test('the wire format: the last of a scalar wins, messages are merged, of a oneo
   same(range.range.key, utf8('b'))
 })
 
-test('the wire format: numbers beyond 2^53 are bounds or an invalid request, ids may have all 64 bits', () => {
+test('the wire format: numbers beyond 2^53 are clamped or rejected, and ids may use all 64 bits', () => {
   const watchId = wire.decodeWatchRequest(raw('0a 09 38 80 80 80 80 80 80 80 10'))
   assert.ok(!watchId.ok)
   assert.equal(watchId.error.code, 'invalid-request')

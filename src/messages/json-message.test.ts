@@ -46,7 +46,7 @@ test('a message in parts of any size is the same text', () => {
   for (let characters = 1; characters < 120; characters++) assert.equal(written(characters), whole)
 })
 
-test('values that stand one after the other are told apart, however they are cut', () => {
+test('concatenated JSON values are separated, however the input is split', () => {
   const bytes = utf8(' {"a":"}\\"{"}[1,[2]] "x\\\\" 5 {"b":{}}\n{"cut":')
   for (let cut = 1; cut <= bytes.length; cut++) {
     const documents = new JsonDocuments()
@@ -62,7 +62,7 @@ test('values that stand one after the other are told apart, however they are cut
   }
 })
 
-test('a text that ends in a string is refused as fast as it is read', () => {
+test('an unterminated string is rejected in linear time', () => {
   assert.equal(parseJson(`"${'\\"'.repeat(1_000_000)}1234567890123456`), undefined)
   assert.equal(parseJson('["1234567890123456\\'), undefined)
 })

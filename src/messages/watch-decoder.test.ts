@@ -43,7 +43,7 @@ function encoded({ revision, watchId, fragment, events }: Told): Uint8Array {
   })
 }
 
-test('responses of any watches, cut, joined and changed: as decoded one by one', () => {
+test('truncated, joined and mutated responses decode as they do without the cache', () => {
   const part = fc.oneof(
     response.map(encoded),
     fc.tuple(response, response).map(([a, b]) => concatBytes([encoded(a), encoded(b)])),
@@ -61,7 +61,7 @@ test('responses of any watches, cut, joined and changed: as decoded one by one',
   )
 })
 
-test('two watches that are told the same have the same events', () => {
+test('two watches that receive identical events share the decoded array', () => {
   const decode = createWatchDecoder()
   const same = { revision: 2, fragment: false, events: ['a'] }
   const [one, other] = [1, 2].map((watchId) => decode(encoded({ ...same, watchId })))

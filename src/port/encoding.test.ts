@@ -1,4 +1,4 @@
-/** Checks which answers are compressed, and when a browser is told that it has the right version already. */
+/** Response compression and conditional requests. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
@@ -25,7 +25,7 @@ function answer(fields: Readonly<Record<string, string>>, reply = PAGE): HttpRep
 const fieldOf = ({ fields = [] }: HttpReply, name: string): string | undefined =>
   fields.find(([one]) => one === name)?.[1]
 
-test('a text is compressed for clients that take gzip, and caches are told of the difference', () => {
+test('text is gzipped for clients that accept it, with a Vary header', () => {
   const [zipped, plain] = [answer({ 'accept-encoding': 'gzip, br' }), answer({})]
   assert.ok(zipped.body.length < BODY.length / 10)
   assert.deepEqual(new Uint8Array(gunzipSync(zipped.body)), BODY)
@@ -34,7 +34,7 @@ test('a text is compressed for clients that take gzip, and caches are told of th
   assert.deepEqual([fieldOf(zipped, 'vary'), fieldOf(plain, 'vary')], ['accept-encoding', 'accept-encoding'])
 })
 
-test('a client that has this version already gets no body, and the same fields', () => {
+test('a matching If-None-Match gets no body and the same headers', () => {
   for (const [accepted, tag] of [
     ['gzip', '"a-gzip"'],
     ['', '"a"'],
@@ -46,7 +46,7 @@ test('a client that has this version already gets no body, and the same fields',
   assert.equal(answer({ 'accept-encoding': 'gzip', 'if-none-match': '"a"' }).status, 200)
 })
 
-test('small answers, pictures and refusals stay as they are', () => {
+test('small responses, images and errors are not compressed', () => {
   const accepts = { 'accept-encoding': 'gzip' }
   for (const reply of [
     { ...PAGE, body: utf8('ok') },
@@ -56,7 +56,7 @@ test('small answers, pictures and refusals stay as they are', () => {
     assert.equal(answer(accepts, reply), reply)
 })
 
-test('the header says whether a client takes gzip', () => {
+test('Accept-Encoding decides whether gzip is allowed', () => {
   for (const yes of ['gzip', 'deflate, GZIP;q=0.5', '*', 'x-gzip', 'br;q=1.0, gzip; q=0.8'])
     assert.ok(takesGzip(yes), yes)
   for (const no of ['', 'br', 'gzip;q=0', '*;q=0', 'gzip;q=0, *', 'identity', 'gzip;q=no'])

@@ -1,11 +1,11 @@
-/** Which host names of requests belong to a server, and which can be those of a web page that points to it. */
+/** The Host and Origin checks against DNS rebinding. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isOwnHost, isOwnOrigin } from './host-rule.ts'
 
 const hosts = (): readonly string[] => ['db1.Example.com', 'skein.example.']
 
-test('addresses, local names and the names that the server was told are its own', () => {
+test('IP addresses, local names and configured names are accepted', () => {
   for (const host of [
     '127.0.0.1',
     '127.0.0.1:7701',
@@ -30,7 +30,7 @@ test('addresses, local names and the names that the server was told are its own'
     assert.equal(isOwnHost(host, hosts), true, String(host))
 })
 
-test('every other name can be that of a web page', () => {
+test('all other host names are rejected', () => {
   for (const host of [
     'evil.example',
     'evil.example:7701',
@@ -97,7 +97,7 @@ test('a page may open a WebSocket if it is of the same host, of a member, or lis
     assert.equal(mayConnect(origin), false, origin)
 })
 
-test('a page that came without TLS may not use the certificate of its visitor', () => {
+test('a plaintext origin may not use the browser’s client certificate', () => {
   const known = { addresses: ['10.0.0.1:7701'], names: ['skein.example'], listed: [], needsTls: true }
   for (const place of ['s1.example:7701', '10.0.0.1:7701', 'skein.example:7701']) {
     assert.equal(isOwnOrigin(`https://${place}`, 's1.example:7701', known), true, place)

@@ -47,7 +47,7 @@ async function on(
   assert.deepEqual(simulation.findings, [])
 }
 
-test('a request that was held back at its end does not hold back the next one', () =>
+test('a pause at the end of one request does not block the next', () =>
   on(
     (out, world) => ({
       onBody: () => out.pause(),
@@ -82,7 +82,7 @@ test('the next request is answered although the client has read the end of a lon
     },
   ))
 
-test('a service hears that it can go on only if it was told to wait', () => {
+test('onWritable is called only after a write returned false', () => {
   const outputs: HttpOutput[] = []
   let heard = 0
   return on(
@@ -110,7 +110,7 @@ test('a service hears that it can go on only if it was told to wait', () => {
   )
 })
 
-test('a service can give its clients more time to read than others have', () =>
+test('a service can extend the read timeout for its clients', () =>
   on(
     (out, world) => ({
       readingMs: 60_000,
@@ -129,7 +129,7 @@ test('a service can give its clients more time to read than others have', () =>
     },
   ))
 
-test('a client that wants its connection closed gets the end of an answer that it reads late', () =>
+test('a slow client with Connection: close still gets the whole response', () =>
   on(
     (out, world) => ({
       onBodyEnd: () =>
@@ -149,7 +149,7 @@ test('a client that wants its connection closed gets the end of an answer that i
     },
   ))
 
-test('all that a client has not read counts, also what was not given to its connection yet', () =>
+test('unread bytes include output not yet written to the socket', () =>
   on(
     (out, world) => ({
       onBodyEnd: () =>

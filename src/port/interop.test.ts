@@ -266,7 +266,7 @@ describe('@grpc/grpc-js is the server', () => {
   })
 })
 
-// Programs
+// External programs
 
 type Ran = { readonly code: number | null; readonly out: string }
 

@@ -1,4 +1,4 @@
-// What S3's API needs of HTTP, over both versions, with Node.js' own clients.
+// The HTTP features that the S3 API needs, over both versions, with Node.js's clients.
 import assert from 'node:assert/strict'
 import { request as ask1 } from 'node:http'
 import { connect } from 'node:http2'

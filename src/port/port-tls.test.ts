@@ -1,4 +1,4 @@
-/** The port behind TLS, on real sockets: node:http2 negotiates h2, and our client asks. */
+/** The listener with TLS on real sockets, against node:http2 and our client. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,7 +16,7 @@ import { HEALTH, listen, makeKit } from './port.testkit.ts'
 const lacksOpenssl = process.env['CI'] !== 'true' && spawnSync('openssl', ['version']).status !== 0
 
 test(
-  'TLS: h2 by ALPN, a gRPC call, and who speaks in the clear is sent away',
+  'TLS: ALPN negotiates h2, a gRPC call works, and plaintext clients are rejected',
   { skip: lacksOpenssl && 'needs openssl' },
   async (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'skein-port-'))

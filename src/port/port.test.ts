@@ -1,4 +1,4 @@
-/** The port in the simulated world, where waiting costs no time and clients can break every rule. */
+/** The listener in the simulator, with virtual time and misbehaving clients. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, EMPTY, text, utf8 } from '../base/index.ts'
@@ -214,7 +214,7 @@ test('a service that pauses its stream holds the client back', () =>
     assert.equal((await end).code, 0)
   }))
 
-test('a deadline that passes is answered by the port, and the service sees its call cancelled', () =>
+test('the listener fails a call at its deadline, and the service sees it cancelled', () =>
   on(async ({ client, address, kit, simulation, port }) => {
     const one = await connect(client, address)
     const before = simulation.nowMs
@@ -236,7 +236,7 @@ test('a deadline that passes is answered by the port, and the service sees its c
     assert.equal(port.stats().openCalls, 0)
   }))
 
-test('a stream that runs into its deadline hears so', () =>
+test('a stream is notified when its deadline passes', () =>
   on(async ({ client, address, kit, simulation }) => {
     const one = await connect(client, address)
     const id = one.machine.open('/test.Test/Chat', new Map(), 100) as number
@@ -314,9 +314,9 @@ test('one write per connection and turn: a hundred calls in one chunk', () =>
     assert.ok(writes <= 2, `${writes} writes`)
   }))
 
-// Recognising protocols
+// Protocol detection
 
-test('every protocol is recognised however slowly its bytes drip', () =>
+test('every protocol is detected however slowly its bytes arrive', () =>
   on(async ({ client, address, kit, simulation }) => {
     const drip = async (bytes: Uint8Array): Promise<Raw> => {
       const raw = await dial(client, address)
@@ -338,7 +338,7 @@ test('every protocol is recognised however slowly its bytes drip', () =>
     assert.equal(text(concatBytes(kit.peers)), 'SKEIN!abc')
   }))
 
-test('what is not understood is sent away: garbage, TLS, silence', () =>
+test('garbage, TLS and silent connections are rejected', () =>
   on(async ({ client, address, simulation, port }) => {
     for (const bytes of [utf8('\0\0\0'), utf8('hello?'), Uint8Array.of(0x16, 3, 1, 0, 5), utf8('PRI * HTTP/3')]) {
       const raw = await dial(client, address)
@@ -356,7 +356,7 @@ test('what is not understood is sent away: garbage, TLS, silence', () =>
     assert.deepEqual([port.stats().refused, port.stats().connections], [6, 0])
   }))
 
-test('clients are bounded; members, and those who wait to be recognised, are not kept out', () =>
+test('the client connection limit does not block peers or undetected connections', () =>
   on(
     async ({ client, address, simulation, port, kit }) => {
       const clients = [await connect(client, address), await connect(client, address), await connect(client, address)]
@@ -386,7 +386,7 @@ test('clients are bounded; members, and those who wait to be recognised, are not
 
 // Clients that are silent or slow
 
-test('a client that is silent is asked, and stays while it answers', () =>
+test('an idle client is pinged, and stays connected while it answers', () =>
   on(
     async ({ client, address, simulation, port }) => {
       const one = await connect(client, address)
@@ -398,7 +398,7 @@ test('a client that is silent is asked, and stays while it answers', () =>
     { keepAliveMs: 1000, patienceMs: 500 },
   ))
 
-test('a client that is cut off is found out, and its calls are cancelled', () =>
+test('a partitioned client is detected, and its calls are cancelled', () =>
   on(
     async ({ client, address, simulation, port, kit }) => {
       const one = await connect(client, address)
@@ -414,7 +414,7 @@ test('a client that is cut off is found out, and its calls are cancelled', () =>
     { keepAliveMs: 1000, patienceMs: 500 },
   ))
 
-test('a client that reads nothing is sent no more than its windows, and found out by its silence', () =>
+test('a client that reads nothing gets at most its windows, and times out', () =>
   on(
     async ({ client, address, simulation, port }) => {
       const one = await connect(client, address)
@@ -435,7 +435,7 @@ test('a client that reads nothing is sent no more than its windows, and found ou
     { keepAliveMs: 1000, patienceMs: 500 },
   ))
 
-test('a client with huge windows that never reads fills the socket, and loses its patience', () =>
+test('a client with huge windows that never reads fills the socket and is disconnected', () =>
   on(
     async ({ client, address, simulation, port }) => {
       const raw = await dial(client, address)
@@ -456,7 +456,7 @@ test('a client with huge windows that never reads fills the socket, and loses it
     { keepAliveMs: 1000, patienceMs: 500 },
   ))
 
-test('who has not read the answers to earlier calls gets room for large ones once it has', () =>
+test('large responses wait until the client has read its earlier ones', () =>
   on(async ({ client, address, simulation, kit, port }) => {
     const one = await connect(client, address)
     const answers = [one.ask(WAIT, EMPTY), one.ask(WAIT, EMPTY)]
@@ -483,7 +483,7 @@ test('who has not read the answers to earlier calls gets room for large ones onc
     await answers[1]
   }))
 
-test('a stream that nobody reads is no reason to keep other calls waiting', () =>
+test('an unread stream does not block other calls', () =>
   on(async ({ client, address, simulation, kit, port }) => {
     const one = await connect(client, address)
     one.machine.pause(one.open('/test.Test/Chat').id)
@@ -495,7 +495,7 @@ test('a stream that nobody reads is no reason to keep other calls waiting', () =
     assert.equal(kit.waiting[0]?.hasRoom(assert.fail), true)
   }))
 
-test('where clients leave too much unread together, who has taken nothing for the longest goes', () =>
+test('above the total unread limit, the longest-stalled client is disconnected', () =>
   on(
     async ({ client, address, simulation, kit, port }) => {
       const clients: GrpcClient[] = []
@@ -529,7 +529,7 @@ test('where clients leave too much unread together, who has taken nothing for th
     { maxUnreadBytes: 4_500_000 },
   ))
 
-test('HTTP/1.1: a request that drips is given so much time, an idle connection more', () =>
+test('HTTP/1.1: a trickling request times out sooner than an idle connection', () =>
   on(
     async ({ client, address, simulation, port }) => {
       const dripping = await dial(client, address)
@@ -549,9 +549,9 @@ test('HTTP/1.1: a request that drips is given so much time, an idle connection m
     { keepAliveMs: 1000, patienceMs: 500 },
   ))
 
-// The end of connections
+// Shutdown
 
-test('a drain answers what is open, sends clients elsewhere, and says when it is done', () =>
+test('a drain answers open calls, sends clients elsewhere, and reports completion', () =>
   on(async ({ client, address, simulation, port, kit }) => {
     const [busy, idle] = [await connect(client, address), await connect(client, address)]
     const http = await dial(client, address)
@@ -575,7 +575,7 @@ test('a drain answers what is open, sends clients elsewhere, and says when it is
     assert.deepEqual([isDone, busy.isClosed(), port.stats().connections], [true, true, 0])
   }))
 
-test('a drain ends after its grace, and close ends everything', () =>
+test('a drain completes after its grace period, and close closes everything', () =>
   on(async ({ client, address, simulation, port }) => {
     const one = await connect(client, address)
     const asked = one.ask(WAIT, EMPTY)

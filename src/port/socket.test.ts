@@ -1,4 +1,4 @@
-/** WebSockets at the port, in the simulated world, with clients that break the rules. */
+/** WebSockets on the listener, in the simulator, with misbehaving clients. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, latin1, utf8 } from '../base/index.ts'
@@ -25,7 +25,7 @@ const SETTINGS = Uint8Array.of(0, 0, 0, 4, 0, 0, 0, 0, 0)
 
 type Browser = {
   readonly connection: Connection
-  /** What the server has sent behind its answer 101, as `OPCODE TEXT` for each frame. */
+  /** The frames that the server sent after its 101 response, each as `OPCODE TEXT`. */
   readonly frames: () => readonly string[]
   readonly isClosed: () => boolean
 }
@@ -33,7 +33,7 @@ type Stage = {
   readonly simulation: Simulation
   readonly kit: Kit
   readonly port: Port
-  /** What the server has logged about clients that it refused. */
+  /** The server's log events about rejected clients. */
   readonly refusals: readonly unknown[]
   /** Connects, sends these bytes at once, and waits for the answer 101. */
   readonly open: (bytes: Uint8Array) => Promise<Browser>
@@ -80,7 +80,7 @@ async function on(scenario: (stage: Stage) => Promise<void>): Promise<void> {
   assert.deepEqual(simulation.findings, [])
 }
 
-test('what comes right behind the request belongs to the WebSocket', () =>
+test('bytes right after the upgrade request belong to the WebSocket', () =>
   on(async ({ open, simulation, port }) => {
     const early = await open(concatBytes([UPGRADE, clientFrame(2, concatBytes([PREFACE, SETTINGS]))]))
     await simulation.sleep(50)
@@ -88,7 +88,7 @@ test('what comes right behind the request belongs to the WebSocket', () =>
     assert.deepEqual([early.isClosed(), port.stats().connections], [false, 1])
   }))
 
-test('only a client’s HTTP/2 is accepted inside, and never a member', () =>
+test('a WebSocket carries only client HTTP/2, never the peer protocol', () =>
   on(async ({ open, simulation, kit, port }) => {
     for (const words of ['SKEIN! and more of a handshake', 'GET /health HTTP/1.1\r\nhost: x\r\n\r\n']) {
       const one = await open(UPGRADE)
@@ -99,7 +99,7 @@ test('only a client’s HTTP/2 is accepted inside, and never a member', () =>
     assert.deepEqual([kit.peers, port.stats().connections], [[], 0])
   }))
 
-test('questions are answered, and a client that leaves is told goodbye', () =>
+test('pings get pongs, and a close frame is echoed', () =>
   on(async ({ open, simulation, port }) => {
     const one = await open(UPGRADE)
     one.connection.write(concatBytes([clientFrame(9, utf8('one')), clientFrame(9, utf8('two'))]))
@@ -123,7 +123,7 @@ test('a frame without a mask ends the connection with the reason', () =>
     assert.deepEqual([one.isClosed(), port.stats().connections], [true, 0])
   }))
 
-test('a page that says nothing is asked, and is let go if it stays silent', () =>
+test('an idle page is pinged, and disconnected if it stays silent', () =>
   on(async ({ open, simulation, port }) => {
     const one = await open(UPGRADE)
     await simulation.sleep(60_000 - 1_000)
@@ -132,7 +132,7 @@ test('a page that says nothing is asked, and is let go if it stays silent', () =
     assert.deepEqual([one.isClosed(), port.stats().connections], [true, 0])
   }))
 
-test('a server that stops tells its pages to go to others', () =>
+test('a stopping server sends GOAWAY to its pages', () =>
   on(async ({ open, simulation, port }) => {
     const one = await open(concatBytes([UPGRADE, clientFrame(2, concatBytes([PREFACE, SETTINGS]))]))
     await simulation.sleep(50)
@@ -153,7 +153,7 @@ test('a server that stops tells its pages to go to others', () =>
     assert.match(one.frames().at(-1) ?? '', /^8 /)
   }))
 
-test('a page of another site is refused, and the log names it once', () =>
+test('a foreign origin is rejected and logged once', () =>
   on(async ({ open, refusals }) => {
     const foreign = upgradeRequest({ ...upgradeFields(ADDRESS), origin: 'https://elsewhere.example' })
     for (let i = 0; i < 3; i++) await assert.rejects(open(foreign), /^Error: HTTP\/1.1 403 /)

@@ -1,4 +1,4 @@
-/** A configuration in a log entry, with what its proposer says about it. */
+/** Encoding of a configuration and its proposer's context in a log entry. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, memberId } from '../base/index.ts'
@@ -23,7 +23,7 @@ test('an entry carries its configuration and the context behind it', () => {
   assert.deepEqual(decodeConfigEntry(encodeConfig(CONFIG)), { ok: true, value: { config: CONFIG, context: EMPTY } })
 })
 
-test('a configuration alone has nothing behind it, and no part of one is one', () => {
+test('decodeConfig rejects trailing bytes and every truncation', () => {
   const bytes = encodeConfigEntry(CONFIG, Uint8Array.of(1))
   assert.equal(decodeConfig(bytes).ok, false)
   for (let length = 0; length < bytes.length - 1; length++) {
@@ -31,24 +31,24 @@ test('a configuration alone has nothing behind it, and no part of one is one', (
   }
 })
 
-test('a configuration comes back with its level, and one of a later format is called newer', () => {
+test('a configuration round-trips with its feature level, and a later format is reported as newer', () => {
   for (const level of [1, 14, 65_535]) {
     const config = { ...CONFIG, level }
     assert.deepEqual(decodeConfig(encodeConfig(config)), { ok: true, value: config })
   }
-  // Servers that know no levels can read this one.
+  // Servers without feature levels can read this encoding.
   assert.deepEqual(encodeConfig({ ...CONFIG, level: 0 }), encodeConfig(CONFIG))
   const later = encodeConfig({ ...CONFIG, level: 1 })
   later[0] = 3
   const decoded = decodeConfig(later)
   assert.equal(!decoded.ok && decoded.error.code, 'data-newer')
-  // Nobody writes level 0 in this format.
+  // Feature level 0 is never written in format version 2.
   const none = encodeConfig({ ...CONFIG, level: 1 })
   none[2] = 0
   assert.equal(decodeConfig(none).ok, false)
 })
 
-test('bytes that nobody writes are refused as a configuration', () => {
+test('malformed configurations are rejected', () => {
   const bytes = encodeConfig(CONFIG)
   const changed = (at: number, value: number): Uint8Array =>
     Uint8Array.from(bytes, (byte, i) => (i === at ? value : byte))

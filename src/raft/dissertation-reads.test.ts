@@ -11,7 +11,7 @@ const statusOf = (group: Group, name: number): ReturnType<ReturnType<Group['at']
   group.at(name).raft.status()
 const change = (group: Group, name: number, voters: number[], learners: number[] = []): ReturnType<Group['step']> =>
   group.step(name, { type: 'changeConfig', change: configOf(voters, learners) })
-/** Heartbeats and their answers until nothing changes. */
+/** Runs `count` heartbeat intervals, each until the group is quiescent. */
 const beats = (group: Group, count: number, ...without: number[]): void => {
   const names = [...group.servers.keys()].filter((name) => !without.includes(name))
   for (let i = 0; i < count; i++) {
@@ -41,11 +41,11 @@ test('6.4: one heartbeat round confirms all reads of a turn, at the commit index
   )
 })
 
-test('6.4: those that were heard last are asked, no more than a quorum needs; everybody where one of them is silent', () => {
+test('6.4: a minimal quorum of the most recently heard followers is asked, and all if one is silent', () => {
   const group = createGroup(5)
   group.elect(1)
   group.settle()
-  // The last beat is answered by 4 and 5 alone.
+  // Only 4 and 5 answer the last heartbeat.
   beats(group, 1, 2, 3)
   group.flights = []
   const asked = (): bigint[] => group.sent(1, 'heartbeat').map(({ to }) => to)
@@ -63,7 +63,7 @@ test('6.4: those that were heard last are asked, no more than a quorum needs; ev
   assert.deepEqual(asked(), [], 'nobody is asked again once nothing waits')
 })
 
-test('6.4: in a joint configuration everybody is asked: two quorums must answer', () => {
+test('6.4: in a joint configuration all followers are asked, and both quorums must answer', () => {
   const group = createGroup(5)
   group.elect(1)
   group.settle()
@@ -73,7 +73,7 @@ test('6.4: in a joint configuration everybody is asked: two quorums must answer'
   assert.equal(group.sent(1, 'heartbeat').length, 4)
 })
 
-test('6.4: a deposed leader confirms no read, and refuses those that wait once it knows', () => {
+test('6.4: a deposed leader confirms no read, and rejects pending ones when it steps down', () => {
   const group = createGroup(3)
   group.elect(1)
   group.step(1, { type: 'readIndex', context: 1 })
@@ -108,7 +108,7 @@ test('6.4: a new leader gives no read before it has committed an entry of its te
   assert.deepEqual(reads(group, 1), [{ context: 1, index: 2 }])
 })
 
-test('6.4: followers ask the leader; without one, or if it refuses, the reader is told to ask again', () => {
+test('6.4: followers forward reads to the leader, and reject them if there is none or it rejects', () => {
   const group = createGroup(3)
   group.step(2, { type: 'readIndex', context: 1 })
   assert.deepEqual(refusedReads(group, 2), [1])
@@ -123,7 +123,7 @@ test('6.4: followers ask the leader; without one, or if it refuses, the reader i
   assert.deepEqual(refusedReads(group, 2), [1, 3], 'the leader that was asked leads no more')
 })
 
-test('6.4: an answer to an earlier run of this server answers nothing', () => {
+test('6.4: a reply meant for a previous incarnation of this server confirms no read', () => {
   const group = createGroup(3)
   group.elect(1)
   group.step(2, { type: 'readIndex', context: 1 })
@@ -140,7 +140,7 @@ test('6.4: an answer to an earlier run of this server answers nothing', () => {
   assert.deepEqual(reads(group, 2), [])
 })
 
-/** A group whose leader 1 has just sent heartbeats that ask for promises, because somebody has read by the clock. */
+/** A group whose leader 1 has just requested a leader lease, after a lease read. */
 function leased(count: number): Group {
   const group = createGroup(count)
   group.elect(1)
@@ -152,7 +152,7 @@ const byClock = (group: Group, name: number): number | undefined => group.at(nam
 const vote = { type: 'vote', from: id(3), to: id(2), term: makeTerm(2), preVote: false, transfer: false } as const
 const VOTE = { ...vote, lastIndex: logIndex(1), lastTerm: makeTerm(1) }
 
-test('6.4.1: under a lease reads need no round, for an election timeout less the drift of the clocks', () => {
+test('6.4.1: lease reads need no round trip, for an election timeout minus the clock drift', () => {
   const group = leased(3)
   const start = group.now
   group.now = start + 899
@@ -163,14 +163,14 @@ test('6.4.1: under a lease reads need no round, for an election timeout less the
   assert.equal(byClock(group, 1), undefined)
 })
 
-test('6.4.1: a read that does not trust clocks gets its round, whatever others have been promised', () => {
+test('6.4.1: a ReadIndex read still takes a heartbeat round under a leader lease', () => {
   const group = leased(3)
   group.step(1, { type: 'readIndex', context: 1 })
   assert.deepEqual(reads(group, 1), [])
   assert.equal(group.sent(1, 'heartbeat').length, 1)
 })
 
-test('6.4.1: a promise counts once it is on disk, and until then its giver is heard all the same', () => {
+test('6.4.1: a lease grant counts only once durable, but its follower counts as alive meanwhile', () => {
   const group = createGroup(3)
   group.elect(1)
   byClock(group, 1)
@@ -195,7 +195,7 @@ test('6.4.1: a promise counts once it is on disk, and until then its giver is he
   )
 })
 
-test('6.4.1: no lease once an election was invited in this term, which may come late', () => {
+test('6.4.1: no leader lease after TimeoutNow was sent in this term', () => {
   const group = leased(3)
   group.step(1, { type: 'transferLeadership', to: id(2) })
   group.lose(2)
@@ -204,7 +204,7 @@ test('6.4.1: no lease once an election was invited in this term, which may come 
   assert.equal(byClock(group, 1), undefined)
 })
 
-test('6.4.1: a server that restarts helps no election within the time that a lease may count on it', () => {
+test('6.4.1: a restarted server neither votes nor campaigns until its lease grant has expired', () => {
   const group = leased(3)
   group.crash(2)
   group.restart(2)
@@ -273,11 +273,11 @@ test('6.4.1: a follower with a short election timeout waits out the lease of its
   assert.equal(group.at(2).raft.nextDeadline(), group.now + 5_000)
 })
 
-test('6.4.1: who has promised nothing, or long ago, votes at once after a restart', () => {
+test('6.4.1: a server without a current lease grant votes at once after a restart', () => {
   const never = createGroup(3)
   never.elect(1)
   const once = leased(3)
-  // The leader goes on asking for ten election timeouts after the last read by the clock.
+  // The leader keeps renewing its lease for ten election timeouts after the last lease read.
   beats(once, 120)
   once.propose(1, 'the next write forgets the promise')
   once.settle()
@@ -291,7 +291,7 @@ test('6.4.1: who has promised nothing, or long ago, votes at once after a restar
   }
 })
 
-test('6.4.1: the last voter does not lead at once after a restart while a leader that it leaves out may', () => {
+test('6.4.1: a restarted sole voter does not lead at once while a removed leader may hold a lease', () => {
   const group = leased(2)
   change(group, 1, [2])
   group.deliver(1, 2, 'append')

@@ -15,7 +15,7 @@ const statusOf = (group: Group, name: number): ReturnType<ReturnType<Group['at']
   group.at(name).raft.status()
 const change = (group: Group, name: number, voters: number[], learners: number[] = []): ReturnType<Group['step']> =>
   group.step(name, { type: 'changeConfig', change: configOf(voters, learners) })
-/** Those who take no part yet do not know the group's configuration. */
+/** The newcomers do not know the group's configuration yet. */
 const withNewcomers = (members: number, newcomers: number, options: Partial<RaftOptions> = {}): Group => {
   const config = configOf(Array.from({ length: members }, (_, i) => i + 1))
   const disks = new Map(
@@ -23,7 +23,7 @@ const withNewcomers = (members: number, newcomers: number, options: Partial<Raft
   )
   return createGroup(members + newcomers, { config, disks, options })
 }
-/** Heartbeats and their answers until nothing changes. */
+/** Runs `count` heartbeat intervals, each until the group is quiescent. */
 const beats = (group: Group, count: number, ...without: number[]): void => {
   const names = [...group.servers.keys()].filter((name) => !without.includes(name))
   for (let i = 0; i < count; i++) {
@@ -31,7 +31,7 @@ const beats = (group: Group, count: number, ...without: number[]): void => {
     group.settle(...without)
   }
 }
-test('3.8: term and vote are durable before a vote is told, and entries before they are acknowledged', () => {
+test('3.8: term and vote are durable before a vote is sent, and entries before they are acknowledged', () => {
   const group = createGroup(3)
   group.step(1, { type: 'campaign' })
   for (const name of [2, 3]) group.deliver(1, name, 'vote')
@@ -62,7 +62,7 @@ test('3.8: a candidate that crashes does not campaign in the same term again wit
   assert.equal(statusOf(group, 1).term, 2)
 })
 
-test('3.10: a transfer stops proposals, brings the target up, and has it win at once, whatever the stickiness', () => {
+test('3.10: a transfer stops proposals and catches the target up, which wins at once despite stickiness', () => {
   const group = createGroup(3)
   group.elect(1)
   group.propose(1, 'x')
@@ -77,7 +77,7 @@ test('3.10: a transfer stops proposals, brings the target up, and has it win at 
   assert.deepEqual(termsOf(group.at(1)), [1, 1, 2])
 })
 
-test('3.10: a transfer that does not succeed within an election timeout is given up', () => {
+test('3.10: a transfer is aborted after an election timeout', () => {
   const group = createGroup(3)
   group.elect(1)
   group.step(1, { type: 'transferLeadership', to: id(2) })
@@ -105,7 +105,7 @@ test('4.1: a configuration is in force once it is in the log, and only one chang
   assert.equal(change(group, 1, [1, 2, 4]).ok, true)
 })
 
-test('4.1: a configuration that is cut from the log is taken back', () => {
+test('4.1: a configuration that is truncated from the log is reverted', () => {
   const group = createGroup(3)
   group.elect(1)
   change(group, 1, [1, 2])
@@ -156,7 +156,7 @@ test('4.2.1: a learner gets the log, but neither counts nor campaigns; promoted,
   assert.notEqual(group.at(3).raft.nextDeadline(), Number.POSITIVE_INFINITY)
 })
 
-test('4.2.2: a leader that is left out leads until that is committed, without counting itself, then hands over', () => {
+test('4.2.2: a removed leader leads until its removal commits, without counting itself, then transfers', () => {
   const group = createGroup(3)
   group.elect(1)
   change(group, 1, [2, 3])
@@ -184,7 +184,7 @@ test('4.2.2: a server that its newest configuration leaves out still campaigns u
   group.sync(1)
   group.crash(1)
   group.restart(1)
-  // Only 1 has the change: 2, which needs both votes, has less of a log than 1.
+  // Only 1 has the change. 2 needs both votes, but its log is shorter.
   group.pass(2300)
   group.settle()
   group.pass(2300)
@@ -196,7 +196,7 @@ test('4.2.2: a server that its newest configuration leaves out still campaigns u
   assert.equal(statusOf(group, 2).role, 'leader')
 })
 
-test('4.2.2: those who are removed learn of it, and rest', () => {
+test('4.2.2: removed servers learn of their removal and stop campaigning', () => {
   const group = createGroup(3)
   group.elect(1)
   change(group, 1, [1, 2])
@@ -211,7 +211,7 @@ test('4.2.2: those who are removed learn of it, and rest', () => {
   )
 })
 
-test('4.2.3: whoever hears a leader ignores votes for others, so that removed servers disturb nobody', () => {
+test('4.2.3: a server that hears a leader ignores vote requests, so removed servers cannot disrupt it', () => {
   const group = createGroup(3, { options: { preVote: false } })
   group.elect(1)
   group.lose(3)
@@ -339,7 +339,7 @@ test('6.2: a leader that a quorum does not answer for an election timeout steps 
   assert.equal(!refused.ok && refused.error.code, 'not-leader')
 })
 
-test("9.6: a pre-vote changes nobody's term or vote, and whoever cannot win does not campaign", () => {
+test('9.6: a pre-vote changes no term or vote, and a server that cannot win does not campaign', () => {
   const group = createGroup(3)
   group.elect(1)
   group.propose(1, 'x')
@@ -361,7 +361,7 @@ test("9.6: a pre-vote changes nobody's term or vote, and whoever cannot win does
   assert.deepEqual([statusOf(fresh, 1).role, statusOf(fresh, 1).term], ['candidate', 1])
 })
 
-test('9.6: a server that was cut off with a newer term comes back without being stuck', () => {
+test('9.6: a partitioned server with a higher term rejoins without getting stuck', () => {
   const config = configOf([1, 2, 3])
   const group = createGroup(3, { disks: new Map([[3, diskWith([], config, 8)]]) })
   group.elect(1, 3)
@@ -442,7 +442,7 @@ test("10.2.2: appends are pipelined up to the limits, and each turn's proposals 
   assert.equal(statusOf(group, 3).commit, 8)
 })
 
-test('bounds: uncommitted proposals are limited, refused retryably, and let in again after a commit', () => {
+test('bounds: uncommitted proposals are limited, rejected as retryable, and accepted again after a commit', () => {
   const group = createGroup(3, { options: { maxUncommittedBytes: 100 } })
   group.elect(1)
   assert.equal(group.propose(1, 'x'.repeat(500)).ok, true, 'one is always let in')
@@ -454,7 +454,7 @@ test('bounds: uncommitted proposals are limited, refused retryably, and let in a
   assert.equal(group.propose(1, '').ok, false, 'also empty ones count')
 })
 
-test('bounds: what the followers have committed waits at a leader whose disk is slower, and counts until it is written', () => {
+test('bounds: committed proposals count against the limit until the leader’s slower disk has them', () => {
   const group = createGroup(3, { options: { maxUncommittedBytes: 100 } })
   group.elect(1)
   const committed = (): boolean => {
@@ -474,7 +474,7 @@ test('bounds: what the followers have committed waits at a leader whose disk is 
   assert.ok(committed())
 })
 
-test('bounds: entries beyond the tail are asked for from the log', () => {
+test('bounds: entries older than the in-memory tail are read from the log', () => {
   const group = createGroup(3, { options: { maxTailBytes: 20, maxAppendBytes: 30 } })
   group.elect(1, 3)
   for (let i = 0; i < 20; i++) {

@@ -14,14 +14,14 @@ test('aligned heartbeats are due at multiples of the interval, whenever the lead
     assert.equal(group.sent(1, 'heartbeat').length, 2)
     assert.equal(raft.nextDeadline(), 200)
     group.settle()
-    // A beat that comes late does not delay the next one.
+    // A late heartbeat does not delay the next one.
     group.pass(130, 1)
     assert.equal(group.sent(1, 'heartbeat').length, 2)
     assert.equal(raft.nextDeadline(), 300)
   }
 })
 
-test('a leader that steps down says until when a majority had answered it', () => {
+test('a leader that steps down reports when a quorum last answered it', () => {
   const group = createGroup(5, { options: { heartbeatIntervalMs: 100, electionTimeoutMs: 1_000 } })
   group.elect(1)
   const isLeading = (): boolean => group.at(1).raft.status().role === 'leader'

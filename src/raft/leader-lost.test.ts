@@ -1,7 +1,4 @@
-/**
- * What followers do when the connection to their leader has ended, which shows sooner than an election timeout that it
- * is gone.
- */
+/** Fast failover: followers campaign when their connection to the leader closes, before the election timeout. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createGroup, type Group } from './group.testkit.ts'
@@ -25,7 +22,7 @@ const lose = (group: Group, ...names: number[]): void => {
 const waitOf = (group: Group, name: number): number => group.at(name).raft.nextDeadline() - group.now
 const roleOf = (group: Group, name: number): string => group.at(name).raft.status().role
 
-test('followers that lose their leader stand for election one after the other, and learners do not', () => {
+test('followers that lose their leader campaign one after another, and learners do not', () => {
   const group = ledBySecond()
   const learner = waitOf(group, 5)
   lose(group, 1, 3, 4, 5)
@@ -34,7 +31,7 @@ test('followers that lose their leader stand for election one after the other, a
     [10, 110, 210],
   )
   assert.equal(waitOf(group, 5), learner)
-  // The others have lost it as well, so they help at once.
+  // The others have lost the leader too, so they vote at once.
   group.pass(11, 1)
   group.settle(2)
   assert.equal(roleOf(group, 1), 'leader')
@@ -57,7 +54,7 @@ test('a follower that alone loses the leader does not depose it', () => {
   assert.equal(group.at(2).raft.status().term, group.at(1).raft.status().term)
 })
 
-test('followers that have promised to help no election keep that, and begin right after it', () => {
+test('followers that granted a leader lease wait it out, and campaign right after', () => {
   const group = ledBySecond(true)
   lose(group, 1, 3, 4, 5)
   assert.deepEqual(

@@ -1,4 +1,4 @@
-/** What a core keeps in memory, however long it runs. */
+/** A Raft node's memory stays bounded. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { logIndex, memberId, term } from '../base/index.ts'
@@ -9,12 +9,12 @@ const ONE = memberId(1n)
 const ENTRY_BYTES = 1_000
 const MAX_BYTES = 20_000
 
-/** Everything that the tail holds, in bytes, and how many places it has for entries. */
+/** The bytes and the array slots that the tail holds. */
 function heldBy({ entries }: LogTail): { readonly bytes: number; readonly places: number } {
   return { bytes: entries.reduce((sum, { data }) => sum + data.length, 0), places: entries.length }
 }
 
-test('entries that were dropped from memory take none, and the others are found where they were', () => {
+test('evicted entries take no memory, and the others are still found', () => {
   const tail = emptyTail(1)
   const find = (index: number): number | undefined => sliceOfBytes(tail, index, 1)[0]?.index
   for (let index = 1; index <= 20_000; index++) {
@@ -59,7 +59,7 @@ test('a leader forgets when it sent a heartbeat as soon as no lease can depend o
   assert.equal(sentAt(reads.nextRound(1_000_001, false)), Number.NEGATIVE_INFINITY, 'it asked for no promise')
 })
 
-test('a leader keeps a limited number of reads that wait, whether they were asked for or begun', () => {
+test('pending reads are bounded, whether or not their round has started', () => {
   const reads = createLeaderReads(1_000)
   for (let context = 0; context < MAX_READS; context++) {
     assert.ok(reads.ask(ONE, context))

@@ -45,7 +45,7 @@ const vote = (from: number, to: number, term: number, lastIndex: number, lastTer
   }) satisfies RaftMessage
 const PLAIN = { preVote: false, checkQuorum: false }
 
-test('5.1: whoever sees a newer term adopts it and follows, whatever it was', () => {
+test('5.1: a server in any role adopts a newer term and becomes a follower', () => {
   for (const role of ['follower', 'preCandidate', 'candidate', 'leader'] as const) {
     const group = createGroup(3, { options: { ...PLAIN, preVote: role === 'preCandidate' } })
     if (role !== 'follower') group.step(1, { type: 'campaign' })
@@ -57,7 +57,7 @@ test('5.1: whoever sees a newer term adopts it and follows, whatever it was', ()
   }
 })
 
-test('5.1: a request of a stale term is refused, and the answer tells the newer one', () => {
+test('5.1: a request with a stale term is rejected, and the reply carries the newer term', () => {
   const group = createGroup(3, { disks: new Map([[1, diskWith([5], configOf([1, 2, 3]))]]) })
   group.step(1, { type: 'message', message: append(2, 1, 4, 0, 0, [entry(1, 4)]) })
   group.step(1, { type: 'message', message: vote(3, 1, 4, 9, 4) })
@@ -76,7 +76,7 @@ test('5.2: servers begin as followers', () => {
   for (const name of [1, 2, 3]) assert.equal(group.at(name).raft.status().role, 'follower')
 })
 
-test('5.2: a leader sends heartbeats to all at its interval, and nobody campaigns', () => {
+test('5.2: a leader sends periodic heartbeats, and no follower campaigns', () => {
   const group = createGroup(3)
   group.elect(1)
   for (let beat = 0; beat < 30; beat++) {
@@ -100,7 +100,7 @@ test('5.2: without a leader a follower raises its term, votes for itself and ask
   assert.equal(group.at(2).raft.status().role, 'follower', 'its own wait is longer')
 })
 
-test('5.2: a majority of votes wins, a majority of refusals loses, else the candidate waits', () => {
+test('5.2: a majority of votes wins, a majority of rejections loses, else the candidate waits', () => {
   const cases: [size: number, grants: number, refusals: number, role: string][] = [
     [1, 0, 0, 'leader'],
     [2, 0, 0, 'candidate'],
@@ -127,7 +127,7 @@ test('5.2: a majority of votes wins, a majority of refusals loses, else the cand
   }
 })
 
-test('5.2: one vote per term, first come first served, and the same one again to whoever has it', () => {
+test('5.2: one vote per term, first come first served, and repeated for the same candidate', () => {
   const group = createGroup(3, { options: PLAIN })
   for (const from of [2, 3, 2]) group.step(1, { type: 'message', message: vote(from, 1, 1, 0, 0) })
   group.sync(1)
@@ -169,7 +169,7 @@ test('5.2: a split vote ends in another election, in a newer term', () => {
   assert.deepEqual([role, term], ['leader', 2])
 })
 
-test('5.2: waits are drawn anew from [T, 2T)', () => {
+test('5.2: election timeouts are randomized in [T, 2T)', () => {
   let draw = 0
   const group = createGroup(3, { options: PLAIN })
   const { options } = group.at(1)
@@ -180,7 +180,7 @@ test('5.2: waits are drawn anew from [T, 2T)', () => {
   }
 })
 
-test('5.2: only a leader or a granted vote makes a follower wait anew', () => {
+test('5.2: only a leader’s message or a granted vote resets the election timeout', () => {
   const group = createGroup(3, { options: PLAIN, disks: new Map([[1, diskWith([1, 1], configOf([1, 2, 3]))]]) })
   const deadline = (): number => group.at(1).raft.nextDeadline()
   const first = deadline()
@@ -255,7 +255,7 @@ test('5.3: a follower accepts an append only where it has the entry before it', 
   }
 })
 
-test('5.3: conflicting entries and what follows them go; a late, shorter append takes nothing away', () => {
+test('5.3: conflicting entries and their successors are truncated, but not by a late, shorter append', () => {
   const cases: [prev: number, prevTerm: number, entries: Entry[], terms: number[]][] = [
     [2, 2, [entry(3, 3)], [1, 2, 3]],
     [1, 1, [entry(2, 3), entry(3, 4)], [1, 3, 4]],
@@ -318,7 +318,7 @@ for (const [name, terms] of Object.entries(FIGURE_7)) {
   })
 }
 
-test('5.3: a follower that does not answer is asked again, without end', () => {
+test('5.3: the leader retries an unresponsive follower indefinitely', () => {
   const group = createGroup(3)
   group.elect(1)
   group.propose(1, 'x')
@@ -338,7 +338,7 @@ test('5.3: a follower that does not answer is asked again, without end', () => {
   assert.equal(group.at(3).state.index, 2)
 })
 
-test('5.4.1: a vote is refused to whoever has less of a log', () => {
+test('5.4.1: a vote is denied to a candidate with a less up-to-date log', () => {
   const cases: [lastTerm: number, lastIndex: number, granted: boolean][] = [
     [2, 2, true],
     [2, 3, true],

@@ -28,7 +28,7 @@ for (let batch = 0; batch < (only === undefined ? BATCHES : 0); batch++) {
       for (const key of Object.keys(sum) as (keyof typeof sum)[]) sum[key] += outcome[key]
     }
     t.diagnostic(JSON.stringify(sum))
-    // The schedules reach what they are to test.
+    // Verify that the schedules reach the cases they should test.
     const schedules = count / BATCHES
     assert.ok(sum.committed > schedules && sum.leaders > schedules && sum.crashes > schedules)
     assert.ok(

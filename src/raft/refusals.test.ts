@@ -1,4 +1,4 @@
-/** What a server refuses, it refuses at once and with its reason, and its log stays as it is. */
+/** Invalid requests are rejected immediately with a reason, and leave the log unchanged. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId, type MemberId } from '../base/index.ts'
@@ -18,7 +18,7 @@ function led(): Group {
 const refusedReads = (group: Group, name: number): readonly number[] =>
   group.readies.filter((one) => one.name === name).flatMap(({ ready }) => ready.readsRefused)
 
-test('a change or a transfer that cannot be is refused with its reason', () => {
+test('an invalid membership change or leader transfer is rejected with its reason', () => {
   const change = (voters: number[], learners: number[] = [], contextBytes = 0): RaftInput => ({
     type: 'changeConfig',
     change: configOf(voters, learners),
@@ -46,7 +46,7 @@ test('a change or a transfer that cannot be is refused with its reason', () => {
   assert.ok(led().step(1, change([1, 2], [], 65_536)).ok, 'the largest context')
 })
 
-test('who asks a server for a read that leads no more is told to ask again, in the same term and in a later one', () => {
+test('a read sent to a former leader is rejected, in the same term and in a later one', () => {
   const steppedDown = led()
   steppedDown.step(1, { type: 'stepDown' })
   steppedDown.step(3, { type: 'readIndex', context: 7 })
@@ -64,7 +64,7 @@ test('who asks a server for a read that leads no more is told to ask again, in t
   assert.deepEqual(refusedReads(replaced, 3), [8])
 })
 
-test('a follower whose leader answers no reads keeps 1,024 of them, and tells the oldest readers to ask again', () => {
+test('a follower keeps 1,024 unanswered forwarded reads, and rejects the oldest', () => {
   const group = led()
   for (let context = 0; context < 1_030; context++) group.step(2, { type: 'readIndex', context })
   assert.deepEqual(refusedReads(group, 2), [0, 1, 2, 3, 4, 5])

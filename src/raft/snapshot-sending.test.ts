@@ -1,7 +1,4 @@
-/**
- * When a leader sends a snapshot, and when not: streaming a whole state to a server that does not take it is work
- * for nothing.
- */
+/** When a leader sends a snapshot. Streaming one to an unresponsive follower is wasted work. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { logIndex, memberId } from '../base/index.ts'
@@ -32,7 +29,7 @@ function behind(): Group {
 const toThird = (group: Group): readonly string[] =>
   group.flights.flatMap(({ message }) => (message.from === memberId(1n) && message.to === THIRD ? [message.type] : []))
 
-test('after a snapshot that has failed the follower gets nothing until it gives a sign of life, and then everything', () => {
+test('after a failed snapshot, replication pauses until the follower responds', () => {
   const group = behind()
   assert.deepEqual(toThird(group), ['snapshot'])
   group.lose(3)
@@ -49,7 +46,7 @@ test('after a snapshot that has failed the follower gets nothing until it gives 
   assert.equal(group.at(3).state.digest, group.at(1).state.digest)
 })
 
-test('while a snapshot is on its way nothing else is sent, and afterwards appends follow one another without a pause', () => {
+test('nothing else is sent during a snapshot, and appends are pipelined afterwards', () => {
   const group = behind()
   group.propose(1, 'c')
   group.sync(1)

@@ -1,4 +1,4 @@
-/** Followers that a majority does not need get small appends later, and only while nothing speaks against it. */
+/** Lazy replication: followers outside the quorum get small appends later, unless an exception applies. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../base/index.ts'
@@ -47,7 +47,7 @@ function receiversOf(group: Group, data = 'next'): number[] {
   return receivers(group)
 }
 
-test('only as many followers as a majority needs get an entry at once, and those are the quickest', () => {
+test('only the fastest followers needed for a quorum get an entry at once', () => {
   assert.deepEqual(
     [2, 3, 4, 5].map((count) => receiversOf(busy(count))),
     [[2], [2], [2, 3], [2, 3]],
@@ -72,7 +72,7 @@ test('the others get all entries in one append, at the latest after the delay', 
   assert.equal(group.at(1).raft.heldUntilMs(), Number.POSITIVE_INFINITY)
 })
 
-test('shortly before the delay is over, what is held back leaves with the next entry, and its commit waits in turn', () => {
+test('near the end of the delay, delayed entries are sent with the next one, and its commit is delayed in turn', () => {
   const group = busy(3)
   group.propose(1, 'held')
   group.settle()
@@ -103,7 +103,7 @@ test('an entry after a pause and a large one go to all at once, and so do many s
   assert.deepEqual(receiversOf(group, 'x'.repeat(10_000)), [2, 2, 3])
 })
 
-test('if the chosen follower takes three times as long as usual, or is lost, the other one is asked', () => {
+test('if the chosen follower is three times slower than usual or unreachable, the other one gets the entries', () => {
   const slow = busy(3)
   slow.propose(1, 'next')
   tickAt(slow, slow.now + 5.9)
@@ -130,7 +130,7 @@ test('a follower that has become the slower one is no longer chosen', () => {
   assert.deepEqual(receiversOf(group), [3])
 })
 
-test('one of those that get an entry at once is as far away as any, and so is one whose place is unknown', () => {
+test('the most distant failure domain and followers at an unknown distance get entries at once', () => {
   assert.deepEqual(receiversOf(busy(3, { 3: 2 })), [2, 3])
   assert.deepEqual(receiversOf(busy(3, { 2: 2 })), [2])
   assert.deepEqual(receiversOf(busy(3, { 2: 0 })), [2, 3])
@@ -221,7 +221,7 @@ test('a learner is not counted, and gets everything at once', () => {
   )
 })
 
-test('nothing is held back from a follower while its clients wait', () => {
+test('appends to a follower with waiting clients are not delayed', () => {
   const group = busy(3)
   group.propose(1, 'held')
   group.step(1, { type: 'clientsWait', at: id(3), untilMs: group.now + 2 })
@@ -231,7 +231,7 @@ test('nothing is held back from a follower while its clients wait', () => {
   assert.deepEqual(receiversOf(group), [2])
 })
 
-test('nothing is held back while the leader or the members change', () => {
+test('appends are not delayed during a leader transfer or membership change', () => {
   const handing = busy(3)
   handing.propose(1, 'held')
   handing.step(1, { type: 'transferLeadership', to: id(3) })
@@ -242,7 +242,7 @@ test('nothing is held back while the leader or the members change', () => {
   assert.deepEqual(receivers(changing), [2, 3, 4])
 })
 
-test('if a follower that lacks entries begins the election, one that has them wins it in the next term, at once', () => {
+test('if a lagging follower campaigns, an up-to-date one wins the next term at once', () => {
   for (const [count, first, winner] of [
     [3, 3, 2],
     [5, 4, 2],
@@ -267,7 +267,7 @@ test('if a follower that lacks entries begins the election, one that has them wi
   }
 })
 
-test('a follower that lacks entries and alone misses the leader makes nobody else stand for election', () => {
+test('a lagging follower that alone loses the leader makes no other server campaign', () => {
   const group = busy(3)
   group.propose(1, 'held')
   group.settle()

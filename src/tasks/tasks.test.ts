@@ -1,4 +1,4 @@
-/** How tasks go on after a success, an error and a call that wakes them, and what can be seen of them. */
+/** Task scheduling after success, error and `wake`, and task status. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { err, failure, ok } from '../base/index.ts'
@@ -18,7 +18,7 @@ function begin(): { readonly tasks: Tasks; readonly nowMs: () => number; readonl
   return { tasks: createTasks(world), nowMs, run: (ms) => void simulation.run({ untilMs: simulation.nowMs + ms }) }
 }
 
-test('steps follow each other after a rest, which the end of a step can change', () => {
+test('steps run at the interval, which a step can override', () => {
   const { tasks, nowMs, run } = begin()
   const startMs = nowMs()
   const begun: number[] = []
@@ -35,7 +35,7 @@ test('steps follow each other after a rest, which the end of a step can change',
   assert.deepEqual(begun.length, 5)
 })
 
-test('whoever wakes a task during a step gets one more step, and never two at once', () => {
+test('wake during a step causes one more step, never two at once', () => {
   const { tasks, run } = begin()
   const ends: EndStep[] = []
   const task = tasks.begin({ name: 'wait', everyMs: UNTIL_WOKEN, step: (ended) => void ends.push(ended) })
@@ -45,7 +45,7 @@ test('whoever wakes a task during a step gets one more step, and never two at on
   run(1_000)
   assert.equal(ends.length, 1)
   ends[0]?.()
-  // The second call says nothing new.
+  // Completing a step twice has no effect.
   ends[0]?.()
   run(1_000)
   assert.equal(ends.length, 2)
@@ -54,7 +54,7 @@ test('whoever wakes a task during a step gets one more step, and never two at on
   assert.equal(ends.length, 2)
 })
 
-test('pauses grow while steps fail, and a success makes them short again', () => {
+test('backoff grows while steps fail, and a success resets it', () => {
   const { tasks, nowMs, run } = begin()
   const begun: number[] = []
   let isFull = true
@@ -72,7 +72,7 @@ test('pauses grow while steps fail, and a success makes them short again', () =>
   }
   assert.ok(pauses.length > 10)
   isFull = false
-  // A task is not kept waiting if there is a reason to try again.
+  // `wake` skips the backoff.
   task.wake()
   assert.equal(begun.at(-1), nowMs())
   isFull = true
@@ -82,7 +82,7 @@ test('pauses grow while steps fail, and a success makes them short again', () =>
   assert.ok((begun.at(-1) ?? 0) > failedMs)
 })
 
-test('it can be seen what tasks do, how often they failed, and why', () => {
+test('status shows each task’s activity, failure count and last error', () => {
   const { tasks, run } = begin()
   const ends: EndStep[] = []
   for (let i = 0; i < 2; i++)
@@ -120,7 +120,7 @@ test('it can be seen what tasks do, how often they failed, and why', () => {
   assert.equal(tasks.status()[1]?.failingMs, undefined)
 })
 
-test('nothing begins after the end of a task or of all tasks', () => {
+test('no step runs after a task or all tasks are stopped', () => {
   const { tasks, run } = begin()
   let steps = 0
   const plan = { name: 'count', everyMs: 100, step: (ended: EndStep) => (steps++, ended()) }

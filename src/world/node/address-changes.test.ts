@@ -12,7 +12,7 @@ const having = (...addresses: readonly string[]): Found =>
     wlan0: addresses.map((address) => ({ address, internal: false })),
   }) as unknown as Found
 
-test('each change of the addresses is told once, also if they could not be read meanwhile', () => {
+test('each address change is reported once, even if reading the addresses failed meanwhile', () => {
   let tick: (() => void) | undefined
   const clock = {
     setTimer(_delayMs: number, callback: () => void) {

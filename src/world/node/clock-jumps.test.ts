@@ -25,7 +25,7 @@ test('a wall clock that is set forward or back is noticed once', () => {
   assert.equal(jump(), -3_000)
 })
 
-test('a process that is held up between the readings of two clocks does not take that for a jump', () => {
+test('a stall between the two clock readings is not mistaken for a clock step', () => {
   const { clocks, jump } = createClocks()
   clocks.heldUpMs = 400
   assert.equal(jump(), 0)

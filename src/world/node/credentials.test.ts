@@ -68,7 +68,7 @@ async function until(what: string, holds: () => boolean | Promise<boolean>): Pro
 
 const filesOf = ({ cert, key }: Pair): TlsOptions => ({ files: { cert, key } })
 
-test('a renewed certificate is served to new connections, half of one never', needs, async (t) => {
+test('new connections get a renewed certificate, but never a half-written one', needs, async (t) => {
   const authority = createAuthority(t)
   const [used, second] = [authority.issue('first'), authority.issue('second')]
   const { world, told } = openWorld(t)
@@ -117,7 +117,7 @@ test('a directory that is exchanged by a symbolic link, as Kubernetes does it', 
   )
 })
 
-test('who dials shows the certificate that is in its files then, and trusts the new authority', needs, async (t) => {
+test('a dialler presents its current certificate and trusts the new CA', needs, async (t) => {
   const [old, next] = [createAuthority(t, 'old'), createAuthority(t, 'next')]
   const { world } = openWorld(t)
   const seen: (string | undefined)[] = []
@@ -147,7 +147,7 @@ test('who dials shows the certificate that is in its files then, and trusts the 
   assert.deepEqual(seen, ['renewed'])
 })
 
-test('files that are missing at the start are told by name', needs, async (t) => {
+test('files missing at startup are reported by name', needs, async (t) => {
   const { world } = openWorld(t)
   const listening = await listen(world, { files: { cert: '/nowhere/cert.pem', key: '/nowhere/key.pem' } })
   assert.ok(!listening.ok)

@@ -1,4 +1,4 @@
-/** Free space is counted in the file system's own blocks, whatever size of requests it recommends. */
+/** Free space is counted in units of `frsize`, whatever the preferred I/O size. */
 import assert from 'node:assert/strict'
 import fs from 'node:fs'
 import { setTimeout as passed } from 'node:timers/promises'
@@ -11,7 +11,7 @@ import { openNodeWorld } from './index.ts'
 const [KIB, GIB] = [1024, 2 ** 30]
 const notLinux = process.platform === 'linux' ? false : 'only Linux has two sizes of blocks'
 
-/** A disk of 100 GiB with one that is free, as a virtual machine passes it on. */
+/** A 100 GiB disk with 1 GiB free, as shared into a VM. */
 const PASSED_ON = {
   type: 0x65_73_55_46,
   bsize: 1024 * KIB,
@@ -34,12 +34,12 @@ const read = (reader: ReturnType<typeof createSpaceReader>): Promise<unknown> =>
 
 const nobodyKnows = (_: string, told: (bytes: undefined) => void): void => told(undefined)
 
-test('the size of blocks is the one in which the system counts', async (t) => {
+test('space is counted in units of frsize', async (t) => {
   answerWith(t, { ...PASSED_ON, frsize: 4 * KIB })
   assert.deepEqual(await read(createSpaceReader()), { freeBytes: GIB, sizeBytes: 100 * GIB })
 })
 
-test('the metrics and the room for files count alike', async (t) => {
+test('the metrics and the free space for objects agree', async (t) => {
   answerWith(t, { ...PASSED_ON, frsize: 4 * KIB })
   const spaceOf = createDiskSpace('/')
   const world = openNodeWorld({
@@ -54,34 +54,30 @@ test('the metrics and the room for files count alike', async (t) => {
   assert.equal(world.vitals?.('data').diskSizeBytes, 100 * GIB)
 })
 
-test(
-  'without that size it follows from the size of the disk, which is asked for once',
-  { skip: notLinux },
-  async (t) => {
-    answerWith(t, PASSED_ON)
-    let asked = 0
-    const reader = createSpaceReader((_, told) => {
-      asked++
-      // A file system that shares its room with others may have grown or shrunk a little meanwhile.
-      told(99.7 * GIB)
-    })
-    for (let turn = 0; turn < 3; turn++) assert.deepEqual(await read(reader), { freeBytes: GIB, sizeBytes: 100 * GIB })
-    assert.equal(asked, 1)
-  },
-)
+test('without frsize, the block size is derived once from the disk size', { skip: notLinux }, async (t) => {
+  answerWith(t, PASSED_ON)
+  let asked = 0
+  const reader = createSpaceReader((_, told) => {
+    asked++
+    // A file system that shares its room with others may have grown or shrunk a little meanwhile.
+    told(99.7 * GIB)
+  })
+  for (let turn = 0; turn < 3; turn++) assert.deepEqual(await read(reader), { freeBytes: GIB, sizeBytes: 100 * GIB })
+  assert.equal(asked, 1)
+})
 
-test('if nothing tells the size of blocks, files do not take what the log needs', { skip: notLinux }, async (t) => {
+test('with an unknown block size, free space is underestimated to protect the WAL', { skip: notLinux }, async (t) => {
   answerWith(t, PASSED_ON)
   assert.deepEqual(await read(createSpaceReader(nobodyKnows)), { freeBytes: GIB, sizeBytes: 100 * GIB })
 })
 
-test('a file system with large blocks is taken at its word if nothing tells more', { skip: notLinux }, async (t) => {
+test('a non-FUSE file system’s large bsize is trusted if nothing else is known', { skip: notLinux }, async (t) => {
   // ZFS says the same with both sizes.
   answerWith(t, { ...PASSED_ON, type: 0x2f_c1_2f_c1, bsize: 128 * KIB })
   assert.deepEqual(await read(createSpaceReader(nobodyKnows)), { freeBytes: 32 * GIB, sizeBytes: 3200 * GIB })
 })
 
-test('df confirms what is told of this disk', { skip: notLinux }, async (t) => {
+test('df agrees with the reported size of this disk', { skip: notLinux }, async (t) => {
   const real = fs.statfsSync('.')
   const expected = await diskSpaceOf('.')
   assert.equal(expected?.sizeBytes, real.blocks * real.bsize)

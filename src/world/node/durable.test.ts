@@ -1,7 +1,6 @@
 /**
- * When the disk reports that an operation is complete, it must be durable. These tests observe all calls of the file
- * system. When a caller is told that its operation has ended, the contents of the file and all names on the path to it
- * must have been synced after their last change. A server relies on this for its small files too.
+ * Observes all file system calls to check durability: when an operation completes, the file's contents and every
+ * directory on its path must have been synced since their last change.
  */
 import assert from 'node:assert/strict'
 import fs from 'node:fs'
@@ -66,7 +65,7 @@ function watchSyncs(t: TestContext, root: string): (path: string) => readonly st
   }
 }
 
-test('what the disk calls done, a loss of power does not take', async (t) => {
+test('completed disk operations survive power loss', async (t) => {
   const root = fs.mkdtempSync(join(tmpdir(), 'skein-durable-'))
   const world = openNodeWorld({ directory: root, onFail: assert.fail })
   t.after(() => {

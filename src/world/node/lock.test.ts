@@ -40,7 +40,7 @@ const HOLDER = `const { takeLock } = await import(process.argv[1])
   console.log(taken.ok ? 'locked' : taken.error.message)
   if (taken.ok) setInterval(() => {}, 1000)`
 
-test('a lock ends with its process, however that ends', async (t) => {
+test('a lock is released however its process exits', async (t) => {
   const path = directoryFor(t)
   const { child, ended, said } = startScript(t, HOLDER, [moduleUrl('lock'), path])
   await said
@@ -56,27 +56,23 @@ test('a lock ends with its process, however that ends', async (t) => {
 
 const mayUnshare = spawnSync('unshare', ['-n', 'true']).status === 0
 const noNamespaces = mayUnshare || process.env['CI'] === 'true' ? false : 'it takes root and the program unshare'
-test(
-  'a server in another container is kept out, and told who holds the directory',
-  { skip: noNamespaces },
-  async (t) => {
-    const path = directoryFor(t)
-    const taken = await takeLock(path)
-    assert.ok(taken.ok)
-    const other = await startScript(t, HOLDER, [moduleUrl('lock'), path], ['unshare', '-n']).ended
-    assert.match(other, /is in use by a server in another container/)
-    assert.ok(other.includes(`process ${process.pid} of host ${hostname()}`), other)
-    taken.value.release()
-    const next = startScript(t, HOLDER, [moduleUrl('lock'), path], ['unshare', '-n'])
-    await next.said
-    const refused = await takeLock(path)
-    assert.ok(!refused.ok && refused.error.code === 'data-in-use')
-    // The process id is left out, because it may belong to another program in this container.
-    assert.equal(refused.error.details?.['processId'], undefined)
-    next.child.kill('SIGKILL')
-    assert.equal(await next.ended, 'locked\n')
-  },
-)
+test('a server in another container is excluded, and the error names the holder', { skip: noNamespaces }, async (t) => {
+  const path = directoryFor(t)
+  const taken = await takeLock(path)
+  assert.ok(taken.ok)
+  const other = await startScript(t, HOLDER, [moduleUrl('lock'), path], ['unshare', '-n']).ended
+  assert.match(other, /is in use by a server in another container/)
+  assert.ok(other.includes(`process ${process.pid} of host ${hostname()}`), other)
+  taken.value.release()
+  const next = startScript(t, HOLDER, [moduleUrl('lock'), path], ['unshare', '-n'])
+  await next.said
+  const refused = await takeLock(path)
+  assert.ok(!refused.ok && refused.error.code === 'data-in-use')
+  // The process id is left out, because it may belong to another program in this container.
+  assert.equal(refused.error.details?.['processId'], undefined)
+  next.child.kill('SIGKILL')
+  assert.equal(await next.ended, 'locked\n')
+})
 
 /**
  * Takes the lock again and again. While it holds the lock, its own name must stay in the file `holder`, and it must
@@ -104,7 +100,7 @@ const CONTENDER = `import fs from 'node:fs'
     lock.release()
   }`
 
-test('of many processes that start at once, and die as they hold it, one at a time has the lock', async (t) => {
+test('the lock has one holder at a time among many competing and crashing processes', async (t) => {
   const path = directoryFor(t)
   writeFileSync(`${path}.holder`, '0')
   t.after(() => rmSync(`${path}.holder`))
@@ -143,7 +139,7 @@ test('a process that was paused before its link withdraws, even if its name is f
   holder.release()
 })
 
-test('what interrupted attempts leave is cleared away', async (t) => {
+test('leftovers of interrupted attempts are removed', async (t) => {
   const path = directoryFor(t)
   writeFileSync(join(path, 'LOCK-0123456789abcdef'), '')
   const lock = await lockByNames(path)
@@ -151,7 +147,7 @@ test('what interrupted attempts leave is cleared away', async (t) => {
   lock?.release()
 })
 
-test('an ordinary file in the place of the last socket holds nothing, whatever the system says of it', async (t) => {
+test('a regular file in place of the last socket holds no lock, whichever error connect gives', async (t) => {
   const path = directoryFor(t)
   writeFileSync(join(path, 'LOCK.7'), '')
   for (const errno of ['ECONNREFUSED', 'ENOTSOCK']) {
@@ -178,7 +174,7 @@ test(
   },
 )
 
-test('a file system without sockets or links is used all the same, and the lock says what it lacks', async (t) => {
+test('a file system without sockets or links is usable, with a warning', async (t) => {
   const path = directoryFor(t)
   for (const [operation, errno] of [
     ['link', 'EPERM'],
@@ -211,7 +207,7 @@ test('an attempt that fails on a full disk leaves the directory free for the nex
 
 const isLinux = process.platform === 'linux'
 test(
-  'versions that take the abstract name alone are kept out, and keep this one out',
+  'this version and older ones that take only the abstract socket exclude each other',
   { skip: !isLinux },
   async (t) => {
     const path = directoryFor(t)
@@ -253,7 +249,7 @@ test('the workers of a node:cluster exclude each other', async (t) => {
   assert.equal(stdout, 'false,true\n')
 })
 
-test('the lock by file excludes the living and takes over from the dead', async (t) => {
+test('the file lock excludes a live holder and takes over from a dead one', async (t) => {
   const path = directoryFor(t)
   const first = await lockByFile(path)
   assert.ok(first.ok)

@@ -57,7 +57,7 @@ test('a line longer than the bound is written whole, in a file of its own', asyn
   )
 })
 
-test('a log that cannot be written costs its lines, and logging goes on once it can', async () => {
+test('an unwritable log file loses lines, and logging resumes once it is writable', async () => {
   const path = join(directory, 'later', 'x.log')
   const log = fileDiagnostics(path, 'info')
   log.log('info', 'lost', { n: 1 })

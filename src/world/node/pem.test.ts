@@ -1,4 +1,4 @@
-/** Files with certificates, keys and lists, in every form in which people have them. */
+/** Certificate, key and CRL files in all common encodings. */
 import assert from 'node:assert/strict'
 import { createPrivateKey, createPublicKey, generateKeyPairSync, X509Certificate } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -54,7 +54,7 @@ for (const [name, formOf] of Object.entries(FORMS)) {
   })
 }
 
-test('joined files count whole, in PEM with marks in their midst and in DER', needs, (t) => {
+test('concatenated files are read whole, as PEM with embedded byte-order marks and as DER', needs, (t) => {
   const [one, other] = [createAuthority(t, 'one'), createAuthority(t, 'other')].map(({ ca }) =>
     readFileSync(ca, 'utf8'),
   )
@@ -82,7 +82,7 @@ test('keys are read in every encoding that DER has for them', () => {
   assert.ok(privateKey && publicKey && openSigner({ method: 'RS256', privateKey, publicKey }).ok)
 })
 
-test('what is neither stays as it is, also if it begins like DER', () => {
+test('input that is neither PEM nor DER is unchanged, even if it starts like DER', () => {
   for (const text of ['', '0', 'hello', '0\u0003ab', '0123456789']) assert.equal(pemOf('crl', Buffer.from(text)), text)
   assert.equal(fileText(Buffer.from('\uFEFFab\r\n')), 'ab\r\n')
 })

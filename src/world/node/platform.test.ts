@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { platformProblem } from './platform.ts'
 
-test('a system that cannot run a server is refused by name, and not as a directory in use', () => {
+test('an unsupported platform is rejected by name, not as a directory in use', () => {
   assert.equal(platformProblem('linux', '20.19.0'), undefined)
   assert.equal(platformProblem('darwin', '24.0.0'), undefined)
   for (const old of ['18.20.8', '20.18.3'])

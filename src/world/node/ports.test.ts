@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { freePorts } from './index.ts'
 
-test('free ports differ, are of no outgoing connection, and can be listened at', async () => {
+test('free ports are distinct, outside the ephemeral range, and bindable', async () => {
   const ports = (await Promise.all([freePorts(200), freePorts(300)])).flat()
   assert.equal(new Set(ports).size, 500)
   assert.ok(ports.every((port) => port >= 10_240 && port < 32_768))
@@ -15,7 +15,7 @@ test('free ports differ, are of no outgoing connection, and can be listened at',
   server.close()
 })
 
-test('another process gets other ports, although nobody listens at them yet', async () => {
+test('another process gets different ports, even before any is bound', async () => {
   const here = new Set(await freePorts(500))
   const program = `import { freePorts } from ${JSON.stringify(new URL('./index.js', import.meta.url).href)}
     console.log(JSON.stringify(await freePorts(500)))`

@@ -10,7 +10,7 @@ import type { Result } from '../../base/index.ts'
 import { text, utf8 } from '../../base/index.ts'
 import { openNodeWorld } from './index.ts'
 
-test('a full disk that the directory notices after the replacement leaves unknown which content counts', async (t) => {
+test('a full disk on the directory sync after replace is reported as an unknown outcome', async (t) => {
   const directory = fs.mkdtempSync(join(tmpdir(), 'skein-replace-'))
   const world = openNodeWorld({ directory, onFail: assert.fail })
   t.after(() => {

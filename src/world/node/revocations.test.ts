@@ -9,7 +9,7 @@ import { isRevoked, readRevocations } from './revocations.ts'
 
 const needs = { skip: missing('openssl') }
 
-test('a list names what was revoked, also once it has ended, and several count together', needs, (t) => {
+test('a CRL revokes its certificates even after it expires, and several CRLs combine', needs, (t) => {
   const [one, other] = [createAuthority(t, 'one'), createAuthority(t, 'other')]
   const read = (path: string): string => readFileSync(path, 'utf8')
   const [good, bad, worse] = [one.issue('good'), one.issue('bad'), other.issue('worse')].map(
@@ -25,7 +25,7 @@ test('a list names what was revoked, also once it has ended, and several count t
   assert.deepEqual(revocations.validities, [{ of: 'revocations', fromMs: Date.UTC(2020, 0, 1), untilMs: ends }])
 })
 
-test('what is no list, or the beginning of one, is refused', needs, (t) => {
+test('a malformed or truncated CRL is rejected', needs, (t) => {
   assert.throws(() => readRevocations('hello'), /no list of revoked certificates/)
   const authority = createAuthority(t)
   authority.issue('bad')

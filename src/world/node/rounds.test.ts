@@ -9,7 +9,7 @@ import { createRounds } from './rounds.ts'
 const LARGE = 40
 const LARGE_BYTES = 50_000
 
-test('a small message waits for little of what many others send at the same time', async (t) => {
+test('a small message is not starved by concurrent bulk transfers', async (t) => {
   const world = openNodeWorld({ onFail: assert.ifError })
   t.after(() => world.stop())
   const open: Connection[] = []
@@ -48,11 +48,11 @@ test('a small message waits for little of what many others send at the same time
   while (open.length <= LARGE) await new Promise(setImmediate)
   for (const connection of open) connection.resume()
   await end
-  // Without rounds it would wait for all of them. The system may also deliver it a round or two late.
+  // Without the read budget it would wait for all of them. The OS may also deliver it an iteration or two late.
   assert.ok(Number(passedBytes) <= (LARGE * LARGE_BYTES) / 2, `it waited for ${passedBytes} bytes`)
 })
 
-test('what is large over TLS counts as well, although it comes in pieces of 16 KiB', () => {
+test('bulk data over TLS counts against the budget, although it arrives in 16 KiB records', () => {
   const rounds = createRounds()
   const taken = Array.from({ length: 20 }, () => rounds.take(16_384, () => {}))
   assert.equal(taken.indexOf(false), 16)

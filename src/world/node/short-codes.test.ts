@@ -5,7 +5,7 @@ import { createShortCodes, SHORT_BYTES } from './short-codes.ts'
 
 const shortCode = createShortCodes()
 
-test('a short code is the first half of what Node.js computes, whatever the lengths of key and message', () => {
+test('the short HMAC is the first half of Node.js’s, for all key and message lengths', () => {
   for (const keyBytes of [0, 1, 32, 64]) {
     const key = new Uint8Array(randomBytes(keyBytes))
     for (let sizeBytes = 0; sizeBytes <= SHORT_BYTES; sizeBytes++) {
