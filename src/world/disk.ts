@@ -22,10 +22,7 @@ export interface DiskFile {
   write(offset: number, parts: readonly Uint8Array[], done: Done<void>): void
   /** Reads `length` bytes at `offset`, or fewer if the file ends before. */
   read(offset: number, length: number, done: Done<Uint8Array>): void
-  /**
-   * Makes all earlier writes and the size of the file durable (fdatasync). A failure must never be retried
-   * (ARCHITECTURE.md, law 6).
-   */
+  /** Makes all earlier writes and the file size durable (fdatasync). Never retry a failure (architecture rule 6). */
   datasync(done: Done<void>): void
   truncate(sizeBytes: number, done: Done<void>): void
   size(done: Done<number>): void
