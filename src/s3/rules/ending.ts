@@ -4,9 +4,19 @@
  */
 import type { Done } from '../../base/index.ts'
 import { latin1, ok } from '../../base/index.ts'
-import { bucketExists, bucketIn, BUCKETS, decodeCreation, encodeCreation, putting, under } from '../../files/index.ts'
-import type { RequestOp } from '../../messages/index.ts'
+import {
+  bucketExists,
+  bucketIn,
+  BUCKETS,
+  decodeCreation,
+  encodeCreation,
+  putting,
+  range,
+  under,
+} from '../../files/index.ts'
+import type { KeyValue, RequestOp } from '../../messages/index.ts'
 import type { EndStep, Task, Tasks } from '../../tasks/index.ts'
+import type { BucketCounts } from '../../wire/index.ts'
 import type { World } from '../../world/index.ts'
 import type { Problem } from '../problem.ts'
 import type { Context } from '../service-types.ts'
@@ -56,11 +66,23 @@ export function applyRules({ world: { clock }, tasks, context, leads }: RulesCon
     return nowMs - steady.sinceMs >= dayMs * STEADY
   }
 
-  const walk = (bucket: string, rules: readonly Rule[], done: Done<void, Problem>): void => {
+  const walk = (bucket: string, stored: KeyValue | undefined, done: Done<void, Problem>): void => {
     const moment: Moment = { nowMs: Math.floor(clock.wallMs()), dayMs }
-    const pause = (ms: number, then: () => void): void => void clock.setTimer(ms, then)
-    walkBucket({ context, bucket, rules, moment, goesOn: leads, pause }, (walked) => {
-      if (!walked.ok || !leads()) return done(walked.ok ? ok() : walked)
+    const rules = stored === undefined ? [] : storedRules(stored.value)
+    let areRulesCurrent = true
+    const goesOn = (): boolean => areRulesCurrent && leads()
+    // A pass can take hours. An operator who corrects or deletes a rule meanwhile stops it at the next page.
+    const checkRules = (then: () => void): void => {
+      if (stored === undefined) return then()
+      return store.read([range(stored.key)], clock.monotonicMs() + PATIENCE_MS, (answers) => {
+        if (!answers.ok) return done(answers)
+        areRulesCurrent = answers.value[0]?.kvs[0]?.modRevision === stored.modRevision
+        return then()
+      })
+    }
+    const pause = (ms: number, then: () => void): void => void clock.setTimer(ms, () => checkRules(then))
+    const finish: Done<BucketCounts, Problem> = (walked) => {
+      if (!walked.ok || !goesOn()) return done(walked.ok ? ok() : walked)
       return endUploadsBy(bucket, rules, moment, (ended) => {
         if (!ended.ok) return done(ended)
         const counts = putting(countsKey(bucket), encodeCounts({ ...walked.value, countedMs: moment.nowMs }))
@@ -70,7 +92,8 @@ export function applyRules({ world: { clock }, tasks, context, leads }: RulesCon
           done(noted.ok ? ok() : noted),
         )
       })
-    })
+    }
+    checkRules(() => walkBucket({ context, bucket, rules, moment, goesOn, pause }, finish))
   }
 
   const endUploadsBy = (
@@ -94,14 +117,11 @@ export function applyRules({ world: { clock }, tasks, context, leads }: RulesCon
   /** Looks at one bucket after the other. */
   const walkAll = (
     [bucket, ...others]: readonly string[],
-    rules: ReadonlyMap<string, Uint8Array>,
+    rules: ReadonlyMap<string, KeyValue>,
     ended: EndStep,
   ): void => {
     if (bucket === undefined || !leads()) return ended()
-    const own = rules.get(bucket)
-    return walk(bucket, own === undefined ? [] : storedRules(own), (walked) =>
-      walked.ok ? walkAll(others, rules, ended) : ended(walked),
-    )
+    return walk(bucket, rules.get(bucket), (walked) => (walked.ok ? walkAll(others, rules, ended) : ended(walked)))
   }
 
   const step = (ended: EndStep): void => {
@@ -116,7 +136,7 @@ export function applyRules({ world: { clock }, tasks, context, leads }: RulesCon
       ])
       const names = new Set((buckets ?? []).map(({ key }) => bucketIn(key)))
       const due = Array.from(names).filter((bucket) => (days.get(bucket) ?? 0) + dayMs <= clock.wallMs())
-      const byBucket = new Map((rules ?? []).map(({ key, value }) => [latin1(key).slice(RULES.length), value]))
+      const byBucket = new Map((rules ?? []).map((stored) => [latin1(stored.key).slice(RULES.length), stored]))
       return walkAll(due, byBucket, ended)
     })
   }

@@ -407,3 +407,19 @@ test('a multipart upload lasts as long as its rule says, and its object names it
   const { fields } = service.must(`POST /photos/tmp/a?uploadId=${upload}`, { body })
   assert.match(fields['x-amz-expiration'] ?? '', /11 Jan 2026/)
 })
+
+test('a rule that is deleted during a pass expires nothing beyond the current page', () => {
+  const service = overdue(510)
+  let isDeleted = false
+  service.onRecord = (key) => {
+    if (isDeleted || !key.startsWith('o/')) return
+    isDeleted = true
+    service.onQuestion = () => {
+      service.onQuestion = () => {}
+      new Service(service, service.space).must('DELETE /photos?lifecycle')
+    }
+  }
+  applying(service)
+  service.pass(2 * HOUR_MS)
+  assert.deepEqual([namesIn(service, 'o').length, namesIn(service, 'u').length], [10, 3])
+})
