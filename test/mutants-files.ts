@@ -144,6 +144,65 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     test: { file: 'src/s3/copying.test.ts', name: 'an object that is copied onto itself keeps its content' },
   },
   {
+    name: 'objects-metadata-of-old-content',
+    mistake: 'a copy onto itself writes its metadata although the content was replaced meanwhile',
+    edits: [
+      {
+        file: 'src/s3/writing.ts',
+        text: 'judge(context, change, now.value, done) : done(CHANGED)',
+        replacement: 'judge(context, change, now.value, done) : write(context, change, now.value, done)',
+      },
+    ],
+    test: {
+      file: 'src/s3/copy-requests.test.ts',
+      name: 'a copy onto itself never undoes a concurrent write or deletion',
+    },
+  },
+  {
+    name: 'objects-copy-undoes-deletion',
+    mistake: 'in a bucket with versions, a copy onto itself does not check that its source is still current',
+    edits: [
+      {
+        file: 'src/s3/versions/writing.ts',
+        text: 'basis.modRevision !== state.revisions[0]',
+        replacement: 'basis.modRevision < 0',
+      },
+    ],
+    test: {
+      file: 'src/s3/copy-requests.test.ts',
+      name: 'a copy onto itself never undoes a concurrent write or deletion',
+    },
+  },
+  {
+    name: 'objects-replaced-server-leaves',
+    mistake: 'a replaced server is removed while it still has blobs',
+    edits: [
+      { file: 'src/replica/members/member-changes.ts', text: 'context.mayHaveFiles(server))', replacement: 'false)' },
+    ],
+    test: {
+      file: 'src/shards/leaving-servers.long.test.ts',
+      name: 'a replaced server stays a member until its objects are on three others',
+    },
+  },
+  {
+    name: 'objects-drained-replicas-count',
+    mistake: 'replicas on servers that were drained during an upload count towards its durability',
+    edits: [{ file: 'src/shards/records.ts', text: 'return count(having) >=', replacement: 'return having.length >=' }],
+    test: {
+      file: 'src/shards/leaving-servers.long.test.ts',
+      name: 'an object is on two staying servers although its receivers were drained',
+    },
+  },
+  {
+    name: 'objects-outer-prefix-ignored',
+    mistake: 'a lifecycle rule with a prefix beside an empty filter expires the whole bucket',
+    edits: [{ file: 'src/s3/rules/filter.ts', text: ", ...conditionsOf(rule, 'Prefix')]", replacement: ']' }],
+    test: {
+      file: 'src/s3/rules/rules.test.ts',
+      name: 'a rule that an older version has stored never expires more than it did, and is reported',
+    },
+  },
+  {
     name: 'files-name-not-durable',
     mistake: 'a chunk is answered before the directory with its name is on disk',
     edits: [
