@@ -16,7 +16,7 @@ import { hasSizeFilter, ruleOf, textOf } from './rules.ts'
 const MOST_RULES = 1_000
 const MOST_ID = 255
 const NAME = 'LifecycleConfiguration'
-const ACTIONS = ['Expiration', 'NoncurrentVersionExpiration', 'AbortIncompleteMultipartUpload']
+const ACTIONS: readonly string[] = ['Expiration', 'NoncurrentVersionExpiration', 'AbortIncompleteMultipartUpload']
 
 const SHAPE: Shape = {
   children: {

@@ -21,6 +21,7 @@ import type { Problem } from '../problem.ts'
 import { problem } from '../problem.ts'
 import type { BodyOperation, Context, Operation } from '../service-types.ts'
 import type { Store } from '../store.ts'
+import type { Shape } from '../xml-shape.ts'
 import { shapeProblem } from '../xml-shape.ts'
 import { readXml } from '../xml.ts'
 
@@ -37,7 +38,7 @@ export const getVersioning: Operation = ({ store }, ask, reply) =>
 const ONLY_ROOT = problem('AccessDenied', 'Only root may say whether a bucket keeps versions.')
 
 /** The S3 API reference spells the second element in both ways. */
-const SHAPE = { children: { VersioningConfiguration: ['Status', 'MfaDelete', 'MFADelete'] }, repeated: [] }
+const SHAPE: Shape = { children: { VersioningConfiguration: ['Status', 'MfaDelete', 'MFADelete'] }, repeated: [] }
 
 export const putVersioning: BodyOperation = (context, ask, { bytes }, reply) => {
   const xml = readXml(bytes)
