@@ -2,6 +2,7 @@
 import { closeSync, fsyncSync, lstatSync, mkdirSync, openSync, renameSync, writeSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { SpaceSource } from '../../backup/index.ts'
+import { SkeinError } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { BackupSummary } from '../../server/index.ts'
 import { refuseMissing, SUFFIX, summaryOf, tell, tellEtcd } from './backup-file.ts'
@@ -68,11 +69,19 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
       return save(sourcesOf(client, spaces, parsed).get(name ?? '') ?? stateOf(chosen, parsed), first, parsed, output)
     }
     mkdirSync(first, { recursive: true })
-    const sources = sourcesOf(client, await client.spaces.list(), parsed)
+    const sources = sourcesOf(client, await client.spaces.list({ serializable: parsed.flag('serializable') }), parsed)
     const files = Array.from(sources, ([name, source]) => [source, join(first, `${name}${SUFFIX}`)] as const)
     for (const [, file] of files) refuseToReplace(file, parsed)
     writeManifest(first, Array.from(sources.keys()))
-    for (const [source, file] of files) await save(source, file, parsed, output)
+    // A space without a quorum must not keep the others from being saved.
+    let firstError: unknown
+    for (const [source, file] of files)
+      await save(source, file, parsed, output).catch((error: unknown) => {
+        if (!(error instanceof SkeinError) || error.code !== 'no-leader') throw error
+        output.progress(`${file} was not written: ${error.message}`)
+        firstError ??= error
+      })
+    if (firstError !== undefined) throw firstError
     return EXIT.ok
   })
 }

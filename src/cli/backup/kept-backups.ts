@@ -94,6 +94,7 @@ async function forgetSome(context: BackupContext, parsed: Parsed, output: Output
   const days = parsed.number('keep-days', 0, 100_000)
   const moment = parsed.text('at')
   if ((days === undefined) === (moment === undefined)) usage('skein backup forget needs --keep-days N or --at MOMENT')
+  if (parsed.text('space') !== undefined) usage('skein backup forget deletes whole backups, so it takes no --space')
   const report = await forget(context, {
     owner: `${hostname()} (process ${process.pid})`,
     onWait: () => output.progress('another command may be writing there: looking for three minutes'),

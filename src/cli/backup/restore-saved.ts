@@ -7,6 +7,7 @@ import type { Moment, RestoreReport, RestoreWish, SavedFiles } from '../../backu
 import { isDamage, readMoments, readSpace, restoreFiles, storedName, takesAccessKeys } from '../../backup/index.ts'
 import { connectSaving } from '../../client/index.ts'
 import { withClient } from '../client-session.ts'
+import { demandBucket } from '../data/known-bucket.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandLine } from '../name.ts'
 import type { Parsed } from '../options.ts'
@@ -112,6 +113,8 @@ export async function restoreSavedFiles(parsed: Parsed, output: Output, { open, 
       if (!output.json) output.print('No files came back: they were not saved at this moment.')
       return EXIT.withoutFiles
     }
+    // An empty bucket has no object whose restore would notice the wrong name.
+    if (wish.to !== undefined) await demandBucket(client, wish.to)
     const isWhole = wish.start === ''
     const withKeys = isWhole && (await takesAccessKeys(context, files, client))
     const calls = connectSaving(world, { ...options, endpoints: endpoints.addresses })
@@ -127,11 +130,7 @@ export async function restoreSavedFiles(parsed: Parsed, output: Output, { open, 
 
 function wishOf(parsed: Parsed): RestoreWish {
   const [bucket, prefix, file, to] = ['bucket', 'prefix', 'file', 'to'].map((name) => parsed.text(name))
-  if (bucket === undefined) {
-    for (const [name, value] of Object.entries({ prefix, file, to }))
-      if (value !== undefined) usage(`--${name} goes with --bucket`)
-    return { start: '', replaces: parsed.flag('force') }
-  }
+  if (bucket === undefined) return { start: '', replaces: parsed.flag('force') }
   if (prefix !== undefined && file !== undefined) usage('give either --prefix or --file, not both')
   return {
     start: storedName(`${bucket}/${prefix ?? file ?? ''}`),

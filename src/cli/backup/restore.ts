@@ -16,7 +16,7 @@ import { commandLine } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
-import { isTarget } from './known-target.ts'
+import { checkSelection, isTarget } from './known-target.ts'
 import { S3_OPTIONS } from './s3-settings.ts'
 import { parseCluster, readClusterKey } from '../server/server.ts'
 
@@ -57,6 +57,7 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
     usage('--follow makes a cluster with the revisions of the etcd: give it with --up-data or --data alone')
   const [file, ...more] = parsed.positionals
   if (file === undefined || more.length > 0) usage('skein restore takes one backup file')
+  checkSelection(parsed, file)
   if (!isTarget(file)) return restoreFrom(parsed, output, file)
   const { chooseMoment, restoreSavedFiles, withSavedSpaces } = await import('./restore-saved.ts')
   const { targetAt } = await import('./targets.ts')

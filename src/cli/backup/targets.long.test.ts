@@ -61,6 +61,20 @@ test('backup targets', async (t) => {
     assert.match((await skein(['backup', 'check', target])).stdout, /the space carts: .* is missing/)
   })
 
+  await t.test('a selection that would be ignored, or that names nothing, is refused', async () => {
+    const [all, target] = [join(directory, 'all'), join(directory, 'everything')]
+    for (const [told, ...words] of [
+      [/--at selects nothing/, 'restore', all, '--space', 'orders', '--at', '2020'],
+      [/no bucket "nowhere"/, 'restore', target, '--bucket', 'photos', '--to', 'nowhere'],
+      [/takes no --space/, 'backup', 'forget', target, '--keep-days', '0', '--space', 'orders'],
+      [/no moment 2020/, 'backup', 'check', target, '--at', '2020'],
+    ] as const) {
+      const { code, stderr } = await skein([...words, ...at])
+      assert.notEqual(code, 0)
+      assert.match(stderr, told)
+    }
+  })
+
   await t.test('a backup into the cluster itself or into its data directory warns', async () => {
     const env = variablesOf(address, key)
     assert.match((await skein(['backup', 's3://photos/größe', ...EVERYTHING, ...at], { env })).stderr, /cluster itself/)
