@@ -113,7 +113,7 @@ async function record({ target }: BackupContext, names: ReadonlySet<string>): Pr
 const NO_BACKUP = {
   ...failure('not-found', 'there is no completed backup to check'),
   hint: 'skein backup TARGET --all-spaces --files makes one.',
-}
+} as const
 
 /** Errors that concern one name are findings. Others, such as an unreachable server, end the check. */
 function reasonOf(error: unknown): string {

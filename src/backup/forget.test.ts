@@ -174,9 +174,8 @@ test(
   }),
 )
 
-test(
-  'a backup that completes while pruning waits for the lock keeps its content',
-  withTarget(async ({ context, add }) => {
+test('a backup that completes while pruning waits for the lock keeps its content', async () => {
+  await withTarget(async ({ context, add }) => {
     await add(30, 'a')
     await add(2, 'b')
     const lock = await takeLock(context, 'backup')
@@ -190,5 +189,5 @@ test(
     const { forgotten, kept } = await pruning
     assert.deepEqual([forgotten.length, kept.at(-1)], [1, late])
     assert.deepEqual((await checkTarget(context)).damage, [])
-  }),
-)
+  })()
+})

@@ -92,9 +92,8 @@ test(
   }),
 )
 
-test(
-  'an object that is written while it is being restored stays, with or without versioning',
-  withFiles(async ({ calls, s3, save, restore }) => {
+test('an object that is written while it is being restored stays, with or without versioning', async () => {
+  await withFiles(async ({ calls, s3, save, restore }) => {
     for (const key of ['plain', 'versioned']) await s3('PUT', `/photos/${key}`, contentOf(20_000, 1))
     const saved = await save()
     for (const key of ['plain', 'versioned']) await s3('DELETE', `/photos/${key}`)
@@ -117,5 +116,5 @@ test(
       assert.equal(text((await s3('GET', `/photos/${key}`))[1]), 'written meanwhile')
       assert.deepEqual({ files, kept }, { files: 0, kept: [`photos/${key}`] })
     }
-  }),
-)
+  })()
+})

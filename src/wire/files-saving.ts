@@ -174,7 +174,7 @@ export type RestoreResponse = {
   readonly ruleId?: string
 }
 type WholeResponse = Required<RestoreResponse>
-const OPTIONAL = { isLeftOut: false, wasClosed: false, hasSameRules: false, expiresMs: 0, ruleId: '' }
+const OPTIONAL = { isLeftOut: false, wasClosed: false, hasSameRules: false, expiresMs: 0, ruleId: '' } as const
 const RESTORE_RESPONSE: MessageCodec<WholeResponse> = message<WholeResponse>(
   'RestoreResponse',
   () => ({ isNew: false, missingUsers: [], ...OPTIONAL }),
