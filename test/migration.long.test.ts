@@ -201,7 +201,7 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
     assert.deepEqual(named(ran), left)
     assert.match(ran.stderr, /job "both" loses its priority 1/)
     for (const id of left) assert.ok(await old.getJob(id), id)
-    assert.deepEqual(await drained('odd'), ['of Skein', 'fine', 'both', 'strategy'])
+    assert.deepEqual(await drained('odd'), ['of Skein', 'fine', 'strategy', 'both'])
   })
 
   test('a queue of BullMQ 5 is paused as version 5 does it, and its paused list is moved', async (t) => {

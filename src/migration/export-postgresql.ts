@@ -138,7 +138,9 @@ async function write(state: State, entries: readonly Entry<Uint8Array>[], markSe
   }
   const rejected = new Map<string, string>()
   const written = await target.upsert(rows, markSeen, ({ key }, reason) => rejected.set(key, reason))
-  const withoutValues = rows.filter(({ key }) => rejected.has(key)).map((row) => ({ ...row, json: null }))
+  const withoutValues = rows
+    .filter(({ key }) => rejected.has(key))
+    .map(({ key, revision }) => ({ key, revision, json: null }))
   const nulled = await target.upsert(withoutValues, markSeen, ({ key }, reason) => {
     rejected.delete(key)
     report(utf8(prefix + key), `it has no row: ${reason}`)
