@@ -1,5 +1,6 @@
 /** Reads standard input to its end, up to a limit. */
 import { concatBytes } from '../base/index.ts'
+import { strictFileText } from '../world/node/index.ts'
 import { refuse } from './exit.ts'
 
 /** No request may be as large as this. */
@@ -19,4 +20,13 @@ export async function readInput(what: string): Promise<Uint8Array> {
     chunks.push(chunk)
   }
   return concatBytes(chunks)
+}
+
+/** Reads text in UTF-8 or UTF-16. Anything else is refused, because a guess would change a password or a key. */
+export async function readInputText(what: string): Promise<string> {
+  const hint = 'Convert it, for example with: iconv -f latin1 -t utf-8'
+  return (
+    strictFileText(await readInput(what)) ??
+    refuse('invalid-request', 'standard input is not text in UTF-8 or UTF-16', hint)
+  )
 }

@@ -1,8 +1,7 @@
 /** Reads the user of a command from `--user NAME[:PASSWORD]`, and passwords that are typed or piped in. */
 import type { ClientOptions } from '../client/index.ts'
-import { documentText } from '../base/index.ts'
 import { refuse, usage } from './exit.ts'
-import { readInput } from './input.ts'
+import { readInputText } from './input.ts'
 import type { OptionSpecs, Parsed } from './options.ts'
 import { option } from './options.ts'
 
@@ -32,7 +31,7 @@ export async function newPassword(user: string): Promise<string> {
   const isTyped = process.stdin.isTTY
   const password = isTyped
     ? await typed(`New password of ${user}: `)
-    : (documentText(await readInput('the password')).split(/\r?\n/, 1)[0] ?? '')
+    : ((await readInputText('the password')).split(/\r?\n|\r$/, 1)[0] ?? '')
   // In a script an empty password is nearly always a secret that is missing, and then everybody could log in.
   if (password === '')
     refuse(

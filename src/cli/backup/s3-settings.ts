@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import type { Signer } from '../../s3/index.ts'
+import { fileText } from '../../world/node/index.ts'
 import { refuse, usage } from '../exit.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
@@ -99,7 +100,7 @@ const FIELDS: Readonly<Record<string, string>> = {
 
 function usualFile(): string {
   try {
-    return readFileSync(join(homedir(), '.aws', 'credentials'), 'utf8')
+    return fileText(readFileSync(join(homedir(), '.aws', 'credentials')))
   } catch {
     return ''
   }

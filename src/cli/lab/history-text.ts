@@ -1,6 +1,7 @@
 /** Turns the bytes of a history's file into text. It unpacks gzip, and recognises the encoding by the first bytes. */
 import { gunzipSync } from 'node:zlib'
 import { concatBytes } from '../../base/index.ts'
+import { encodingOf } from '../../world/node/index.ts'
 import { refuse } from '../exit.ts'
 
 /** This many bytes are needed to recognise a file, because a tar archive has its mark only after 257 bytes. */
@@ -69,15 +70,6 @@ export function* textOf(file: string, chunks: Iterable<Uint8Array>): Generator<s
     if (text !== '') yield text
   }
   decode(undefined)
-}
-
-/**
- * PowerShell writes files in UTF-16. If the byte-order mark is missing, the zero beside the first character shows it.
- */
-function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
-  if (first === undefined || second === undefined) return 'utf-8'
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le'
-  return (first === 0xfe && second === 0xff) || (first === 0 && second !== 0) ? 'utf-16be' : 'utf-8'
 }
 
 function latin1(bytes: Uint8Array): string {

@@ -3,6 +3,7 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { failure, SkeinError } from '../../base/index.ts'
 import { formatReproducer, parseReproducer, type Reproducer } from '../../lab/index.ts'
+import { fileText } from '../../world/node/index.ts'
 import { refuse } from '../exit.ts'
 import { inOneLine } from '../printable.ts'
 import { unwritable } from '../unwritable.ts'
@@ -50,7 +51,7 @@ export function readRun(path: string, build: string, anyway: boolean): Reproduce
 /** Throws not-found, permission-denied, or request-too-large if the file has more than `mostBytes`. */
 export function textOf(path: string, mostBytes: number = Number.POSITIVE_INFINITY): string {
   try {
-    if (statSync(path).size <= mostBytes) return readFileSync(path, 'utf8')
+    if (statSync(path).size <= mostBytes) return fileText(readFileSync(path))
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     if (code === 'ENOENT') refuse('not-found', `there is no file ${path}`)

@@ -11,7 +11,7 @@ import type { Done, Result } from '../../base/index.ts'
 import { SkeinError, toHex, utf8, quote } from '../../base/index.ts'
 import type { World } from '../../world/index.ts'
 import { LOST_AND_FOUND } from '../../world/index.ts'
-import { isLockFile } from '../../world/node/index.ts'
+import { fileText, isLockFile } from '../../world/node/index.ts'
 import { refuse } from '../exit.ts'
 
 export const DEFAULT_PORT = 7701
@@ -73,7 +73,7 @@ export function readClusterFile(directory: string): ClusterFile | undefined {
   const path = join(directory, FILE)
   let text: string
   try {
-    text = readFileSync(path, 'utf8')
+    text = fileText(readFileSync(path))
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined

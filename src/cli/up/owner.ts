@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fromHex } from '../../base/index.ts'
+import { fileText } from '../../world/node/index.ts'
 import type { Connect } from '../client-session.ts'
 
 /** Returns a `Connect` that logs in as root. If the directory has no key, it connects without a user. */
@@ -18,7 +19,7 @@ export async function asOwner(connect: Connect, directory: string): Promise<Conn
 
 function keyIn(directory: string): string {
   try {
-    return readFileSync(join(directory, 'cluster-key'), 'utf8').trim()
+    return fileText(readFileSync(join(directory, 'cluster-key'))).trim()
   } catch {
     return ''
   }

@@ -8,7 +8,8 @@ import tls from 'node:tls'
 import { createAuthority } from '../../../test/certificates.testkit.ts'
 import { missing } from '../../../test/etcd.testkit.ts'
 import { createCredentials } from './credentials.ts'
-import { fileText, type PemPart, pemOf } from './pem.ts'
+import { type PemPart, pemOf } from './pem.ts'
+import { fileText } from './text-file.ts'
 import { openSigner } from './signatures.ts'
 
 const needs = { skip: missing('openssl') }

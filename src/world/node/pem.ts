@@ -3,6 +3,7 @@
  * byte-order mark that OpenSSL cannot parse.
  */
 import { createPrivateKey, createPublicKey } from 'node:crypto'
+import { fileText } from './text-file.ts'
 
 export type PemPart = 'cert' | 'ca' | 'crl' | 'key' | 'publicKey'
 
@@ -19,7 +20,7 @@ const SEQUENCE = 0x30
 
 /** Returns the contents of a file as PEM. What is neither PEM nor DER is returned as text, for OpenSSL to refuse. */
 export function pemOf(part: PemPart, bytes: Uint8Array): string {
-  const text = fileText(bytes)
+  const text = withoutMarks(fileText(bytes))
   if (bytes[0] !== SEQUENCE || text.includes('-----BEGIN ')) return text
   const elements = elementsOf(Buffer.from(bytes))
   const [first, ...others] = LABELS[part]
@@ -28,13 +29,7 @@ export function pemOf(part: PemPart, bytes: Uint8Array): string {
   return elements.length === 0 ? text : asPem(right ?? first)
 }
 
-/** Decodes a text file in UTF-8 or UTF-16 (from some Windows shells), stripping all byte-order marks. */
-export function fileText(bytes: Uint8Array): string {
-  const mark = bytes.length < 2 ? 0 : (bytes[0] ?? 0) * 256 + (bytes[1] ?? 0)
-  const encoding = mark === 0xfffe ? 'utf-16le' : mark === 0xfeff ? 'utf-16be' : 'utf-8'
-  return withoutMarks(new TextDecoder(encoding).decode(bytes))
-}
-
+/** Concatenated files can have byte-order marks anywhere. */
 export function withoutMarks(text: string): string {
   return text.replaceAll('\uFEFF', '')
 }
