@@ -343,6 +343,8 @@ const TABLE: readonly Command[] = [
       '  put User_Balance 80                also get KEY [END], del KEY [END], --prefix',
       '',
       '  get User_Balance',
+      '',
+      'Operations take the flags of etcdctl, such as --from-key, --limit, --lease and --prev-kv. Single quotes enclose a word literally, and double quotes take escapes such as \\n and \\xff.',
     ],
     examples: ['txn < transfer.txt'],
     run: (parsed, output) => withSpace(parsed, (client) => txn(client, parsed, output)),

@@ -1,10 +1,10 @@
 /** `skein get | put | del | txn`: the key-value calls, through any server. */
-import { documentText, EMPTY, fromHex, strictText, text, toHex, utf8 } from '../../base/index.ts'
+import { EMPTY, fromHex, strictText, text, toHex, utf8 } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { KeyValue, ResponseOp, TxnResponse } from '../../messages/index.ts'
 import { SORT_ORDER, SORT_TARGET } from '../../messages/index.ts'
 import { EXIT, usage } from '../exit.ts'
-import { readInput } from '../input.ts'
+import { readInput, readInputText } from '../input.ts'
 import { leaseIdOf } from './lease-id.ts'
 import { commandName } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
@@ -129,7 +129,7 @@ export async function del(client: Client, parsed: Parsed, output: Output): Promi
 /** The transaction comes on standard input, in etcdctl's grammar. */
 export async function txn(client: Client, parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 0) usage('skein txn reads the transaction from standard input: see skein help txn')
-  const input = documentText(await readInput('a transaction from standard input: see skein help txn'))
+  const input = await readInputText('a transaction from standard input: see skein help txn')
   if (input.trim() === '') usage('skein txn reads the transaction from standard input, which is empty')
   const request = parseTxn(input)
   const response = await client.txn(request)
@@ -213,9 +213,13 @@ function plainOp(op: ResponseOp): Record<string, unknown> {
     case 'range':
       return { type: 'range', count: op.range.count, kvs: op.range.kvs.map(plain) }
     case 'put':
-      return { type: 'put' }
+      return { type: 'put', ...(op.put.prevKv && { prev: plain(op.put.prevKv) }) }
     case 'deleteRange':
-      return { type: 'deleteRange', deleted: op.deleteRange.deleted }
+      return {
+        type: 'deleteRange',
+        deleted: op.deleteRange.deleted,
+        ...(op.deleteRange.prevKvs.length > 0 && { prev: op.deleteRange.prevKvs.map(plain) }),
+      }
     case 'txn':
       return { type: 'txn', ...plainTxn(op.txn) }
     case 'take':
@@ -226,13 +230,18 @@ function plainOp(op: ResponseOp): Record<string, unknown> {
 }
 
 function showOp(op: ResponseOp, output: Output): string[] {
+  const pairs = (kvs: readonly KeyValue[]): string[] =>
+    kvs.flatMap((kv) => [show(kv.key, output), show(kv.value, output)])
   switch (op.type) {
     case 'range':
-      return ['', ...op.range.kvs.flatMap((kv) => [show(kv.key, output), show(kv.value, output)])]
+      // Only --count-only counts keys without returning any.
+      return op.range.kvs.length === 0 && op.range.count > 0
+        ? ['', String(op.range.count)]
+        : ['', ...pairs(op.range.kvs)]
     case 'put':
-      return ['', 'OK']
+      return ['', 'OK', ...pairs(op.put.prevKv === undefined ? [] : [op.put.prevKv])]
     case 'deleteRange':
-      return ['', String(op.deleteRange.deleted)]
+      return ['', String(op.deleteRange.deleted), ...pairs(op.deleteRange.prevKvs)]
     case 'txn':
       return [
         '',

@@ -51,7 +51,44 @@ test('what is no transaction is refused with the line', () => {
   assert.match(refusal('\nput a'), /"put a" has no value/)
   assert.match(refusal('\nfetch a'), /"fetch a" is not an operation/)
   assert.match(refusal('\nget a b c'), /"get a b c" is not an operation/)
-  assert.match(refusal('\nget a --limit=3'), /is not an operation/)
+  assert.match(refusal('\nget a --limt=3'), /is not an operation/)
   assert.match(refusal('\n\n\nput a 1'), /has three parts, but this has more: put a 1/)
   assert.match(refusal('value("a) = "b\\x"'), /is not a condition|is not a quoted text/)
+})
+
+test('single quotes enclose a word literally, and double quotes also take the escapes of JSON', () => {
+  const [one, two] = parseTxn(String.raw`${'\n'}put 'a b' '{"n":"\n"}'${'\n'}put "--\/" "\ud83d\udd11"`).success
+  assert.ok(one?.type === 'put' && two?.type === 'put')
+  const words = [one.put.key, one.put.value, two.put.key, two.put.value].map(text)
+  assert.deepEqual(words, ['a b', String.raw`{"n":"\n"}`, '--/', '\u{1F511}'])
+})
+
+test('an empty prefix selects all keys, and the flags of a read reach its request', () => {
+  const [get] = parseTxn('\r\nget "" --prefix --limit=3 --rev 7 --count-only\r\n').success
+  assert.ok(get?.type === 'range')
+  const { key, rangeEnd, limit, revision, countOnly } = get.range
+  assert.deepEqual([[...key], [...rangeEnd], limit, revision, countOnly], [[0], [0], 3, 7, true])
+})
+
+test('a lease is compared by the id that skein lease prints', () => {
+  const leases = parseTxn('lease("a") = "694d77aa9e38260f"\nlease("a") = "0000000000000012"').compare.map(
+    ({ operand }) => operand,
+  )
+  assert.deepEqual(
+    leases,
+    [0x694d77aa9e38260fn, 0x12n].map((lease) => ({ type: 'lease', lease })),
+  )
+})
+
+test('a line that could mean two things is refused', () => {
+  for (const line of [
+    "put a 'b",
+    'put a "b',
+    String.raw`put a "\ud83d"`,
+    'del a "--prefix"',
+    'del a b --prefix',
+    'get a --limit 010',
+  ])
+    assert.match(refusal(`\n${line}`), /is not/, line)
+  for (const line of ['value("a") >= "1"', 'value("a") = "1" and more', 'mod("a") = "9007199254740993"']) refusal(line)
 })

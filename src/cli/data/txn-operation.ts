@@ -1,0 +1,125 @@
+/** Parses one operation of a transaction, with the flags of etcdctl's `put`, `get` and `del`. */
+import { EMPTY, text } from '../../base/index.ts'
+import type { RequestOp } from '../../messages/index.ts'
+import { PUT_DEFAULTS, RANGE_DEFAULTS, SORT_ORDER, SORT_TARGET } from '../../messages/index.ts'
+import { usage } from '../exit.ts'
+import { leaseIdOf } from './lease-id.ts'
+import { prefixEnd } from './prefix.ts'
+import { unquote, wordsOf } from './txn-words.ts'
+
+const FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
+  ['put', ['lease', 'prev-kv', 'ignore-value', 'ignore-lease']],
+  ['get', ['prefix', 'from-key', 'limit', 'rev', 'order', 'sort-by', 'consistency', 'keys-only', 'count-only']],
+  ['del', ['prefix', 'from-key', 'prev-kv']],
+])
+const WITH_VALUE: readonly string[] = ['lease', 'limit', 'rev', 'order', 'sort-by', 'consistency']
+const BOOLEAN = { true: true, t: true, 1: true, false: false, f: false, 0: false } as const
+const SORT_BY = {
+  key: SORT_TARGET.key,
+  version: SORT_TARGET.version,
+  create: SORT_TARGET.create,
+  modify: SORT_TARGET.mod,
+  value: SORT_TARGET.value,
+} as const
+const ZERO = new Uint8Array(1)
+
+type OperationLine = {
+  readonly verb: string
+  readonly args: readonly Uint8Array[]
+  readonly flags: ReadonlyMap<string, string>
+  readonly reject: (why: string) => never
+}
+
+export function parseOperation(source: string): RequestOp {
+  const line = splitLine(source)
+  const [key = EMPTY, value] = line.args
+  const isSet = (name: string): boolean => choice(line, name, BOOLEAN) ?? false
+  if (line.verb === 'del')
+    return { type: 'deleteRange', deleteRange: { ...intervalOf(line), prevKv: isSet('prev-kv') } }
+  if (line.verb === 'get') {
+    if (isSet('keys-only') && isSet('count-only')) line.reject('--keys-only and --count-only cannot be used together')
+    const range = {
+      ...RANGE_DEFAULTS,
+      ...intervalOf(line),
+      limit: wholeNumber(line, 'limit'),
+      revision: wholeNumber(line, 'rev'),
+      sortOrder: choice(line, 'order', { ascend: SORT_ORDER.ascend, descend: SORT_ORDER.descend }) ?? SORT_ORDER.none,
+      sortTarget: choice(line, 'sort-by', SORT_BY) ?? SORT_TARGET.key,
+      serializable: choice(line, 'consistency', { l: false, s: true }) ?? false,
+      keysOnly: isSet('keys-only'),
+      countOnly: isSet('count-only'),
+    }
+    return { type: 'range', range }
+  }
+  const ignoreValue = isSet('ignore-value')
+  if (key.length === 0) line.reject('the key must not be empty')
+  if (value === undefined && !ignoreValue) usage(`${JSON.stringify(source)} has no value`)
+  if (value !== undefined && ignoreValue) line.reject('--ignore-value takes no value')
+  const id = line.flags.get('lease') ?? '0'
+  const lease = /^0+$/.test(id) ? 0n : leaseIdOf(id)
+  return {
+    type: 'put',
+    put: {
+      ...PUT_DEFAULTS,
+      key,
+      value: value ?? EMPTY,
+      lease,
+      prevKv: isSet('prev-kv'),
+      ignoreValue,
+      ignoreLease: isSet('ignore-lease'),
+    },
+  }
+}
+
+function splitLine(source: string): OperationLine {
+  const reject = (why: string): never => usage(`${JSON.stringify(source)} is not an operation: ${why}`)
+  const [first = '', ...words] = wordsOf(source)
+  const verb = text(unquote(first))
+  const known = FLAGS.get(verb) ?? reject('write put KEY VALUE, get KEY or del KEY')
+  const args: Uint8Array[] = []
+  const flags = new Map<string, string>()
+  for (let word = words.shift(); word !== undefined; word = words.shift()) {
+    const bytes = unquote(word)
+    const [, name = '', inline] = /^--([^=]*)(?:=(.*))?$/s.exec(text(bytes)) ?? []
+    if (word === '--') args.push(...words.splice(0).map(unquote))
+    else if (!word.startsWith('--')) {
+      // In quotes it is a key or a value here, but etcdctl would take it for a flag, and select other keys.
+      if (verb !== 'put' && args.length > 0 && known.includes(name))
+        reject(`write the flag ${word} without quotes, or a key after --`)
+      args.push(bytes)
+    } else if (!known.includes(name)) reject(`${verb} takes ${known.map((one) => `--${one}`).join(', ')}`)
+    else if (inline !== undefined || !WITH_VALUE.includes(name)) flags.set(name, inline ?? 'true')
+    else flags.set(name, text(unquote(words.shift() ?? reject(`--${name} needs a value`))))
+  }
+  if (args.length === 0 || args.length > 2)
+    reject(`write ${verb} ${verb === 'put' ? 'KEY VALUE' : 'KEY [END]'}, and quote words with spaces`)
+  return { verb, args, flags, reject }
+}
+
+function intervalOf(line: OperationLine): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
+  const [key = EMPTY, end] = line.args
+  const [prefix, fromKey] = ['prefix', 'from-key'].map((name) => choice(line, name, BOOLEAN) ?? false)
+  if ([prefix, fromKey, end !== undefined].filter(Boolean).length > 1)
+    line.reject('--prefix, --from-key and END cannot be used together')
+  if (prefix || fromKey) return { key: key.length === 0 ? ZERO : key, rangeEnd: prefix ? prefixEnd(key) : ZERO }
+  if (key.length === 0) line.reject('the key must not be empty; for all keys, write "" --prefix')
+  return { key, rangeEnd: end ?? EMPTY }
+}
+
+function choice<T>(
+  { flags, reject }: OperationLine,
+  name: string,
+  choices: Readonly<Record<string, T>>,
+): T | undefined {
+  const given = flags.get(name)?.toLowerCase()
+  if (given === undefined) return undefined
+  return Object.hasOwn(choices, given)
+    ? choices[given]
+    : reject(`--${name} is one of ${Object.keys(choices).join(', ')}`)
+}
+
+/** Go would read a leading zero as octal. */
+function wholeNumber({ flags, reject }: OperationLine, name: string): number {
+  const given = flags.get(name) ?? '0'
+  return /^(?:0|[1-9]\d{0,14})$/.test(given) ? Number(given) : reject(`--${name} takes a whole number`)
+}
