@@ -1,4 +1,4 @@
-/** Makes batches of the writes that wait, and the requests with which they are sent. */
+/** Groups pending writes into batches and builds their push requests. */
 import { localName, writeNameOf } from './mirror.ts'
 import type { Records } from './records.ts'
 import { note } from './records.ts'
@@ -7,13 +7,13 @@ import { senderOf, setSender } from './senders.ts'
 import type { Batch, Name, OwnWrite, PullNews, PushRequest, PushWrite, WriteName } from './types.ts'
 
 const MOST_WRITES = 64
-/** Base 64 of the values in one batch. Servers take requests of 1.5 MiB. */
+/** Limit on the base64 values of one batch. Servers accept requests up to 1.5 MiB. */
 const MOST_CHARACTERS = 786_432
 
-/** The server that was heard last. */
+/** The server that sent the latest pull response. */
 export type Target = Pick<PullNews, 'life' | 'server' | 'door'>
 
-/** Returns undefined if nothing can be sent now. While the store fails, what is in it waits for it. */
+/** Returns undefined if nothing can be sent. While the store is failed, persisted writes are held back. */
 export function nextBatch(state: DeviceState, { life, server, door }: Target, records: Records): Batch | undefined {
   const ids: number[] = []
   let size = 0
@@ -50,10 +50,7 @@ function asSent(state: DeviceState, write: OwnWrite, ids: readonly number[]): Pu
   return { cell, kind, value, amount, timeMs, seen: names, own }
 }
 
-/**
- * What a write has seen, in names that servers understand, and places in its batch. If it has seen one that waits in
- * the store, it replaces what that one would have replaced.
- */
+/** A write's causal context, as dots and ids within its batch. A held-back write is replaced by its own context. */
 export function seenBy(
   { writes }: Pick<DeviceState, 'writes'>,
   write: OwnWrite,

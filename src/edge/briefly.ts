@@ -1,7 +1,6 @@
 /**
- * Asks for news now and then, instead of keeping a request open. By HTTP/1.1 all tabs of a browser together have six
- * connections to a server. So tabs that cannot agree on one of them would take them all, and the seventh would not even
- * load.
+ * Polls instead of holding a pull stream open. HTTP/1.1 allows a browser six connections per server, so tabs that
+ * cannot share one stream would use them all, and a seventh tab would not load.
  */
 import type { World } from '../world/index.ts'
 import type { Remote } from './types.ts'

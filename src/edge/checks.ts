@@ -1,21 +1,18 @@
 /**
- * Says when a device asks whether the servers still have its writes. A disk may be lost that alone had one, and nothing
- * tells the device so, as long as it sends nothing newer.
+ * Schedules probes that ask whether the servers still have this client's writes. An idle client would otherwise not
+ * notice the loss of the only disk that had one.
  */
 import { growingPauseMs } from '../base/index.ts'
 import type { Timer } from '../world/index.ts'
 import type { DeviceState } from './state.ts'
 
-/**
- * How long a write that was taken may be on its way back, before the device asks whether the servers still have it.
- * While nothing changes it asks less and less often, because a copy may be away for days.
- */
+/** Backoff between durability probes. The cap is high because a replica may be down for days. */
 const PAUSES = { firstMs: 3_000, longestMs: 600_000 } as const
 
 export interface Checks {
-  /** Sets the time of the next question, if there is anything to ask about. */
+  /** Schedules the next probe if any write is at risk. */
   later(): void
-  /** Something has changed, so the next question comes as early as the first one. */
+  /** Resets the probe backoff. */
   soon(): void
   close(): void
 }
@@ -42,11 +39,11 @@ export function createChecks(state: DeviceState, ask: () => void): Checks {
   }
 }
 
-/** Returns whether a lost disk may alone have had a write that is still here. */
+/** Whether any local write may exist on only one server's disk. */
 export const isAnyInDanger = (state: DeviceState): boolean =>
   isAnyMissing(state) || (state.kept.size > 0 && !state.hasFailed)
 
-/** Returns whether a server has taken a write that the news do not have yet. A number tells which batch it was in. */
+/** Whether an accepted write with a known batch number has not come back in the pull stream yet. */
 export function isAnyMissing({ writes, unstored, hasFailed }: DeviceState): boolean {
   for (const { id, name, batch } of writes.values())
     if (name !== undefined && batch !== undefined && unstored.has(id) === hasFailed) return true

@@ -1,4 +1,4 @@
-/** A device: its state, and what moves it. Everything that a program reads comes from memory. */
+/** The offline client's core: joins its state, the push loop and the pull stream. All reads are served from memory. */
 import { inOrder } from './in-order.ts'
 import { openState } from './load.ts'
 import { localName } from './mirror.ts'
@@ -18,39 +18,38 @@ export type WriteAsked = {
   readonly kind: WriteKind
   readonly value?: string
   readonly amount?: bigint
-  /** If several tabs share the device: the tab that has made the write, and its number there, as `TAB:NUMBER`. */
+  /** The originating tab and its sequence number, as `TAB:NUMBER`, if tabs share the client. */
   readonly from?: string
-  /** What the other tab showed. Without it, this is what is shown here. */
+  /** The originating tab's causal context. Defaults to the values visible here. */
   readonly seen?: readonly Name[]
 }
 
-/** What programs use of a device, whichever tab speaks with the servers. */
+/** The client's interface, the same in leader and follower tabs. */
 export interface SharedDevice {
   readonly state: Pick<DeviceState, 'isOnline' | 'hasFailed' | 'refused'>
   readonly trouble: Pulling['trouble']
-  /** How many own writes no server has taken yet. */
+  /** The number of local writes that no server has accepted yet. */
   readonly unsent: number
   shown(cell: CellKey): Shown
   cellsOf(prefix: CellKey): readonly CellKey[]
-  /** Shows the write at once, and calls back when it is stored here, or cannot be. */
+  /** Applies the write locally at once, and calls back when persisting it succeeds or fails. */
   write(asked: WriteAsked, kept: (isStored: boolean) => void): number
-  /** What became of a write: undefined while it waits, then true, or why it was refused. */
+  /** Undefined while the write is pending, then true or the rejection. */
   outcomeOf(id: number): true | RefusedWrite | undefined
-  /** The program has dealt with a refused write. */
+  /** Discards a rejected write that the application has handled. */
   dismiss(id: number): void
-  /** `isOther`: the network is another one, so nothing that is under way may ever be answered. */
+  /** `isOther`: the network changed, so requests in flight may never complete. */
   connect(isOther?: boolean): void
-  /** Calls back once the store is closed. With `isForgotten`, everything in it is deleted first. */
+  /** Calls back once the store is closed. `isForgotten` clears the store first. */
   close(done: () => void, isForgotten?: boolean): void
 }
 
-/** A device that speaks with the servers itself. */
+/** A client that talks to the servers itself, unlike a follower tab. */
 export interface Device extends SharedDevice {
   readonly state: SharedDevice['state'] & Pick<DeviceState, 'mirror' | 'writes'>
   /**
-   * The own writes that only the memory of this device has, and that no server was asked to take. `ids` are those of
-   * which it does not know yet whether they are stored. Another tab will give them other ids, so what they have seen has
-   * the names that tabs use.
+   * Unsent writes that exist only in memory, plus those in `ids`, whose commit is pending. Their causal contexts use
+   * tab-scoped names, because the next leader tab assigns new ids.
    */
   onlyHere(ids: readonly number[]): readonly OwnWrite[]
 }
@@ -132,7 +131,7 @@ function deviceOf(state: DeviceState): Device {
       pulling.close()
       const { store } = state.surroundings
       const end = (): void => store.close(done)
-      // Nothing is heard any more that could be stored after this.
+      // Push and pull are closed, so nothing is stored after the clear.
       if (isForgotten) store.clear(end)
       else end()
     },
@@ -156,7 +155,7 @@ function forTabs({ writes }: DeviceState, write: OwnWrite): OwnWrite {
   return { ...write, seen }
 }
 
-/** What a write would replace that is made now: everything in the cell that this device shows. An addition replaces no other addition. */
+/** The causal context of a new write: all visible values of the entry. Increments do not replace each other. */
 export function seenIn(mirror: Mirror, { cell, kind }: Pick<WriteAsked, 'cell' | 'kind'>): readonly Name[] {
   const added = Array.from(mirror.laid(cell)).filter((write) => write.kind === 'add' && kind !== 'add')
   return [...mirror.shown(cell).values.map(({ name }) => name), ...added.map(({ id, name }) => name ?? localName(id))]

@@ -1,4 +1,4 @@
-/** What programs use of a device: named values that answer at once, and what has become of writes. */
+/** The offline client's public API: registers, counters and sets with synchronous reads, and the status of writes. */
 import type { Warn } from '../base/index.ts'
 import {
   describeLoss,
@@ -16,21 +16,21 @@ import type { SharedDevice } from './device.ts'
 import { keyOf, partsOf, setKey } from './keys.ts'
 import type { CellKey, RefusedWrite, Store } from './types.ts'
 
-/** Turns values into texts. `JSON` is one. */
+/** Converts values to and from strings. `JSON` is a valid codec. */
 export type TextCodec<T> = { stringify(value: T): string; parse(text: string): T }
 
-/** A write is shown at once. Whoever wants to know more asks for these. */
+/** A write is visible locally at once. These promises report its durability. */
 export interface EdgeWrite {
-  /** Resolves when the write is in the device's own storage. Rejects if that takes no more. */
+  /** Resolves when the write is in local storage. Rejects if that storage has failed or is full. */
   readonly kept: Promise<void>
-  /** Resolves when a server has it on its disk. Rejects if it was refused. */
+  /** Resolves when a server has the write on disk. Rejects if the write was rejected. */
   readonly sent: Promise<void>
 }
 
 export interface EdgeRegister<T> {
-  /** The value, or undefined if there is none. Of several that did not see each other it is the latest. */
+  /** The value, or undefined if unset. Of concurrent values, the latest. */
   readonly value: T | undefined
-  /** All values that were written without seeing each other, the latest first. The next `put` replaces them. */
+  /** All concurrent values, latest first. The next `put` replaces them. */
   readonly values: readonly T[]
   put(value: T): EdgeWrite
   delete(): EdgeWrite
@@ -49,13 +49,11 @@ export interface EdgeSet {
   delete(element: string): EdgeWrite
 }
 
-/**
- * A write that no server takes. The program shows it to its user, writes anew if that makes sense, and dismisses it.
- */
+/** A rejected write. The application should show it to the user, retry it if appropriate, and call `dismiss`. */
 export type EdgeRefusal = {
   readonly type: 'register' | 'counter' | 'set'
   readonly name: string
-  /** What was to be written: a value, an element, or the amount that was to be added. Undefined for a deletion. */
+  /** The value, set element or increment. Undefined for a delete. */
   readonly value: string | undefined
   readonly why: string
   dismiss(): void
@@ -63,20 +61,19 @@ export type EdgeRefusal = {
 
 export type EdgeState = {
   readonly online: boolean
-  /** Why there is no connection, if there is none. */
+  /** Why the client is offline, if it is. */
   readonly trouble?: string
-  /** How many writes no server has yet. */
+  /** The number of writes that no server has accepted yet. */
   readonly unsent: number
   readonly refused: readonly EdgeRefusal[]
-  /** The kind of storage in which the device keeps its writes. `memory` loses them with the program. */
+  /** The durability of local storage. With `memory`, unsent writes are lost when the program exits. */
   readonly storage: Store['kept']
 }
 
 export interface Edge {
   register(name: string): EdgeRegister<string>
   /**
-   * A value that is no text. `JSON` takes values of every type, so name yours: without it, `value` is of the type
-   * `any`.
+   * A register with a codec. With `JSON`, give the type argument, or `value` is `any`.
    *
    * ```ts
    * const plan = notes.register<Plan>('user/ann/plan', JSON)
@@ -86,29 +83,27 @@ export interface Edge {
   counter(name: string): EdgeCounter
   set(name: string): EdgeSet
   readonly state: EdgeState
-  /** Calls back after each change, of values or of the state. Returns a function that ends it. */
+  /** Calls back after each change of a value or of `state`. Returns a function that unsubscribes. */
   subscribe(changed: () => void): () => void
-  /** Tries to connect now. A device does so by itself when the browser says that the network is back. */
+  /** Reconnects now. This happens automatically when the browser reports that the network is back. */
   connect(): void
-  /**
-   * Deletes everything that this device keeps, and closes it. Rejects while writes are unsent, unless `force` is true.
-   */
+  /** Deletes all local data and closes the client. Rejects while writes are unsent, unless `force` is true. */
   forget(options?: { readonly force?: boolean }): Promise<void>
-  /** Ends connections, and resolves when another program may open the storage. What was not sent waits there. */
+  /** Disconnects, and resolves once the storage is released. Unsent writes remain stored. */
   close(): Promise<void>
 }
 
 const TEXT: TextCodec<string> = { stringify: (value) => value, parse: (value) => value }
 const decoded = (value: string): string => text(fromBase64(value) ?? new Uint8Array(0))
 
-/** Different names that UTF-8 cannot hold would become one. */
+/** UTF-8 turns lone surrogates into U+FFFD, so distinct names would collide. */
 function refuseHalf(name: string): void {
   if (isWholeText(name)) return
   const why = `the name ${JSON.stringify(name)} has half a character, as after a cut in the middle of an emoji`
   throw new SkeinError(failure('invalid-request', why))
 }
 
-/** Returns the text of a value. Refuses what would be lost, before anything is shown or stored. */
+/** Encodes a value. Rejects promises and warns of lossy JSON, before the write is applied. */
 function textOf<T>(codec: TextCodec<T>, value: T, warn: Warn | undefined): string {
   refusePromise('the value', value)
   const written: unknown = codec.stringify(value)
@@ -141,7 +136,7 @@ export function createEdge(
     names: readonly string[] = [],
   ): EdgeWrite => {
     if (kind !== 'remove') for (const name of names) refuseHalf(name)
-    // It would be shown, and neither stored nor sent.
+    // A write after close would be visible, but never stored or sent.
     if (isClosed) throw new SkeinError(failure('invalid-request', 'this device was closed'))
     let isKept: boolean | undefined
     const waiting: (() => void)[] = []
@@ -150,7 +145,7 @@ export function createEdge(
       for (const settle of waiting) settle()
     })
     return {
-      // They are made when they are asked for, so that a refusal which nobody wants to hear of ends no program.
+      // The promises are lazy, so an ignored failure is not an unhandled rejection.
       get kept() {
         return new Promise<void>((resolve, reject) => {
           const settle = (): void => {

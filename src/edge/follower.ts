@@ -1,6 +1,6 @@
 /**
- * A tab that does not speak with servers. Another tab does that for all, and tells each change of what is stored. This
- * one shows the same, with its own writes laid over it until the other tab has stored them.
+ * A follower tab. The leader tab talks to the servers and broadcasts each store change. A follower applies these
+ * changes, and overlays its own writes until the leader has stored them.
  */
 import type { Device } from './device.ts'
 import { createMirror, localName } from './mirror.ts'
@@ -12,9 +12,9 @@ import type { Name, OwnWrite, RefusedWrite } from './types.ts'
 export type Status = { isOnline: boolean; hasFailed: boolean; trouble: string | undefined }
 
 export type Follower = Pick<Device, 'state' | 'trouble' | 'unsent' | 'dismiss' | 'connect'> & {
-  /** The leading tab has changed this, and has stored it unless its store has failed. */
+  /** Applies the leader tab's changes. `isStored` is false if the leader's store has failed. */
   take(changes: ToldChanges, isStored: boolean): void
-  /** Shows a write of this tab, and gives it to the leading tab. */
+  /** Applies a write locally and forwards it to the leader tab. */
   add(write: WaitingWrite): void
 }
 
@@ -22,16 +22,16 @@ export type FollowerOptions = {
   readonly tab: string
   readonly records: ReadonlyMap<string, string>
   readonly status: Status
-  /** The writes of this tab of which it does not know yet whether they are stored. */
+  /** This tab's writes that are not yet confirmed as stored. */
   readonly waiting: Map<number, WaitingWrite>
   readonly nowMs: () => number
-  /** Gives a write, or a wish, to the leading tab. */
+  /** Sends a write or command to the leader tab. */
   readonly send: (message: TabMessage) => void
-  /** The leading tab has a write of this tab under this id. */
+  /** Called when the leader tab has assigned `id` to this tab's write `number`. */
   readonly had: (number: number, id: number, isStored: boolean) => void
 }
 
-/** Own writes come after all that are stored. */
+/** Id offset that sorts unconfirmed writes after all stored ones. */
 const LATER = 2 ** 40
 
 export function createFollower({ tab, records, status, waiting, nowMs, send, had }: FollowerOptions): Follower {
@@ -67,7 +67,7 @@ export function createFollower({ tab, records, status, waiting, nowMs, send, had
     rename(sharedName(tab, number), localName(id))
     had(number, id, isStored)
   }
-  /** Later writes that have seen this one would not replace it under its old name. */
+  /** Updates the causal contexts of later writes, which would otherwise not replace the renamed write. */
   const rename = (from: Name, to: Name): void => {
     for (const write of waiting.values()) {
       if (!write.seen.includes(from)) continue
@@ -99,7 +99,7 @@ export function createFollower({ tab, records, status, waiting, nowMs, send, had
     },
     take(changes, isStored) {
       for (const [name, text] of changes) store(name, text, isStored)
-      // A page of 0.3.0 has not taken it as long as others waited before it.
+      // Resend: a 0.3.0 leader tab ignores a write while earlier ones are pending.
       const [next] = waiting.values()
       if (next !== undefined) send(messageOf(tab, next, waiting))
     },

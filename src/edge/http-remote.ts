@@ -1,13 +1,13 @@
 /**
- * The two calls of a device as requests with JSON, which every browser can make and every proxy passes on. A stream is
- * one line for each message. Numbers of 64 bits are strings, and fields that are zero or empty are left out.
+ * Push and pull over HTTP with JSON, which works in every browser and proxy. Streams are newline-delimited. 64-bit
+ * integers are strings, and zero or empty fields are omitted.
  */
 import { toBase64, utf8 } from '../base/index.ts'
 import { joined, partsOf } from './keys.ts'
 import { nameOf } from './mirror.ts'
 import type { CellNews, PullNews, PushAnswer, PushRequest, Remote, WriteName } from './types.ts'
 
-/** Sends a request, and tells each line of its answer. Returns a function that ends it. */
+/** Sends a request and reports each line of the response. Returns a function that aborts it. */
 export type AskForLines = (
   request: {
     readonly url: string
@@ -16,17 +16,17 @@ export type AskForLines = (
   },
   heard: {
     readonly onLine: (line: string) => void
-    /** `status` is undefined if there was no whole answer. */
+    /** `status` is undefined if the response was incomplete. */
     readonly onEnd: (status: number | undefined, why: string) => void
   },
 ) => () => void
 
 export type HttpRemoteOptions = {
-  /** The address of the space, as `https://example.org/skein/notes`. */
+  /** The space's URL, such as `https://example.org/skein/notes`. */
   readonly url: string
   readonly person: string
   readonly ask: AskForLines
-  /** Gives the token that a server has signed. `isRefused`: the last one is not good any more. */
+  /** Supplies a server-signed token. `isRefused`: the previous token was rejected. */
   readonly token: (isRefused: boolean, done: (token: string | undefined, why?: string) => void) => void
 }
 
@@ -83,7 +83,7 @@ export function createHttpRemote({ url, person, ask, token }: HttpRemoteOptions)
         const said: PullLine | undefined = parse(line)
         if (said?.result !== undefined) heard(newsOf(said.result))
         else {
-          // The token may have ended, or allow less than the application would sign now.
+          // Refresh the token: it may have expired, or grant less than a new one would.
           isRefused = true
           end(said?.error?.message ?? 'the answer is not from a server of Skein')
         }
@@ -142,7 +142,7 @@ type PushJson = {
   readonly whole?: boolean
   readonly lacking?: readonly NameJson[]
   readonly alone?: boolean
-  /** Only failures have it. */
+  /** Set only in error responses. */
   readonly code?: number
 }
 

@@ -1,7 +1,6 @@
 /**
- * Gives a store one commit after the other. What comes while the store is busy follows in one piece, and not at all if
- * the commit before has failed. Otherwise the store could have news of today without those of yesterday, and the next
- * run would never ask for them.
+ * Serializes commits to a store. Commits queued meanwhile are merged into one, and fail if their predecessor fails.
+ * Otherwise the store could have a gap in its updates, which the next session would never request.
  */
 import type { Records } from './records.ts'
 import type { Store } from './types.ts'
@@ -9,7 +8,7 @@ import type { Store } from './types.ts'
 type Waiting = { readonly changes: Parameters<Store['commit']>[0]; readonly done: Parameters<Store['commit']>[1] }
 
 export function inOrder(store: Store): Store {
-  /** What the store is doing now, and what follows. */
+  /** The commits in flight. `waiting` has the queued ones. */
   let sent: readonly Waiting[] = []
   let waiting: Waiting[] = []
 
@@ -22,14 +21,12 @@ export function inOrder(store: Store): Store {
     const given = sent
     const left = isStored === true ? [] : waiting
     if (isStored !== true) waiting = []
-    // A commit that one of these asks for waits until all of them know how the store is.
+    // Commits made by these callbacks are queued until every callback has seen the result.
     for (const { done } of given) done(isStored)
     for (const { done } of left) done(false)
     next()
   }
-  /**
-   * Nothing waits any more after this. What is on its way is given once more, so that the rest never comes without it.
-   */
+  /** Submits the queued commits together with those in flight, so that the former are never stored alone. */
   const flush = (): void => {
     const rest = waiting
     waiting = []

@@ -1,12 +1,11 @@
 /**
- * edge: a device that works without a connection. It shows at once what it writes, keeps that in a store of its own,
- * and sends it when it reaches a server of an available space. Begin with `device.ts`, and `types.ts` for what it
- * keeps.
+ * The offline client (`skein/edge`): applies writes locally at once, persists them, and pushes them to an available
+ * space when a server is reachable. Start with `device.ts`.
  *
- * Promises: (1) a write is stored with the server that is asked before it is sent, and takes effect once; (2) what a
- * write replaces is what its device had seen; (3) the mirror and what it has seen change together; (4) a write that no
- * server takes is handed back.
- * Never: has a copy, or a name for a write of its own; knows where it runs: storage, requests and time are handed in.
+ * Guarantees: (1) a write is persisted with its target server before it is sent, and takes effect exactly once; (2) a
+ * write replaces only the values that its client had seen; (3) the cache and its version vector change atomically; (4)
+ * a rejected write is returned to the application.
+ * Never: acts as a replica or assigns dots; depends on a platform: storage, requests and time are injected.
  * Source: Zawirski et al., "Write Fast, Read in the Past: Causal Consistency for Client-Side Applications" (2015).
  */
 export type { Edge, EdgeCounter, EdgeRefusal, EdgeRegister, EdgeSet, EdgeState, EdgeWrite, TextCodec } from './edge.ts'

@@ -1,6 +1,6 @@
 /**
- * Keeps own writes that have come back in the news, as long as only one copy is known to have them. If the disk of that
- * copy is lost, they are sent again. What others have deleted or replaced in the meantime does not come back with them.
+ * Retains acknowledged writes while only one replica is known to have them, and resends them if its disk is lost.
+ * Resending does not resurrect values that others have since deleted or replaced.
  */
 import { fromBase64, startsWith, utf8 } from '../base/index.ts'
 import { partsOf } from './keys.ts'
@@ -9,22 +9,19 @@ import { note } from './records.ts'
 import type { DeviceState } from './state.ts'
 import type { CellKey, Name, OwnWrite } from './types.ts'
 
-/**
- * Each change of the mirror looks at all of them. If there are more, the oldest ones are only as safe as the disk of
- * that copy.
- */
+/** Bounds the scan on each cache update. Older writes are dropped, and then depend on one replica's disk. */
 const MOST_KEPT = 4_096
 
-/** Takes a write off the screen, because the mirror has it, and keeps it if another copy may not. */
+/** Removes a write from the overlay once the cache has it, and retains it if it may be on one replica only. */
 export function arrived(state: DeviceState, write: OwnWrite, records: Records): void {
   const { id, batch = 0 } = write
-  // What is only in memory is not worth more than one disk.
+  // Writes that were never persisted locally are not retained.
   const isAlone = batch > state.identity.safe && !state.unstored.has(id)
   lift(state, write, records)
   if (isAlone) keep(state, withLife(state, write), records)
 }
 
-/** Follows what the mirror has of own writes. Call it after each change of the mirror. */
+/** Reconciles pending and retained writes with the cache. Call it after each cache update. */
 export function followNews(state: DeviceState, records: Records): void {
   const { writes, kept, mirror } = state
   for (const write of Array.from(writes.values()))
@@ -36,13 +33,13 @@ export function followNews(state: DeviceState, records: Records): void {
   bringBack(state, lost, records)
 }
 
-/** Other copies have everything that was sent, or nobody can ask about it any more. */
+/** Drops all retained writes: they are replicated, or can no longer be probed. */
 export function keepNothing({ kept }: Pick<DeviceState, 'kept'>, records: Records): void {
   for (const id of kept.keys()) note.notKept(records, id)
   kept.clear()
 }
 
-/** Shows writes again, and lets them be sent again, in their old places. */
+/** Moves retained writes back to the pending ones, in their original order. */
 export function bringBack(state: DeviceState, some: readonly OwnWrite[], records: Records): void {
   const { writes, kept, mirror } = state
   if (some.length === 0) return
@@ -84,13 +81,13 @@ function keep(state: DeviceState, write: OwnWrite, records: Records): void {
   }
 }
 
-/** Returns whether the news tell what becomes of the cell. A device may also write what it does not read. */
+/** Whether the entry is under a subscribed prefix. A client may also write outside its prefixes. */
 function isFollowed({ identity }: DeviceState, cell: CellKey): boolean {
   const name = fromBase64(partsOf(cell).name)
   return name !== undefined && identity.keep.some((prefix) => startsWith(name, utf8(prefix)))
 }
 
-/** An addition names the life of the counter to which it was added, so that it goes with that. */
+/** Binds an increment to its counter generation, so that deleting the counter also discards the increment. */
 function withLife({ mirror }: DeviceState, write: OwnWrite): OwnWrite {
   const { kind, name, cell, seen } = write
   if (kind !== 'add' || seen.length > 0) return write
@@ -98,11 +95,11 @@ function withLife({ mirror }: DeviceState, write: OwnWrite): OwnWrite {
   return { ...write, seen: lives.filter((life) => life === name || !lives.includes(name ?? '')) }
 }
 
-/** What of a write must be done again if it is lost, if its cell holds these values. */
+/** The part of a write to redo if it is lost, given the values that its entry now holds. */
 function leftOf(write: OwnWrite, held: ReadonlySet<Name>): OwnWrite | undefined {
   const { kind, name = '', seen } = write
   if (kind === 'add') return seen.some((life) => held.has(life)) ? write : undefined
   if (kind === 'remove' || held.has(name)) return write
-  // Its value was replaced or removed. What it has replaced must not come back either.
+  // The value was since replaced or removed. Keep only the removal of the values that it replaced.
   return { ...write, kind: 'remove', value: '' }
 }

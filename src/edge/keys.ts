@@ -1,4 +1,4 @@
-/** The names of values as a device keeps them: `TYPE:NAME:MAP:ELEMENT`, with the last three in base 64. */
+/** Local keys of CRDT entries: `TYPE:NAME:MAP:ELEMENT`, the last three in base64. */
 import { toBase64, utf8 } from '../base/index.ts'
 import type { CellKey } from './types.ts'
 
@@ -9,7 +9,7 @@ export function keyOf(type: CellType, name: string, element = ''): CellKey {
   return `${type}:${toBase64(utf8(name))}::${toBase64(utf8(element))}`
 }
 
-/** What the keys of all elements of a set begin with. */
+/** The key prefix of a set's elements. */
 export function setKey(name: string): CellKey {
   return keyOf('SET', name)
 }

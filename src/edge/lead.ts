@@ -1,6 +1,6 @@
 /**
- * The tab that has the lock: it speaks with the servers, writes to the store, and takes the writes of all tabs. A lead
- * that is over changes nothing any more, whatever was under way.
+ * The leader tab, which holds the lock: it talks to the servers, owns the store and accepts all tabs' writes. Once its
+ * term is over, callbacks still in flight have no effect.
  */
 import type { Device } from './device.ts'
 import { openDevice } from './device.ts'
@@ -12,31 +12,31 @@ import { sharedName } from './tab-messages.ts'
 import type { TabsOptions } from './sharing.ts'
 import type { Name, Store } from './types.ts'
 
-/** Names of writes that other tabs may still mention. */
+/** How many write names to remember for other tabs' causal contexts. */
 const MOST_NAMES = 1_000
 
 export type Lead = {
-  /** Gives the lock back. */
+  /** Releases the lock. */
   readonly release: () => void
-  /** Counts who has begun to lead. */
+  /** Incremented by each new leader tab. */
   term: number
   /** Undefined until the store is open. */
   device: Device | undefined
   isOver: boolean
-  /** The last write that was taken of each tab, and the last one that is stored. */
+  /** Per tab, the sequence number of the last accepted write; `stored` has the last persisted one. */
   readonly taken: Map<string, number>
   readonly stored: Map<string, number>
-  /** What the device calls the writes, by the names that their tabs use for them. */
+  /** Maps tab-scoped write names to the client's own. */
   readonly names: Map<Name, Name>
-  /** What is stored, or would be if the store had not failed. The tab goes on from there when another one leads. */
+  /** The store's contents, including failed commits. The tab starts from these when it becomes a follower. */
   readonly records: Map<string, string>
 }
 
 export type LeadEvents = {
-  /** The device is open. Without one, the browser does not open the storage. */
+  /** `device` is undefined if the browser could not open the storage. */
   readonly opened: (device: Device | undefined) => void
   readonly told: (changes: ReadonlyMap<string, string | undefined>, isStored: boolean) => void
-  /** Another tab has begun, although this one has the lock. */
+  /** Another tab started a new term although this tab holds the lock. */
   readonly overtaken: () => void
 }
 
@@ -57,7 +57,7 @@ export function openLead(
     records: new Map(),
   }
   const { store } = sharing
-  // Another tab may lead next, and this one reads on.
+  // Keep the store open: this tab still reads it as a follower.
   const kept: Store = { ...store, close: (ended) => ended() }
   const told = (changes: ReadonlyMap<string, string | undefined>, isStored: boolean): void => {
     if (lead.isOver) return
@@ -96,14 +96,14 @@ function note({ records, stored }: Lead, changes: ReadonlyMap<string, string | u
   }
 }
 
-/** Ends a lead. What the store has not taken yet is refused once another tab has begun. */
+/** Steps down. The store rejects outstanding commits once another tab starts a term. */
 export function endLead(lead: Lead): void {
   lead.isOver = true
   lead.device?.close(() => undefined)
   lead.release()
 }
 
-/** Returns the id of a write that is new. Others were taken already, or come before one that is still to come. */
+/** Returns the new write's id, or undefined for a duplicate or an out-of-order write. */
 export function takeWrite(
   { device, taken, names }: Lead,
   { type, tab, number, write }: SharedWrite,

@@ -1,4 +1,4 @@
-/** How a device begins: with what its store has. */
+/** Loads the offline client's state from its store. */
 import { createMirror } from './mirror.ts'
 import type { Records } from './records.ts'
 import { note, readRecords } from './records.ts'
@@ -7,10 +7,10 @@ import type { DeviceSettings, DeviceState } from './state.ts'
 import { commit } from './storage.ts'
 import type { Surroundings } from './types.ts'
 
-/** Servers forget a device after a year, and cannot tell any more that they have its writes. */
+/** Retention limit for writes. Servers forget a client after a year, and can then no longer deduplicate its writes. */
 const LONGEST_KEPT_MS = 180 * 86_400_000
 
-/** Opens what the store has. The store of another person is refused, because its writes are that person's. */
+/** Rejects a store that belongs to another user, because its pending writes are that user's. */
 export function openState(
   surroundings: Surroundings,
   { person, keep, changed }: DeviceSettings,
@@ -52,7 +52,7 @@ export function openState(
       note.notKept(fresh, id)
     }
     if (!isSame) {
-      // The servers tell everything anew, and what may not be kept any more goes at once.
+      // The prefixes changed: drop the cache, and pull everything again.
       for (const cell of stored.cells.keys()) note.cell(fresh, cell, [])
       note.seen(fresh, new Map())
     }

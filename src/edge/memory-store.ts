@@ -1,4 +1,4 @@
-/** A store that ends with the program, for pages to which the browser gives no other. */
+/** An in-memory store, for pages without access to persistent storage. */
 import type { Store } from './types.ts'
 
 export function createMemoryStore(): Store {

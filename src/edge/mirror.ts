@@ -1,22 +1,19 @@
-/**
- * What a device shows: the values that it has of the servers, and its own writes laid over them. Everything is in
- * memory, so that a page can read while it draws.
- */
+/** The client's cache of server values, overlaid with its pending writes. It is in memory, so reads are synchronous. */
 import type { CellKey, CellNews, HeldValue, Name, OwnWrite, WriteName } from './types.ts'
 
-/** A value that this device shows, with the writes that a replacement of it must name. */
+/** An entry's visible values, named by the writes that a replacement must cover. */
 export type Shown = { readonly values: readonly HeldValue[]; readonly sum: bigint }
 
 export interface Mirror {
   readonly cells: ReadonlyMap<CellKey, readonly HeldValue[]>
   readonly seen: ReadonlyMap<string, number>
-  /** The cells of a set that hold anything here or in own writes. */
+  /** The keys under a prefix that have cached values or pending writes. */
   cellsOf(prefix: CellKey): readonly CellKey[]
   shown(cell: CellKey): Shown
-  /** The own writes of a cell, in their order. */
+  /** An entry's pending writes, in order. */
   laid(cell: CellKey): Iterable<OwnWrite>
   includes(name: Name): boolean
-  /** Takes news that are whole. Returns the cells that are gone. */
+  /** Applies a complete update. Returns the keys of deleted entries. */
   take(
     cells: ReadonlyMap<CellKey, CellNews['values']>,
     seen: readonly WriteName[],
@@ -38,7 +35,7 @@ export function writeNameOf(name: Name): WriteName | undefined {
 export function createMirror(): Mirror {
   const cells = new Map<CellKey, readonly HeldValue[]>()
   const seen = new Map<string, number>()
-  /** Own writes by cell and id, in their order, with the last id of each cell. */
+  /** Pending writes by entry and id, in order, with each entry's highest id. */
   const own = new Map<CellKey, { readonly writes: Map<number, OwnWrite>; readonly last: number }>()
   const laid = (cell: CellKey): Iterable<OwnWrite> => own.get(cell)?.writes.values() ?? []
 
@@ -58,7 +55,7 @@ export function createMirror(): Mirror {
         const name = write.name ?? localName(write.id)
         values = values.filter((one) => !write.seen.includes(one.name))
         if (write.kind === 'put') values = [{ name, value: write.value, timeMs: write.timeMs, sum: 0n }, ...values]
-        // What was added before is deleted with the counter.
+        // Deleting a counter discards earlier increments.
         else added = 0n
       }
       return { values, sum: values.reduce((sum, one) => sum + one.sum, added) }

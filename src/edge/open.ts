@@ -1,4 +1,4 @@
-/** Opens a device on what its platform has, and answers with what programs use. */
+/** Opens an offline client on a given platform and returns its public API. */
 import type { Warn } from '../base/index.ts'
 import { callback, failure, messageOf, SkeinError, sparing } from '../base/index.ts'
 import { askBriefly } from './briefly.ts'
@@ -13,32 +13,29 @@ import { openTabs } from './tabs.ts'
 import type { Surroundings } from './types.ts'
 
 export type DeviceOptions = {
-  /**
-   * The address of the space: `http://HOST:PORT/skein/SPACE` of any server, or an address of the application's own
-   * server that passes requests on to there.
-   */
+  /** The space's URL: `http://HOST:PORT/skein/SPACE` on any server, or an application route that proxies to it. */
   readonly url: string
-  /** The person who uses the device. What somebody else has written here stays with that person. */
+  /** The user's id. Local data belongs to one user, and is never sent as another. */
   readonly person: string
-  /** The device keeps the values whose names begin with one of these. */
+  /** Name prefixes of the values to sync. */
   readonly keep: readonly string[]
-  /** Returns a token that `deviceToken` of the space has made. It is asked again when the last one has ended. */
+  /** Returns a token made by the space's `deviceToken`. Called again when the token expires. */
   readonly token: () => string | Promise<string>
 }
 
 export type Platform = Pick<Surroundings, 'clock' | 'random' | 'store' | 'watchNetwork'> & {
   readonly ask: AskForLines
-  /** Requests that stay open take connections from other pages, which cannot share one. */
+  /** Poll instead of streaming, because tabs cannot share one connection. */
   readonly isBrief?: boolean
-  /** Resolves when `kept` of the store has changed. */
+  /** Resolves when the store's `kept` has changed. */
   readonly keptLater?: Promise<unknown>
-  /** Other tabs may use the same store. */
+  /** Set if other tabs may use the same store. */
   readonly sharing?: Sharing
-  /** Tells the program of its mistakes where no call can say so. */
+  /** Reports API misuse where no call can throw. */
   readonly warn: Warn
 }
 
-/** Throws `invalid-request`. Call it before the storage is opened, which nobody would close then. */
+/** Throws `invalid-request`. Call it before opening the storage, which would otherwise leak. */
 export function checkDevice({ url, person, keep }: DeviceOptions): void {
   const areTexts = [url, person, ...(Array.isArray(keep) ? keep : [undefined])].every((one) => typeof one === 'string')
   if (areTexts && keep.length > 0) return
@@ -72,7 +69,7 @@ export async function openOn(platform: Platform, { url, person, keep, token }: D
   })
 }
 
-/** Programs without static types may return the whole answer of their server. */
+/** Describes a token of the wrong type: untyped callers may return a whole HTTP response. */
 const nameOf = (value: unknown): string =>
   value === undefined || value === null ? String(value) : `another ${typeof value}`
 

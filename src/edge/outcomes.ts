@@ -1,7 +1,4 @@
-/**
- * What answers mean for the writes of a device: which were taken, which are sent again, and which go back to
- * the program.
- */
+/** Applies push responses: marks writes as accepted, resends them, or returns them to the application as rejected. */
 import { seenBy } from './batches.ts'
 import { arrived, bringBack, keepNothing, lift } from './keeping.ts'
 import { localName, writeNameOf } from './mirror.ts'
@@ -11,10 +8,10 @@ import type { DeviceState } from './state.ts'
 import { isSubstitute, newSender, renewed, senderOf, setSender, substituteOf } from './senders.ts'
 import type { Batch, FormerName, Name, OwnWrite, PushAnswer, PushResult } from './types.ts'
 
-/** Names that other tabs may still use. */
+/** How many renamed writes to remember for other tabs' causal contexts. */
 const MOST_FORMER_NAMES = 1_000
 
-/** What a program is told about a write that no server will take. */
+/** Rejection reasons shown to the application. */
 export const WHY = {
   unknown: 'outcome-unknown: it may have been added, and nobody can tell',
   replaced: 'outcome-unknown: the storage had failed, and something newer may have been sent since',
@@ -22,7 +19,7 @@ export const WHY = {
   otherLife: 'the space was deleted and made anew',
 } as const
 
-/** Changes the state as the answer says. */
+/** Applies a push response to the client's state. */
 export function take(
   state: DeviceState,
   batch: Batch,
@@ -38,15 +35,15 @@ export function take(
       return undefined
     case 'behind':
       if (!answer.isWhole) return undefined
-      // What is sent again gets another name, so only writes of others are missing for good.
+      // Resent writes get new dots, so only other clients' writes are permanently missing.
       if (answer.known < lastBefore(batch)) sendAgain(state, batch.device, answer.known, records)
       for (const name of answer.lacking) forget(state, name, records)
       return undefined
     case 'copied':
-      // Nobody else has what is only in the memory of this device.
+      // The fallback id sends only in-memory writes, which a clone of the store cannot have.
       if (isSubstitute(state, batch.device)) return setSender(state, batch.device, newSender(state.surroundings))
       renew(state, records)
-      // The other device may have sent what waits here as well, and nobody can tell.
+      // The clone may have sent these pending increments too, so their outcome is unknown.
       for (const { id, kind, name } of Array.from(state.writes.values()))
         if (kind === 'add' && name === undefined && !state.unstored.has(id)) refuse(state, id, WHY.unknown, records)
       return undefined
@@ -57,10 +54,7 @@ export function take(
   }
 }
 
-/**
- * Returns the number of the last batch that was taken before this answer. A question has no writes and names
- * that batch.
- */
+/** The number of the last accepted batch. A probe has no writes and carries that number itself. */
 const lastBefore = ({ number, ids }: Batch): number => (ids.length === 0 ? number : number - 1)
 
 function taken(
@@ -73,7 +67,7 @@ function taken(
   const write = state.writes.get(id)
   if (write === undefined) return undefined
   if (refusal !== undefined) return refuse(state, id, refusal, records)
-  // What waits in a store that has failed was replaced as well, even if the servers had nothing to remove.
+  // Also drop the held-back writes that this one replaces, even if the servers had nothing to remove.
   if (write.kind !== 'add') for (const { id: before } of seenBy(state, write, ids).waiting) drop(state, before, records)
   if (name === undefined)
     return write.kind === 'add' ? refuse(state, id, WHY.deleted, records) : drop(state, id, records)
@@ -82,7 +76,7 @@ function taken(
   return state.mirror.includes(name) ? arrived(state, named, records) : change(state, named, records)
 }
 
-/** The store has not taken a write. The next run would send an addition that is there nevertheless. */
+/** Handles a failed commit. An increment that may be stored anyway is rejected: the next session would resend it. */
 export function onlyInMemory(state: DeviceState, id: number, isUncertain: boolean): void {
   const write = state.writes.get(id)
   if (write === undefined || write.name !== undefined) return undefined
@@ -97,7 +91,7 @@ function change(state: DeviceState, write: OwnWrite, records: Records): void {
   note.write(records, write)
 }
 
-/** A write was lost with a disk. Whoever waited for a copy that has it would wait for ever. */
+/** Removes a lost write from causal contexts, which would otherwise wait forever for a replica that has it. */
 function forget(state: DeviceState, lost: Name, records: Records): void {
   for (const write of state.writes.values()) {
     if (write.name !== undefined || !write.seen.includes(lost)) continue
@@ -105,14 +99,14 @@ function forget(state: DeviceState, lost: Name, records: Records): void {
   }
 }
 
-/** Later writes that have seen this one name it as the servers do from now on, or what it would have replaced. */
+/** Replaces a write's name in the causal contexts of later writes: by its dot, or by its own context. */
 function rename(
   state: DeviceState,
   { id, cell, from }: OwnWrite,
   [before, names]: readonly [Name, readonly Name[]],
   records: Records,
 ): void {
-  // Other tabs may use the name of a taken write for a while, also after the next one has begun to speak with servers.
+  // Persist the old name, which other tabs may still use, even after a change of leader tab.
   if (from !== undefined) {
     callAnew(state, id, before === localName(id) ? { from, names } : undefined, records)
     callAnew(state, id - MOST_FORMER_NAMES, undefined, records)
@@ -131,11 +125,11 @@ function callAnew({ formerNames }: DeviceState, id: number, now: FormerName | un
   note.renamed(records, name, now)
 }
 
-/** An addition names only lives of the counter that servers know. */
+/** An increment's causal context may contain only counter generations that servers know. */
 export const knownTo = (kind: OwnWrite['kind'], names: readonly Name[]): readonly Name[] =>
   kind === 'add' ? names.filter((name) => writeNameOf(name) !== undefined) : names
 
-/** Another tab may name a write as it was called before servers have taken it. */
+/** Resolves a local name, which another tab may still use, to the write's current names. */
 export const presentNames = (state: DeviceState, name: Name): readonly Name[] =>
   state.formerNames.get(name)?.names.flatMap((one) => presentNames(state, one)) ?? [name]
 
@@ -154,16 +148,13 @@ function refuse(state: DeviceState, id: number, why: string, records: Records): 
   note.refused(records, refused)
 }
 
-/**
- * Every copy has forgotten the batches after `known`, because a disk was lost. What the device still has of them is
- * sent again.
- */
+/** Resends the retained writes of batches after `known`, which all replicas lack after a disk loss. */
 function sendAgain(state: DeviceState, device: string, known: number, records: Records): void {
   const isUnstored = isSubstitute(state, device)
   const isLost = ({ batch = 0 }: OwnWrite): boolean => !isUnstored && batch > known
   bringBack(state, Array.from(state.kept.values()).filter(isLost), records)
   for (const id of Array.from(state.writes.keys())) {
-    // The turn before may have changed what this one has seen.
+    // Read the write again: an earlier iteration may have changed its causal context.
     const { name, batch = 0, ...write } = state.writes.get(id) as OwnWrite
     if (name === undefined || batch <= known || state.unstored.has(id) !== isUnstored) continue
     change(state, { ...write, seen: write.seen.filter((one) => one !== name) }, records)
@@ -173,10 +164,7 @@ function sendAgain(state: DeviceState, device: string, known: number, records: R
   else renew(state, records)
 }
 
-/**
- * Gives the device a new id, under which its batches count from one. `isKnown` says that servers have taken something
- * under the substitute of the old id: see `renewed`.
- */
+/** Assigns a new client id, whose batch numbers start at one. See `renewed` for `isKnown`. */
 function renew(state: DeviceState, records: Records, isKnown = false): void {
   state.identity = { ...state.identity, ...renewed(state, isKnown) }
   keepNothing(state, records)
@@ -184,24 +172,24 @@ function renew(state: DeviceState, records: Records, isKnown = false): void {
     if (write.batch !== undefined && !state.unstored.has(write.id)) change(state, withoutBatch(write), records)
 }
 
-/** The numbers of batches mean nothing under another id. */
+/** Batch numbers are valid only under the client id that sent them. */
 export const withoutBatch = ({ batch: _batch, ...write }: OwnWrite): OwnWrite => write
 
-/** An earlier run has gone on without the store. What may have replaced a text since must not stand beside it. */
+/** Recovers after an earlier session continued without its store: rejects stored puts that it may have overwritten. */
 export function settleDoubt(state: DeviceState, records: Records): void {
   const { before = 0, isWhole = false } = state.doubt ?? {}
   state.doubt = undefined
   renew(state, records, true)
-  // This run has sent nothing under its substitute yet, because it had to ask first.
+  // Safe to change: this session sends nothing under its fallback id before recovery.
   if (state.substitute !== undefined) state.substitute = substituteOf(state.identity)
   note.identity(records, state.identity)
   for (const write of Array.from(state.writes.values())) {
     if (write.kind !== 'put' || write.name !== undefined || write.id >= before) continue
     const { names } = seenBy(state, write, [])
     const held = state.mirror.cells.get(write.cell) ?? []
-    // Nobody knew whether the store had this one, so that run has sent it.
+    // A match means that the earlier session sent this write, after a commit with unknown outcome.
     const same = held.find(({ value, timeMs }) => value === write.value && timeMs === write.timeMs)
-    // A text that nobody else has seen may have been deleted since, which leaves nothing behind.
+    // An empty entry proves nothing: the write may have been deleted since, which leaves no trace.
     const isUntouched =
       isWhole && held.length > 0 && held.length === names.size && held.every(({ name }) => names.has(name))
     if (same !== undefined) {
@@ -211,7 +199,7 @@ export function settleDoubt(state: DeviceState, records: Records): void {
   }
 }
 
-/** Nothing that was written for a space is sent to the next one of its name. */
+/** Rejects all pending writes: they must not reach a recreated space of the same name. */
 export function refuseAll(state: DeviceState, records: Records): void {
   state.batch = undefined
   for (const id of Array.from(state.writes.keys())) refuse(state, id, WHY.otherLife, records)

@@ -1,20 +1,17 @@
-/** Sends one request at a time, and takes a long silence for a lost answer. */
+/** Sends one push at a time, with a timeout. */
 import type { PushAnswer, PushRequest, Surroundings } from './types.ts'
 
-/**
- * How long a request may take. Servers answer within three seconds, but they may be far away or the batch be large, so
- * the next one gets twice the time if there was no answer.
- */
+/** Initial push timeout, doubled on each expiry. Servers respond within 3 s, but the link may be slow. */
 const PATIENCE_MS = 10_000
 const LONGEST_PATIENCE_MS = 120_000
 
 export interface Patience {
   readonly push: (request: PushRequest, done: (answer: PushAnswer) => void) => void
-  /** Takes the answer to the request under way for lost. */
+  /** Aborts the push in flight and reports it as failed. */
   readonly giveUp: () => void
 }
 
-/** `doubt` hears that there was no answer since then. */
+/** `doubt` is called on a timeout, with the time at which the request started. */
 export function createPatience(
   { clock, remote }: Pick<Surroundings, 'clock' | 'remote'>,
   doubt: (sinceMs: number) => void,

@@ -1,4 +1,4 @@
-/** The pause before the next try, which grows for as long as tries are in vain. */
+/** Exponential backoff between retries. */
 import { growingPauseMs } from '../base/index.ts'
 import type { Timer } from '../world/index.ts'
 import type { Surroundings } from './types.ts'
@@ -7,10 +7,9 @@ const PAUSES = { firstMs: 200, longestMs: 30_000 } as const
 
 export interface Pause {
   readonly isOn: () => boolean
-  /** Calls back after the pause. */
   readonly begin: (over: () => void, longestMs?: number) => void
   readonly end: () => void
-  /** Something has worked, or may work now. So the next pause is a short one. */
+  /** Resets the backoff. */
   readonly shorten: () => void
 }
 

@@ -1,4 +1,6 @@
-/** Follows what changes at the servers. The mirror and what it has seen change together, in memory and in the store. */
+/**
+ * The pull stream of server changes. The cache and its version vector change atomically, in memory and in the store.
+ */
 import type { Timer } from '../world/index.ts'
 import { followNews } from './keeping.ts'
 import type { Records } from './records.ts'
@@ -9,30 +11,30 @@ import type { DeviceState } from './state.ts'
 import { commit } from './storage.ts'
 import type { CellKey, HeldValue, PullNews, WriteName } from './types.ts'
 
-/** Servers are never silent for longer than 15 s. */
+/** Idle timeout of the pull stream. Servers send something at least every 15 s. */
 const SILENCE_MS = 40_000
-/** Servers say something as soon as they are asked. If they are far away, the next try gets twice the time. */
+/** Timeout for the first message, which servers send at once. Doubled on each attempt. */
 const FIRST_WORD_MS = 10_000
-/** A try that began less than this ago is not given up because a program asks for another one. */
+/** `connect()` does not restart a connection attempt younger than this. */
 const YOUNG_MS = 3_000
-/** A timer that is so late says that the program stood still, and nothing about the servers. */
+/** A timer this late means that the program was suspended, not that the server is silent. */
 const LATE_MS = 5_000
-/** The longest pause while own writes wait. */
+/** Maximum backoff while writes are pending. */
 const WAITING_PAUSE_MS = 10_000
 
 export interface Pulling {
-  /** Connects at once, because there may be a connection again. `isOther`: the present one is given up for that. */
+  /** Reconnects at once. `isOther`: the network changed, so drop the current stream. */
   now(isOther: boolean): void
-  /** A request has had no answer since then. If the stream was silent as well, the link passes nothing. */
+  /** Reports a push timeout. If the stream was also silent since `sinceMs`, the connection is dead. */
   doubt(sinceMs: number): void
-  /** Ends the stream and begins another one, which first tells everything that is not here yet. */
+  /** Restarts the stream, which begins with everything that the cache lacks. */
   again(): void
-  /** Why the last stream has ended. */
+  /** Why the last stream closed. */
   readonly trouble: string | undefined
   close(): void
 }
 
-/** News that are not whole yet. */
+/** A partially received update. */
 type Part = {
   cells: Map<CellKey, readonly HeldValue[]>
   seen: readonly WriteName[]
@@ -41,7 +43,7 @@ type Part = {
 
 const nothing = (): Part => ({ cells: new Map(), seen: [], isReset: false })
 
-/** `isBack`: there was no connection before these news. */
+/** `isBack`: this is the first message after being offline. */
 export function createPulling(state: DeviceState, heard: (news: PullNews, isBack: boolean) => void): Pulling {
   const { clock, remote } = state.surroundings
   let part = nothing()
@@ -52,7 +54,7 @@ export function createPulling(state: DeviceState, heard: (news: PullNews, isBack
   let trouble: string | undefined
   let openedMs = 0
   let heardMs = 0
-  /** The program has stood still since the servers were heard last. */
+  /** Whether the program was suspended since the last message. */
   let wasLate = false
 
   const open = (): void => {
@@ -132,7 +134,7 @@ export function createPulling(state: DeviceState, heard: (news: PullNews, isBack
     note.identity(records, state.identity)
     commit(state, records)
     state.changed()
-    // The stream continued what was seen in the space before.
+    // Restart: the stream used the version vector of the space's previous generation.
     again()
   }
   const again = (): void => {

@@ -1,6 +1,6 @@
 /**
- * A store in a directory: names with texts, which a program reads whole when it starts. Each commit is one line of a
- * file, so it is there whole or not at all. When most lines are out of date, the file is written anew.
+ * A file-backed store, read whole at startup. Each commit appends one checksummed line, so it is atomic. The file is
+ * compacted when most lines are obsolete.
  */
 import type { Failure, Result } from '../base/index.ts'
 import { ok, text, utf8 } from '../base/index.ts'
@@ -9,7 +9,7 @@ import type { Store } from './types.ts'
 
 const FILE = 'records'
 const LARGEST_FILE = 536_870_912
-/** The file is written anew once it has this many bytes and is four times as large as what counts. */
+/** Compact once the file has this many bytes and is four times the size of the live data. */
 const SMALLEST_REWRITE = 262_144
 const WASTE = 4
 
@@ -19,16 +19,16 @@ type Step = (done: () => void) => void
 
 type RecordFile = Place & {
   readonly path: string
-  /** What the disk certainly has. */
+  /** The records known to be durable. */
   readonly records: Map<string, string>
-  /** Undefined before the first commit, and if nobody knows what the file contains: it is written anew then. */
+  /** Undefined before the first commit, and while the contents are uncertain, which forces a rewrite. */
   file: DiskFile | undefined
   isUncertain: boolean
-  /** The position of the next line. */
+  /** The offset of the next line. */
   endBytes: number
 }
 
-/** Failures: data-in-use, if another program has the directory, and those of the disk. */
+/** Fails with `data-in-use` if another process has locked the directory, or with a disk error. */
 export function openRecordFile(place: Place, done: (opened: Result<Store>) => void): void {
   const { disk, directory } = place
   disk.makeDirectory(directory, (made) => {
@@ -40,7 +40,7 @@ export function openRecordFile(place: Place, done: (opened: Result<Store>) => vo
 function storeIn(place: Place, lock: DirectoryLock): Store {
   const path = `${place.directory}/${FILE}`
   const state: RecordFile = { ...place, path, records: new Map(), file: undefined, isUncertain: false, endBytes: 0 }
-  /** Each step waits for the one before. */
+  /** Operations run one at a time. */
   const steps: Step[] = []
   const run = (): void =>
     steps[0]?.(() => {
@@ -106,7 +106,7 @@ function load(state: RecordFile, done: (isReadable: boolean) => void): void {
     for (let start = 0; start < read.value.length;) {
       const end = read.value.indexOf(10, start) + 1
       const changes = end === 0 ? undefined : changesIn(state, read.value.subarray(start, end - 1))
-      // The program ended while it wrote this line. What comes after it was never confirmed.
+      // A torn write. Nothing after it was acknowledged.
       if (changes === undefined) break
       apply(state.records, changes)
       start = end
@@ -127,11 +127,11 @@ function commit(state: RecordFile, changes: Changes, done: (isStored: boolean | 
   const addLine = (): void => append(state, lineOf(state, changes), ended)
   if (state.isUncertain) return rewrite(state, changes, ended)
   if (!isWasteful) return addLine()
-  // There may be no room for a second file, but for a line.
+  // The disk may lack space for a second file, but still fit one line.
   return rewrite(state, changes, (error) => (error?.code === 'disk-full' ? addLine() : ended(error)))
 }
 
-/** A full disk has stored nothing that counts. After any other failure nobody knows what is there. */
+/** On a full disk the partial line is truncated. After any other error the file's contents are unknown. */
 function fail(state: RecordFile, { code }: Failure, done: (isStored: boolean | undefined) => void): void {
   const { file, endBytes } = state
   if (code !== 'disk-full') {
@@ -187,7 +187,7 @@ function sizeOf(records: ReadonlyMap<string, string>): number {
   return size
 }
 
-/** A checksum in base 16, a blank, and the changes as JSON, in which `null` deletes a record. */
+/** Line format: hex checksum, a space, and the changes as JSON, where `null` deletes a record. */
 function lineOf({ checksum }: Place, changes: Changes): Uint8Array {
   const json = JSON.stringify(Array.from(changes, ([name, value]) => [name, value ?? null]))
   return utf8(`${checksum(utf8(json)).toString(16)} ${json}\n`)

@@ -1,4 +1,4 @@
-/** What a device has in its store, as texts: who it is, its mirror, its own writes, and the batch under way. */
+/** Encodes the client's stored records: identity, cache, local writes and the batch in flight. */
 import type {
   Batch,
   CellKey,
@@ -24,7 +24,7 @@ export type Stored = {
   readonly formerNames: Map<Name, FormerName>
 }
 
-/** Notes changes for the next commit. `undefined` deletes what was there. */
+/** Stages changes for the next commit. `undefined` deletes a record. */
 export const note = {
   identity: (to: Records, identity: Identity): unknown => to.set('identity', JSON.stringify(identity)),
   batch: (to: Records, batch: Batch | undefined): unknown => to.set('batch', batch && JSON.stringify(batch)),
@@ -36,7 +36,7 @@ export const note = {
   kept: (to: Records, write: OwnWrite): unknown => to.set(`kept ${write.id}`, JSON.stringify(write)),
   notKept: (to: Records, id: number): unknown => to.set(`kept ${id}`, undefined),
   refused: (to: Records, refused: RefusedWrite): unknown => to.set(`refused ${refused.id}`, JSON.stringify(refused)),
-  /** The last write of another tab that was taken over, as `TAB:NUMBER`, so that none counts twice. */
+  /** Records a tab's last accepted write (`TAB:NUMBER`), for deduplication. */
   taken: (to: Records, from: string): unknown => to.set(`tab ${from.split(':')[0]}`, from.split(':')[1]),
   renamed: (to: Records, before: Name, now: FormerName | undefined): unknown =>
     to.set(`renamed ${before}`, now && JSON.stringify(now)),

@@ -1,4 +1,4 @@
-/** Under which id a device sends its batches, and how it counts them. */
+/** The client ids and sequence numbers under which batches are sent. */
 import { fromBase64, toBase64 } from '../base/index.ts'
 import type { DeviceState } from './state.ts'
 import type { Identity, Sender, Surroundings } from './types.ts'
@@ -10,8 +10,8 @@ export function newSender({ random }: Pick<Surroundings, 'random'>): Sender {
 }
 
 /**
- * The sender of what is written after the store has failed: a number that is not stored would be used twice. Its id
- * follows from the stored identity, so that the next run can ask servers about it.
+ * The fallback sender, used after the store fails, since an unpersisted batch number could be reused. Its id is derived
+ * from the stored identity, so the next session can query the servers about it.
  */
 export function substituteOf({ device, substitute }: Pick<Identity, 'device' | 'substitute'>): Sender {
   const bytes = fromBase64(device) ?? new Uint8Array(DEVICE_BYTES)
@@ -19,17 +19,16 @@ export function substituteOf({ device, substitute }: Pick<Identity, 'device' | '
 }
 
 /**
- * Returns whether servers have taken something under the id that follows from the identity. If they have refused it as
- * a copy, an earlier run has used it.
+ * Whether servers have accepted a batch under the fallback id. If they rejected the id as a clone, an earlier session
+ * used it.
  */
 export function isSubstituteKnown({ identity, substitute }: Pick<DeviceState, 'identity' | 'substitute'>): boolean {
   return substitute !== undefined && (substitute.number > 0 || substitute.device !== substituteOf(identity).device)
 }
 
 /**
- * Returns what changes in an identity that gets a new id. If the store fails then, it may have the old identity or the
- * new one, and the next run must find the substitute from both. So the substitute changes only if servers know the last
- * one.
+ * The identity fields for a new client id. A failed commit may leave the old or the new identity, and both must lead to
+ * the same fallback id. So that id changes only once servers know it (`isKnown`).
  */
 export function renewed(
   { identity, surroundings }: Pick<DeviceState, 'identity' | 'surroundings'>,
@@ -39,7 +38,6 @@ export function renewed(
   return { device, number, safe, substitute: isKnown ? undefined : substituteOf(identity).device }
 }
 
-/** Returns the sender of the next batch. */
 export const senderOf = ({ substitute, identity }: DeviceState): Sender => substitute ?? identity
 
 export const isSubstitute = ({ substitute }: DeviceState, device: string): boolean => substitute?.device === device

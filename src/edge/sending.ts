@@ -1,6 +1,6 @@
 /**
- * Sends the device's own writes, one batch after the other. A batch is stored with its server before it is sent, and is
- * sent to that server until it has answered: any other answer could make the writes count twice.
+ * The push loop: sends local writes one batch at a time. A batch is persisted with its target server, and retried there
+ * until that server responds. Trying another could apply the writes twice.
  */
 import type { Target } from './batches.ts'
 import { nextBatch, requestOf } from './batches.ts'
@@ -15,28 +15,28 @@ import { isSubstitute, senderOf } from './senders.ts'
 import { commit, recover } from './storage.ts'
 import type { Batch, PullNews, PushAnswer } from './types.ts'
 
-/** No device has sent so many batches, so every copy answers with the number of the last one that it knows. */
+/** An impossibly high batch number, which makes a replica respond with the last one that it knows. */
 const NEVER_REACHED = 2 ** 40
-/** A device asks this often about an earlier run while some copies are away, which takes about three seconds. */
+/** Retries of the query about an earlier session while replicas are unreachable: about 3 s in total. */
 const MOST_UNHEARD = 4
-/** How often a full store is tried again. */
+/** Retry interval for a full store. */
 const RETRY_MS = 10_000
 
 export interface Sending {
-  /** There may be something to send. */
+  /** Sends the next batch, if any. */
   look(): void
-  /** The servers were heard. New batches go to this one. `isBack`: there was no connection before. */
+  /** Makes this server the target of new batches. `isBack`: the client was offline. */
   heard(from: Target & Pick<PullNews, 'whole'>, isBack: boolean): void
-  /** The network is another one. What is under way may never be answered, and is asked again at once. */
+  /** Aborts and retries the push in flight, after a network change. */
   again(): void
   close(): void
 }
 
-/** What tells the news of servers, and whether there is a connection. */
+/** Callbacks into the pull stream. */
 type Link = {
-  /** Asks the servers for everything that is not here yet. */
+  /** Restarts the pull stream. */
   readonly refresh: () => void
-  /** There was no answer since then. */
+  /** Reports that a push sent at `sinceMs` timed out. */
   readonly doubt: (sinceMs: number) => void
 }
 
@@ -45,16 +45,16 @@ export function createSending(state: DeviceState, { refresh, doubt }: Link): Sen
   let target: Target | undefined
   let isBusy = false
   const pause = createPause(state.surroundings)
-  /** When the store is tried again if it has failed. */
+  /** When to retry a failed store. */
   let retryMs = 0
-  /** How often a server has not known whether there was an earlier run. */
+  /** The number of inconclusive responses about an earlier session. */
   let unheard = 0
   const { push, giveUp } = createPatience(state.surroundings, doubt)
 
-  /** `isQuestion`: if there is nothing to send, the device asks whether the servers still have everything. */
+  /** `isQuestion`: send a durability probe if there are no pending writes. */
   const look = (isQuestion = false): void => {
     if (isBusy || pause.isOn() || state.isClosed) return
-    // The next run must still be able to ask about an earlier one, until this one has done it.
+    // Store recovery changes the client id, so it waits until the earlier session has been queried.
     const maySettle = state.hasFailed && state.batch === undefined && state.doubt === undefined
     if (maySettle && clock.monotonicMs() >= retryMs) {
       isBusy = true
@@ -75,7 +75,7 @@ export function createSending(state: DeviceState, { refresh, doubt }: Link): Sen
       isBusy = true
       return commit(state, records, (isStored) => {
         if (isStored === true || isSubstitute(state, batch.device)) return send()
-        // The store has failed just now. What can be sent without it makes another batch.
+        // The store just failed. Rebuild the batch from the in-memory writes.
         isBusy = false
         state.batch = undefined
         return look()
@@ -94,19 +94,18 @@ export function createSending(state: DeviceState, { refresh, doubt }: Link): Sen
       if (answer.type !== 'behind') pause.shorten()
       if (answer.type === 'taken') checks.soon()
       if (follow(state, batch, answer)) refresh()
-      // The copy lacks something that may take a while to come.
+      // The replica is lagging, so back off.
       return answer.type === 'behind' ? wait() : look()
     })
   }
-  /** Nothing waits for the answer. If it is lost, or another copy would have to be asked that is away, the device just asks again. */
+  /** Sends a durability probe. It blocks nothing: if it fails or is inconclusive, it is repeated later. */
   const question = (from: Target): void => {
     const { device, attempt, number } = senderOf(state)
     const asked: Batch = { ...from, device, attempt, number, ids: [] }
     const records: Records = new Map()
     note.identity(records, state.identity)
     isBusy = true
-    // The answer may change who the device is. If its store has failed by then, the next run must know it under the
-    // present id.
+    // Persist the identity first: the response may change it, and the store may fail before that is saved.
     return commit(state, records, (isStored) => {
       isBusy = isStored === true || isSubstitute(state, device)
       if (!isBusy) return look()
@@ -118,7 +117,7 @@ export function createSending(state: DeviceState, { refresh, doubt }: Link): Sen
       })
     })
   }
-  /** Asks how far a device has come. It answers what an earlier run has done after its store had failed. */
+  /** Queries a client id's last batch number, to learn what an earlier session sent after its store failed. */
   const ask = (doubt: Doubt, from: Target): void => {
     const { batch } = state
     const { ids: _ids, ...sent } = batch ?? { ...from, device: '', attempt: 1, ids: [] }
@@ -129,8 +128,7 @@ export function createSending(state: DeviceState, { refresh, doubt }: Link): Sen
       if (state.isClosed || state.doubt !== doubt) return undefined
       if (answer.type === 'failed') return wait()
       const known = answer.type === 'behind' ? answer.known : 0
-      // Another copy may know that run, or more of it. It is waited for, but not for long, because it may be away for
-      // days.
+      // An unreachable replica may know more about that session. Wait only briefly: it may be down for days.
       const isWhole = answer.type !== 'behind' || answer.isWhole
       if (doubt.about === 'run' && !isWhole && unheard++ < MOST_UNHEARD) return wait()
       const told = doubt.about === 'run' ? { ...doubt, door: from.door, isWhole } : doubt
@@ -138,7 +136,7 @@ export function createSending(state: DeviceState, { refresh, doubt }: Link): Sen
       else if (doubt.about === 'run' && batch !== undefined) state.doubt = { ...told, about: 'batch' }
       else {
         state.doubt = { ...told, about: 'news' }
-        // That run was told that the batch was not taken, or has never sent it.
+        // The earlier session never sent the stored batch, or learned that it was not accepted.
         if (batch !== undefined && known < batch.number) state.batch = undefined
         refresh()
       }
@@ -146,7 +144,7 @@ export function createSending(state: DeviceState, { refresh, doubt }: Link): Sen
     })
   }
   const wait = (): void => pause.begin(look)
-  /** There may be another way to the servers, so no pause counts any more. */
+  /** Connectivity may have changed, so cancel the backoff. */
   const lookNow = (): void => {
     pause.end()
     pause.shorten()
@@ -164,7 +162,7 @@ export function createSending(state: DeviceState, { refresh, doubt }: Link): Sen
       const { doubt, batch } = state
       const isAnswer = from.whole && doubt?.about === 'news' && batch === undefined
       if (isAnswer && doubt.door !== door) {
-        // This copy may lack what that run has sent, so it is asked as well.
+        // This replica may lack the earlier session's writes, so query it too.
         unheard = 0
         state.doubt = { ...doubt, about: 'run' }
       } else if (isAnswer) {
@@ -174,7 +172,7 @@ export function createSending(state: DeviceState, { refresh, doubt }: Link): Sen
         commit(state, records)
         state.changed()
       }
-      // A server that has started again may have lost something.
+      // A restarted server may have lost writes.
       if (isOther) checks.soon()
       return isOther || isBack ? lookNow() : look()
     },
@@ -189,7 +187,7 @@ export function createSending(state: DeviceState, { refresh, doubt }: Link): Sen
   }
 }
 
-/** Does what the answer says. Returns whether the servers must be asked for everything that is not here yet. */
+/** Applies and persists a push response. Returns whether the pull stream must restart. */
 function follow(state: DeviceState, batch: Batch, answer: Exclude<PushAnswer, { readonly type: 'failed' }>): boolean {
   const records: Records = new Map()
   take(state, batch, answer, records)
@@ -197,10 +195,9 @@ function follow(state: DeviceState, batch: Batch, answer: Exclude<PushAnswer, { 
   note.batch(records, state.batch)
   commit(state, records)
   state.changed()
-  // A copy that has started again since it was heard takes only what is asked of its new start.
+  // A restarted replica accepts only requests addressed to its new incarnation.
   const isStale = answer.type === 'behind' && answer.isWhole && answer.lacking.length === 0
-  // The servers have what the news lack. They tell so at once only at the beginning of a stream, if it is not under
-  // `keep`.
+  // The servers have writes that the cache lacks. Outside `keep`, only a new stream reports them promptly.
   const isThere = answer.type === 'taken' && batch.ids.length === 0 && isAnyMissing(state)
   return state.doubt !== undefined || isStale || isThere
 }

@@ -1,17 +1,16 @@
-/** What the tabs of one origin share, and how they notice each other. */
+/** What the tabs of one origin share: a store, a lock and a broadcast channel. */
 import type { Store, Surroundings } from './types.ts'
 
 export type Sharing = {
   /**
-   * `begin` begins a term of its own, with a number: what an earlier holder still wants to store is refused, and
-   * `overtaken` tells that one so.
+   * `begin` starts a new term, which fences the previous leader tab: its commits fail and its `overtaken` is called.
    */
   readonly store: Store & { begin(done: (term: number) => void, overtaken: () => void): void }
-  /** Calls back when this tab has the lock, with a function that gives it back. `lost`: another tab has taken it. */
+  /** Requests the lock, or steals it if `isTaken`. `lost` is called if another tab steals it. */
   readonly lock: (isTaken: boolean, held: (release: () => void) => void, lost: () => void) => () => void
   readonly channel: { post(message: unknown): void; listen(heard: (message: unknown) => void): void; close(): void }
   readonly isVisible: () => boolean
-  /** Tells when the browser stops this tab, and when it goes on. Returns a function that ends that. */
+  /** Reports when the browser freezes and resumes this tab. Returns a function that unsubscribes. */
   readonly watchSleep: (asleep: () => void, awake: () => void) => () => void
 }
 

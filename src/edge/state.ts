@@ -1,23 +1,17 @@
-/** What a device remembers between two turns. It changes in memory at once, and then in the store. */
+/** The offline client's state. Changes apply in memory first, and are then persisted. */
 import type { Mirror } from './mirror.ts'
 import type { Records } from './records.ts'
 import type { Batch, FormerName, Identity, Name, OwnWrite, RefusedWrite, Sender, Surroundings } from './types.ts'
 
-/** An earlier run may have gone on after this store had failed, and have replaced texts that wait in it. */
+/** Recovery state: an earlier session may have continued after the store failed, and overwritten stored writes. */
 export type Doubt = {
-  /** The first write that this run has made. */
+  /** The id of this session's first write. */
   readonly before: number
-  /** The id under which that run would have sent what was new. */
+  /** The fallback id that the earlier session would have used. */
   readonly substitute: string
-  /**
-   * What is asked next: whether there was such a run, then whether it has seen the stored batch taken, and then what is
-   * at the servers now.
-   */
+  /** The next query: whether such a session existed, whether the stored batch was accepted, then the current values. */
   readonly about: 'run' | 'batch' | 'news'
-  /**
-   * The copy that has told of that run, and whether it has everything that was sent then. The news of others may
-   * lack it.
-   */
+  /** The replica that reported the earlier session; `isWhole` if it has all of its writes. Other replicas may not. */
   readonly door?: string
   readonly isWhole?: boolean
 }
@@ -25,31 +19,28 @@ export type Doubt = {
 export type DeviceState = {
   readonly surroundings: Surroundings
   readonly mirror: Mirror
-  /** Own writes that the mirror does not have yet, in their order. Those with a name were taken. */
+  /** Local writes not yet in the cache, in order. Those with a `name` were accepted. */
   readonly writes: Map<number, OwnWrite>
-  /**
-   * Own writes that the mirror has, and of which only one copy is known to have them. They are sent again if its disk
-   * is lost.
-   */
+  /** Acknowledged writes known to be on one replica only. They are resent if its disk is lost. */
   readonly kept: Map<number, OwnWrite>
   readonly refused: Map<number, RefusedWrite>
-  /** What own writes of tabs were called before servers took them. */
+  /** Maps the local names of tabs' writes to their names after acceptance. */
   readonly formerNames: Map<Name, FormerName>
   identity: Identity
   batch: Batch | undefined
   isOnline: boolean
-  /** The store has failed, so what is written from now on is only in memory. */
+  /** The store has failed, so new writes exist only in memory. */
   hasFailed: boolean
-  /** The own writes that are only in memory. */
+  /** Ids of the writes that exist only in memory. */
   readonly unstored: Set<number>
-  /** The sender of these writes. It is undefined as long as the store works. */
+  /** The fallback sender of in-memory writes. Undefined while the store works. */
   substitute: Sender | undefined
-  /** What the store lacks since it has failed. Undefined if nobody knows what it has. */
+  /** The changes not persisted since the store failed. Undefined if the store's contents are unknown. */
   lacking: Records | undefined
-  /** Undefined if it is certain that no earlier run has gone on without this store. */
+  /** Undefined once it is certain that no earlier session continued without the store. */
   doubt: Doubt | undefined
   isClosed: boolean
-  /** Tells the program that something has changed. */
+  /** Notifies the application's subscribers. */
   readonly changed: () => void
 }
 

@@ -1,6 +1,6 @@
 /**
- * Puts each change of a device into its store, and goes on in memory if that fails. What is in the store waits for it
- * then. What is new goes out under another id, because a number that is not stored would be used twice.
+ * Persists the client's changes, and falls back to memory if the store fails. Stored writes are then held back, and new
+ * ones are sent under a fallback id, since an unpersisted batch number could be reused.
  */
 import { keepNothing } from './keeping.ts'
 import { onlyInMemory, withoutBatch } from './outcomes.ts'
@@ -9,7 +9,7 @@ import { note } from './records.ts'
 import { isSubstituteKnown, renewed, substituteOf } from './senders.ts'
 import type { DeviceState } from './state.ts'
 
-/** `done` is called once the changes are stored, or will never be, or nobody knows. */
+/** `done` gets true if stored, false if not, and undefined if the outcome is unknown. */
 export function commit(
   state: DeviceState,
   records: Records,
@@ -34,9 +34,7 @@ function lack(state: DeviceState, records: Records, isUncertain: boolean): void 
   state.changed()
 }
 
-/**
- * Tries to store everything that the store lacks, because a full disk may have room again. No batch may be under way.
- */
+/** Retries the unpersisted changes, in case a full disk has space again. Requires that no batch is in flight. */
 export function recover(state: DeviceState, done: () => void): void {
   const { lacking, unstored } = state
   if (lacking === undefined) return done()
@@ -57,8 +55,8 @@ export function recover(state: DeviceState, done: () => void): void {
 }
 
 /**
- * The store has everything. A new id follows, because the next run would take the present substitute for one that it
- * does not know. The store may be slow, so `lacking` has what changes in the meantime.
+ * Switches to a new client id once the store has caught up, or the next session would mistake the fallback id for an
+ * unknown session's. `lacking` collects the changes made during the commit.
  */
 function leaveSubstitute(state: DeviceState, done: () => void): void {
   const isKnown = isSubstituteKnown(state)
@@ -78,21 +76,21 @@ function leaveSubstitute(state: DeviceState, done: () => void): void {
     else {
       state.lacking = undefined
       for (const id of tried) onlyInMemory(state, id, true)
-      // The next run asks about this substitute, or about the last one, which servers know.
+      // The next session will query this fallback id or the previous one, which servers know.
       if (isKnown) state.substitute = substituteOf(next)
     }
     return done()
   })
 }
 
-/** From now on the store gets everything again, and first what has changed while it was slow. */
+/** Resumes normal persistence, starting with the changes made during recovery. */
 function returned(state: DeviceState, next: ReturnType<typeof renewed>): void {
   const records = new Map(state.lacking)
   const tried = Array.from(state.unstored)
   Object.assign(state, { hasFailed: false, substitute: undefined, lacking: new Map() })
   state.identity = { ...state.identity, ...next }
   note.identity(records, state.identity)
-  // The numbers of batches that were taken meanwhile mean nothing under the new id.
+  // Batch numbers assigned meanwhile are invalid under the new client id.
   keepNothing(state, records)
   for (const write of Array.from(state.writes.values())) {
     const now = withoutBatch(write)

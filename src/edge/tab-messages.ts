@@ -1,11 +1,11 @@
 /**
- * What tabs with one store say to each other. Pages of an earlier release may be open at the same time, so nothing here
- * gets another meaning, and what is new may be missing.
+ * Messages between tabs that share a store. Tabs may run different releases, so never change a field's meaning, and
+ * treat new fields as optional.
  */
 import type { WriteAsked } from './device.ts'
 import type { Name, OwnWrite } from './types.ts'
 
-/** A write of which its tab does not know yet whether it is stored. */
+/** A tab's write that is not yet confirmed as stored. */
 export type WaitingWrite = {
   readonly asked: WriteAsked
   readonly number: number
@@ -15,8 +15,8 @@ export type WaitingWrite = {
 
 export type SharedWrite = {
   /**
-   * `later`: the write before this one waits too. A tab that has begun to lead in between has not heard of that one, and
-   * must take them in their order. Pages of 0.3.0 do not know that word, so they get one write after the other.
+   * `later`: the preceding write is also pending, and a new leader tab must accept that one first. 0.3.0 tabs ignore
+   * this type, so they receive one write at a time.
    */
   readonly type: 'write' | 'later'
   readonly tab: string
@@ -26,13 +26,13 @@ export type SharedWrite = {
 
 export type ToldChanges = readonly (readonly [string, string | undefined])[]
 
-/** Counts who has begun to lead. A tab that was stopped may go on with what it wanted to say hours ago. */
+/** The leader tab's term. It exposes stale messages from a tab that was frozen, possibly for hours. */
 type Term = { readonly term?: number }
 
 export type Changed = Term & {
   readonly type: 'changed'
   readonly changes: ToldChanges
-  /** False if the storage of the device has failed, so that it is only in the memory of the leading tab. */
+  /** False if the store has failed, so the changes exist only in the leader tab's memory. */
   readonly isStored: boolean
 }
 
@@ -41,7 +41,7 @@ export type Leads = Term & {
   readonly isOnline: boolean
   readonly hasFailed: boolean
   readonly trouble: string | undefined
-  /** The last write of each tab that is stored. */
+  /** The sequence number of each tab's last stored write. */
   readonly taken: readonly (readonly [tab: string, number: number])[]
 }
 
@@ -54,7 +54,7 @@ export type TabMessage =
   | Changed
   | Leads
 
-/** How a tab calls its own writes until it knows their ids. */
+/** A write's tab-scoped name, used until the leader tab assigns an id. */
 export const sharedName = (tab: string, number: number): Name => `~${tab}:${number}`
 
 export function messageOf(

@@ -1,4 +1,4 @@
-/** What a tab knows of the other tabs that share its store. */
+/** A tab's state in the leader election among tabs that share a store. */
 import { toHex } from '../base/index.ts'
 import type { Timer } from '../world/index.ts'
 import type { Follower, Status } from './follower.ts'
@@ -10,26 +10,26 @@ import type { Changed, WaitingWrite } from './tab-messages.ts'
 export type Tabs = {
   readonly context: TabsOptions
   readonly options: DeviceSettings
-  /** Draws this tab's name among the others. */
+  /** This tab's random id. */
   readonly tab: string
-  /** Writes of this tab of which it does not know yet whether they are stored, whoever leads. */
+  /** This tab's writes that are not yet confirmed as stored. They survive leader changes. */
   readonly waiting: Map<number, WaitingWrite>
-  /** The ids under which the other writes of this tab are stored. */
+  /** Maps this tab's sequence numbers to stored write ids. */
   readonly ids: Map<number, number>
   lastNumber: number
-  /** Set as soon as this tab has the lock. It shows what the other one tells until its own device is open. */
+  /** Set once this tab holds the lock. Reads use `follower` until the leader's client is open. */
   lead: Lead | undefined
   follower: Follower | undefined
-  /** What the leading tab has told of itself, when it was heard last, and the latest term of which this tab knows. */
+  /** The leader tab's last reported status. */
   readonly status: Status
   heardMs: number
   term: number
-  /** What was told while the store was being read, which may not have it yet. */
+  /** Changes received while the store is being read, to be replayed afterwards. */
   missed: Changed[] | undefined
   timer: Timer | undefined
-  /** The browser has stopped this tab, so it does not ask for the lock. */
+  /** The browser froze this tab, so it must not request the lock. */
   isAsleep: boolean
-  /** Called once this tab is closed, which it will be when all its writes are stored. */
+  /** Close callbacks, called once all of this tab's writes are stored. */
   closing: (() => void)[]
   isClosed: boolean
   cancelLock: () => void

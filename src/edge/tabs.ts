@@ -1,13 +1,12 @@
 /**
- * Several tabs with one store. The tab that has the lock speaks with the servers and writes to the store, and tells the
- * others what it has written. If it ends, another one gets the lock. A frozen tab keeps it, so a visible tab that hears
- * nothing takes it away.
+ * Leader election among tabs that share a store. The lock holder talks to the servers, writes the store and broadcasts
+ * its changes. A frozen tab keeps the lock, so a visible tab steals it after a timeout.
  *
- * A browser may stop a tab between any two steps, and let it go on hours later. So nothing that was begun in one role
- * has an effect in the next one, and the writes of a tab belong to no role: they wait until the store has them.
+ * A browser may freeze a tab at any point, for hours. So work started in one role has no effect in the next, and a
+ * tab's writes stay pending across roles until they are stored.
  *
- * Promises: (1) a write of any tab is taken into the store once; (2) a tab that has lost the lock stores nothing more;
- * (3) a tab is closed only when its writes are stored.
+ * Guarantees: (1) each tab's write is stored exactly once; (2) a tab that lost the lock stores nothing more; (3) a tab
+ * closes only after its writes are stored.
  */
 import type { Device, SharedDevice } from './device.ts'
 import { outcomeIn, seenIn } from './device.ts'
@@ -23,7 +22,7 @@ import type { Tabs } from './tabs-state.ts'
 import { newTabs } from './tabs-state.ts'
 import type { Name, OwnWrite } from './types.ts'
 
-/** How often a visible tab makes certain that another one leads, and how long it waits for the answer. */
+/** How often a visible tab checks that the leader tab is alive. */
 const LOOK_MS = 5_000
 const PATIENCE_MS = 2_000
 
@@ -51,7 +50,7 @@ export function openTabs(
 const post = ({ context }: Tabs, message: TabMessage): void => context.sharing.channel.post(message)
 const roleOf = ({ lead, follower }: Tabs): Omit<Follower, 'take' | 'add'> => lead?.device ?? (follower as Follower)
 
-/** Shows what the store has, and gives the leading tab what waits. */
+/** Becomes a follower: shows the stored records and forwards pending writes to the leader tab. */
 function follow(tabs: Tabs, records: ReadonlyMap<string, string>): void {
   const { tab, status, waiting, context } = tabs
   const stored = Number(records.get(`tab ${tab}`) ?? 0)
@@ -70,7 +69,7 @@ function follow(tabs: Tabs, records: ReadonlyMap<string, string>): void {
   })
 }
 
-/** Reads the store, and follows. If this tab leads by then, or reads once more, nothing comes of it. */
+/** Reloads the store as a follower. The result is dropped if the tab leads or reloads again meanwhile. */
 function read(tabs: Tabs, done: (isReadable: boolean) => void = () => tabs.options.changed()): void {
   const missed: Changed[] = []
   tabs.missed = missed
@@ -85,7 +84,7 @@ function read(tabs: Tabs, done: (isReadable: boolean) => void = () => tabs.optio
   })
 }
 
-/** It is known now whether a write of this tab is stored. */
+/** Completes a pending write of this tab. */
 function answered(tabs: Tabs, number: number, isStored: boolean): void {
   const write = tabs.waiting.get(number)
   tabs.waiting.delete(number)
@@ -94,7 +93,7 @@ function answered(tabs: Tabs, number: number, isStored: boolean): void {
 }
 
 function lead(tabs: Tabs, release: () => void): Lead | undefined {
-  // The lock may come when this tab has been closed or stopped already.
+  // The lock may be granted after this tab was closed or frozen.
   if (tabs.isClosed || tabs.isAsleep || tabs.lead !== undefined) {
     release()
     return undefined
@@ -112,7 +111,7 @@ function lead(tabs: Tabs, release: () => void): Lead | undefined {
       post(tabs, { type: 'changed', term: now.term, changes: Array.from(changes), isStored }),
     overtaken() {
       leave(tabs)
-      // Whoever deletes everything says so first, and that may be on its way.
+      // Wait first: a `forgotten` message from a tab that cleared the store may be in flight.
       context.clock.setTimer(PATIENCE_MS, () => askForLock(tabs))
     },
   })
@@ -120,7 +119,7 @@ function lead(tabs: Tabs, release: () => void): Lead | undefined {
   return now
 }
 
-/** Takes a write of this tab, which leads. */
+/** Accepts one of the leader tab's own writes. */
 function give(tabs: Tabs, to: Lead, one: WaitingWrite): void {
   const { number } = one
   const id = takeWrite(to, messageOf(tabs.tab, one, tabs.waiting), (isStored) => {
@@ -142,17 +141,14 @@ function tellStatus(tabs: Tabs, { term, stored, device }: Lead): void {
   post(tabs, { type: 'leads', term, isOnline, hasFailed, trouble, taken: Array.from(stored) })
 }
 
-/**
- * This tab has the lock, but the browser does not open its storage. So it cannot know what there is to send, and
- * tries again.
- */
+/** The lock holder cannot open the storage: release the lock and retry later. */
 function unreadable(tabs: Tabs, now: Lead): void {
   tabs.lead = undefined
   endLead(now)
   const trouble = 'the browser does not open the storage of this page. Load the page anew if that stays so'
   Object.assign(tabs.status, { isOnline: false, trouble })
   tabs.context.clock.setTimer(LOOK_MS, () => askForLock(tabs))
-  // A page that is about to close can wait no longer.
+  // A closing tab cannot wait for the retry.
   if (tabs.closing.length > 0) for (const number of Array.from(tabs.waiting.keys())) answered(tabs, number, false)
   tabs.options.changed()
 }
@@ -181,13 +177,13 @@ function hear(tabs: Tabs, message: TabMessage): void {
 
 function hearLeader(tabs: Tabs, message: Changed | Leads): void {
   if (tabs.follower === undefined) {
-    // This tab is still reading the store for the first time, and asks who leads after that.
+    // The initial load is still running. The tab sends `who-leads` afterwards.
     if (message.type === 'changed') tabs.missed?.push(message)
     return
   }
   const { term = tabs.term } = message
   if (term < tabs.term) return
-  // The last one may have ended before it has told everything that it had stored.
+  // The previous leader tab may have closed before broadcasting all that it stored.
   if (term > tabs.term) read(tabs)
   tabs.term = term
   tabs.heardMs = tabs.context.clock.monotonicMs()
@@ -202,14 +198,14 @@ function hearStatus(tabs: Tabs, { isOnline, hasFailed, trouble, taken }: Leads):
   Object.assign(status, { isOnline, hasFailed, trouble })
   const last = new Map(taken).get(tab) ?? 0
   const all = Array.from(waiting.values())
-  // This tab has not heard that these are stored, so it lacks more than that.
+  // This tab missed the broadcast of these writes, and possibly others, so reload.
   if (all.some(({ number }) => number <= last)) return read(tabs)
-  // A tab that has just begun to lead has not heard of them.
+  // Resend pending writes, which a new leader tab has not seen.
   for (const one of all) post(tabs, messageOf(tab, one, waiting))
   return tabs.options.changed()
 }
 
-/** Another tab has deleted everything. This one shows nothing any more, and fetches nothing. */
+/** Another tab cleared the store: drop all data and stop syncing. */
 function forgotten(tabs: Tabs): void {
   for (const number of Array.from(tabs.waiting.keys())) answered(tabs, number, false)
   if (!tabs.isClosed) end(tabs, false)
@@ -222,7 +218,7 @@ function forgotten(tabs: Tabs): void {
   tabs.options.changed()
 }
 
-/** `isTaken`: the lock is taken from the tab that has it. */
+/** `isTaken`: steal the lock from its holder. */
 function askForLock(tabs: Tabs, isTaken = false): void {
   if (tabs.isClosed || tabs.isAsleep || tabs.lead !== undefined) return
   tabs.cancelLock()
@@ -234,7 +230,7 @@ function askForLock(tabs: Tabs, isTaken = false): void {
   tabs.cancelLock = tabs.context.sharing.lock(isTaken, (release) => (own = lead(tabs, release)), lost)
 }
 
-/** Leads no more, and follows whoever does. What this tab still wanted to store waits for that one. */
+/** Steps down to follower. Unstored writes are forwarded to the next leader tab. */
 function leave(tabs: Tabs): void {
   const { lead: own, status } = tabs
   if (own === undefined) return undefined
@@ -248,13 +244,13 @@ function leave(tabs: Tabs): void {
   return catchUp(tabs)
 }
 
-/** Others may have told what this tab has not heard. */
+/** Reloads the store and queries the leader tab, in case broadcasts were missed. */
 function catchUp(tabs: Tabs): void {
   read(tabs)
   post(tabs, { type: 'who-leads' })
 }
 
-/** Lets what only this tab has wait for the next leading one, as it is now. */
+/** Turns writes that only this tab has back into pending writes for the next leader tab. */
 function takeBack(tabs: Tabs, device: Device, records: Lead['records']): void {
   const { tab, waiting, ids } = tabs
   const names = new Map<Name, Name>()
@@ -266,13 +262,13 @@ function takeBack(tabs: Tabs, device: Device, records: Lead['records']): void {
     const seen = write.seen.map((name) => names.get(name) ?? name)
     const asked = { ...write, amount: BigInt(amount) }
     waiting.set(number, { asked, number, kept() {}, ...waiting.get(number), seen })
-    // The next leading tab gives it another one.
+    // The next leader tab assigns a new id.
     ids.delete(number)
     records.delete(`write ${id}`)
   }
 }
 
-/** The browser stops this tab, so another one is to lead. What only the memory of this one has must stay there. */
+/** Steps down before the browser freezes this tab, unless its store has failed and data is only in its memory. */
 function rest(tabs: Tabs): void {
   if (tabs.isClosed || tabs.lead?.device?.state.hasFailed === true) return
   tabs.isAsleep = true
@@ -280,7 +276,7 @@ function rest(tabs: Tabs): void {
   leave(tabs)
 }
 
-/** This tab goes on, and may have missed what others have told meanwhile. */
+/** Resumes after a freeze, during which broadcasts may have been missed. */
 function wake(tabs: Tabs): void {
   if (tabs.isClosed) return
   if (tabs.lead?.device === undefined) catchUp(tabs)
@@ -290,8 +286,8 @@ function wake(tabs: Tabs): void {
 }
 
 /**
- * Makes certain now and then that another tab leads, and takes the writes of this one. A page of 0.3.0 says that it
- * leads even if it can store nothing any more.
+ * Periodically checks that the leader tab responds and stores this tab's writes. A 0.3.0 tab claims to lead even when
+ * it can no longer store anything.
  */
 function look(tabs: Tabs): void {
   const { clock, sharing } = tabs.context
@@ -311,7 +307,7 @@ function look(tabs: Tabs): void {
   })
 }
 
-/** Ends everything that this tab does. `isForgotten`: it deletes what is stored. */
+/** Shuts this tab's client down. `isForgotten` also clears the store. */
 function end(tabs: Tabs, isForgotten: boolean): void {
   const { channel, store } = tabs.context.sharing
   const { lead: own, closing } = tabs
@@ -330,7 +326,7 @@ function end(tabs: Tabs, isForgotten: boolean): void {
   else close()
 }
 
-/** The device as programs see it, whichever tab leads. */
+/** The client's interface, delegating to this tab's current role. */
 function faceOf(tabs: Tabs): SharedDevice {
   const { tab, waiting, ids } = tabs
   return {
@@ -363,7 +359,7 @@ function faceOf(tabs: Tabs): SharedDevice {
     outcomeOf(number) {
       if (waiting.has(number)) return undefined
       const { state } = roleOf(tabs)
-      // A leading tab may have stored it, and ended before it has told the id.
+      // A leader tab may have stored the write and closed before broadcasting its id.
       const all = (): OwnWrite[] => [
         ...state.writes.values(),
         ...Array.from(state.refused.values(), ({ write }) => write),
@@ -379,7 +375,7 @@ function faceOf(tabs: Tabs): SharedDevice {
     close(ended, isForgotten = false) {
       tabs.closing.push(ended)
       if (isForgotten) post(tabs, { type: 'forgotten' })
-      // Another tab may have to take them first, or this one if none leads.
+      // Otherwise the close waits until a leader tab has stored the pending writes.
       if (isForgotten || waiting.size === 0 || tabs.isClosed) end(tabs, isForgotten)
     },
   }

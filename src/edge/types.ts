@@ -1,27 +1,24 @@
-/** What a device keeps, what it says to servers, and what it needs from outside. */
+/** The offline client's types: stored state, protocol messages and platform dependencies. */
 import type { World } from '../world/index.ts'
 
-/**
- * Tells writes apart: `RUN/NUMBER` is the name that a server has given to one, and `~ID` one of this device that
- * has none.
- */
+/** Identifies a write: `RUN/NUMBER` is a server-assigned dot, and `~ID` a local write without one yet. */
 export type Name = string
 
-/** Type, name, map and element of a value, in one text. */
+/** A CRDT entry's key: type, name, map and element in one string. */
 export type CellKey = string
 
-/** Values are base 64, as in the messages. */
+/** One value of a CRDT entry, in base64 as on the wire. */
 export type HeldValue = {
   readonly name: Name
   readonly value: string
   readonly timeMs: number
-  /** For a counter, what this life of it has counted. */
+  /** For a counter, the total of this generation. */
   readonly sum: bigint
 }
 
 export type WriteKind = 'put' | 'remove' | 'add'
 
-/** A write of this device that its mirror does not have yet. */
+/** A local write that is not yet in the cache. */
 export type OwnWrite = {
   readonly id: number
   readonly cell: CellKey
@@ -29,21 +26,21 @@ export type OwnWrite = {
   readonly value: string
   readonly amount: string
   readonly timeMs: number
-  /** What was in the cell when it was written. */
+  /** The causal context: the entry's values at the time of the write. */
   readonly seen: readonly Name[]
-  /** What a server has called it, and the number of the batch with which it was sent. */
+  /** The server-assigned dot. `batch` is the number of the batch that carried the write. */
   readonly name?: Name
   readonly batch?: number
-  /** The tab that has made it, and its number there: `TAB:NUMBER`. */
+  /** The originating tab and its sequence number: `TAB:NUMBER`. */
   readonly from?: string
 }
 
-/** What became of the name of a write that tabs may still use, and which tab has made it, as `TAB:NUMBER`. */
+/** The current names of a renamed write, and its origin as `TAB:NUMBER`. */
 export type FormerName = { readonly from: string; readonly names: readonly Name[] }
 
-/** The writes under way. They are stored with the server that was asked, which alone can say what became of them. */
+/** The batch in flight. It is persisted with its target server, which alone knows the outcome. */
 export type Batch = {
-  /** The id under which it is sent. */
+  /** The sending client's id. */
   readonly device: string
   readonly life: string
   readonly server: string
@@ -53,43 +50,43 @@ export type Batch = {
   readonly ids: readonly number[]
 }
 
-/** A write that no server will take. */
+/** A permanently rejected write. */
 export type RefusedWrite = { readonly id: number; readonly write: OwnWrite; readonly why: string }
 
-/** A sender of batches, as servers know it. */
+/** A client id with its sequence numbers, as servers track it. */
 export type Sender = {
-  /** 16 random bytes in base 64. */
+  /** 16 random bytes in base64. */
   readonly device: string
-  /** The last batch that was taken, and the last attempt that was made. */
+  /** The number of the last accepted batch. */
   readonly number: number
   readonly attempt: number
-  /** The last batch that more than one copy is known to have. */
+  /** The last batch known to be on more than one replica. */
   readonly safe: number
 }
 
 export type Identity = Sender & {
   readonly person: string
-  /** The prefixes that the mirror has. */
+  /** The subscribed name prefixes. */
   readonly keep: readonly string[]
-  /** The life of the space. Undefined until a server was reached. */
+  /** The space's generation. Undefined until a server was reached. */
   readonly life?: string
   readonly nextId: number
-  /** The id under which the device sends if its store fails. Without it, that id follows from the device's own one. */
+  /** The fallback id, used if the store fails. By default it is derived from the client id. */
   readonly substitute?: string | undefined
 }
 
-/** Keeps texts under names. What is committed together is there together, or not at all. */
+/** A string key-value store with atomic commits. */
 export interface Store {
-  /** `kept` says whether what is committed outlives the program, for sure or as long as the browser likes. */
+  /** Durability: persistent, evictable by the browser, or in memory only. */
   readonly kept: 'kept' | 'may-be-deleted' | 'memory'
   load(done: (records: ReadonlyMap<string, string> | undefined) => void): void
   /**
-   * `undefined` deletes a record. If `isStored` is false, nothing of the changes is there. If it is undefined, nobody
-   * knows. If another page has taken over the store, `done` is never called.
+   * `undefined` deletes a record. `isStored` is false if nothing was stored, and undefined if the outcome is unknown.
+   * `done` is never called if another tab has taken over the store.
    */
   commit(changes: ReadonlyMap<string, string | undefined>, done: (isStored: boolean | undefined) => void): void
   clear(done: () => void): void
-  /** Calls back once everything is stored, and another program may open the store. */
+  /** Calls back once all commits are complete and the store is released. */
   close(done: () => void): void
 }
 
@@ -104,7 +101,7 @@ export type PullNews = {
   readonly cells: readonly CellNews[]
   readonly seen: readonly WriteName[]
   readonly reset: boolean
-  /** The cells so far belong to `seen`. */
+  /** Marks the end of an update: the entries received so far are consistent with `seen`. */
   readonly whole: boolean
 }
 
@@ -115,34 +112,34 @@ export type PushWrite = Pick<OwnWrite, 'cell' | 'kind' | 'value' | 'amount' | 't
 
 export type PushRequest = Omit<Batch, 'ids'> & { readonly writes: readonly PushWrite[] }
 
-/** What became of one write. With neither, there was nothing to remove, or the counter was deleted. */
+/** One write's result. Neither field is set if there was nothing to remove, or the counter was deleted. */
 export type PushResult = { readonly name?: Name | undefined; readonly refusal?: string | undefined }
 
 export type PushAnswer =
-  /** `isAlone`: no other copy is known to have this batch and the ones before. */
+  /** `isAlone`: no second replica is known to have all batches up to this one. */
   | { readonly type: 'taken'; readonly results: readonly PushResult[]; readonly isAlone?: boolean }
   | { readonly type: 'behind'; readonly known: number; readonly isWhole: boolean; readonly lacking: readonly Name[] }
   | { readonly type: 'copied' | 'other-life' }
-  /** Nothing is known about the batch. It is sent again. */
+  /** The outcome is unknown, so the batch is retried. */
   | { readonly type: 'failed'; readonly why: string }
 
-/** The two calls that a device makes. */
+/** The client's transport: a pull stream and a push call. */
 export interface Remote {
-  /** Returns a function that ends the stream. `ended` is called unless that was done. */
+  /** Returns a function that cancels the stream. `ended` is not called after that. */
   pull(
     ask: { readonly keep: readonly string[]; readonly seen: readonly WriteName[] },
     heard: (news: PullNews) => void,
     ended: (why: string) => void,
   ): () => void
-  /** Returns a function that ends the request. Then `done` may be called or not. */
+  /** Returns a function that cancels the request. `done` may still be called. */
   push(request: PushRequest, done: (answer: PushAnswer) => void): () => void
 }
 
 export type Surroundings = Pick<World, 'clock' | 'random'> & {
   readonly store: Store
   readonly remote: Remote
-  /** Calls back whenever this machine may have got another network. Returns a function that ends it. */
+  /** Calls back when the machine's network may have changed. Returns a function that unsubscribes. */
   readonly watchNetwork?: ((changed: () => void) => () => void) | undefined
-  /** Hears of each change, whether the store has taken it or not. */
+  /** Called after each commit, whether or not it succeeded. */
   readonly told?: (changes: ReadonlyMap<string, string | undefined>, isStored: boolean) => void
 }

@@ -1,11 +1,10 @@
 /**
- * histories: what the clients of a system asked and were answered, and judges who decide whether that was right.
- * Begin with `history.ts`, which records, and `check/check.ts`, which reads histories of other tools as well.
+ * Records histories of client operations, and checks them against consistency models. Start with `history.ts`;
+ * `check/check.ts` also reads the histories of other tools.
  *
- * Promises: (1) a judge looks at nothing but what clients saw, so it judges any system, simulated or real; (2) a
- * verdict names what shows it; (3) a history that cannot be judged in the given time or memory is reported as
- * undecided, never as right.
- * Never: knows the simulator or a server.
+ * Guarantees: (1) checkers use only what clients observed, so they work on any system, simulated or real; (2) a
+ * violation comes with a witness; (3) a check that runs out of time or memory is undecided, never a pass.
+ * Never: depends on the simulator or a server.
  * Source: Herlihy and Wing, "Linearizability" (1990); Adya's thesis (1999); jepsen-io/elle; anishathalye/porcupine.
  */
 export { judgeElections } from './judges/election.ts'

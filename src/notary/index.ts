@@ -1,12 +1,11 @@
 /**
- * notary: follows a space as a client, and signs a hash tree over its changes. It belongs on a machine of somebody else
- * than those who run the cluster.
- * Begin with `follow.ts`, which reads the changes and signs.
+ * The notary, a transparency log: watches a space as a client and signs a Merkle tree of its changes. It should be run
+ * by a party other than the cluster's operators. Start with `follow.ts`.
  *
- * Promises: (1) two notaries that began at the same revision have equal roots at equal sizes; (2) a notary never signs
- * two roots of one size, whatever crashes; (3) if the history that it sees does not continue the one that it signed,
- * the tree ends and says why; (4) it keeps 40 bytes of each change, and neither keys nor values.
- * Never: begins a new tree under an old name; writes to the cluster.
+ * Guarantees: (1) two notaries that started at the same revision have equal roots at equal tree sizes; (2) a notary
+ * never signs two roots for one size, even across crashes; (3) if the observed history diverges from the signed one,
+ * the tree is closed with a reason; (4) it stores 40 bytes per change, and no keys or values.
+ * Never: starts a new tree under an old name; writes to the cluster.
  * Source: RFC 6962, section 3, for what a log may sign.
  */
 export { audit } from './audit.ts'

@@ -1,11 +1,10 @@
 /**
- * proof: `skein/proof`, with which anybody checks what a notary has signed, also in a browser.
- * Begin with `verify.ts`, which is the whole check.
+ * The `skein/proof` entry point: verifies a notary's Merkle proofs, in Node.js or a browser. Start with `verify.ts`.
  *
- * Promises: (1) `verifyProof` resolves only if a notary with one of the given keys has signed a tree that has exactly
- * this change; (2) it asks nobody, and needs nothing but the proof, the change and the key; (3) proofs of today can be
- * checked with every later version; (4) texts from others are refused with `proof-invalid`, whatever is in them.
- * Never: says that a value is the newest one, or that the application wrote everything down.
+ * Guarantees: (1) `verifyProof` resolves only if one of the given keys signed a tree that includes exactly this change;
+ * (2) verification is offline and needs only the proof, the change and the key; (3) every later version can verify
+ * today's proofs; (4) any malformed input is rejected with `proof-invalid`.
+ * Never: proves that a value is the latest, or that the application recorded everything.
  * Source: RFC 6962, section 2.1; signed-note, tlog-checkpoint, tlog-proof and tlog-witness of c2sp.org.
  */
 export type { Checkpoint } from './checkpoint.ts'

@@ -1,17 +1,14 @@
 /**
- * Names the anomalies that a history of transactions shows, as Adya does, and says which isolation level each of them
- * rules out. A cycle of dependencies is named by its edges: G0 (only writes), G1c (writes and reads), G-single (one
- * anti-dependency; a lost update is such a cycle over one key) and G2 (more than one anti-dependency).
+ * Classifies transaction anomalies after Adya, and maps each to the isolation level that it violates. Dependency cycles
+ * are G0 (write edges only), G1c (writes and reads), G-single (one anti-dependency; a lost update if on one key) and G2
+ * (several anti-dependencies).
  *
  * Source: Adya 1999; Bailis et al., Highly Available Transactions (VLDB 2014) for lost updates and cursor stability;
  * Cerone et al. 2015 for read atomicity; Alvaro and Kingsbury, Elle (VLDB 2020) for the rest.
  */
 import { components, type Edge, type EdgeKind, type Graph, type Hop, shortest, withOne } from './cycles.ts'
 
-/**
- * Isolation levels, the weakest first. If neither of two levels implies the other, the one that more systems promise
- * comes first.
- */
+/** Isolation levels, weakest first. Of two incomparable levels, the more common comes first. */
 const LEVELS = [
   'read-uncommitted',
   'read-committed',
@@ -57,7 +54,7 @@ export const RULES_OUT: Readonly<Record<AnomalyName, Level>> = {
   'G-single': 'consistent-view',
   // Histories have only reads and writes of single keys, so this is the G2 without predicates (G2-item).
   G2: 'repeatable-read',
-  // Some serial order explains these transactions, but none that agrees with real time.
+  // Serializable, but in no order that respects real time.
   'cyclic-versions-realtime': 'strict-serializable',
   'G0-realtime': 'strict-serializable',
   'G1c-realtime': 'strict-serializable',
@@ -68,27 +65,25 @@ export const RULES_OUT: Readonly<Record<AnomalyName, Level>> = {
 export type Anomaly = {
   readonly name: AnomalyName
   readonly explanation: string
-  /** The lines on which the transactions involved were invoked. Those of a cycle stand in its order. */
+  /** The invocation lines of the transactions involved, in cycle order. */
   readonly lines: readonly number[]
 }
 
 export type FoundAnomalies = {
   readonly anomalies: readonly Anomaly[]
-  /** Whether any transaction depends on another one. If none does, the history could not have shown an anomaly. */
+  /** False if no transaction depends on another, in which case no anomaly could have shown. */
   readonly hasDependencies: boolean
-  /** The reason why the history may have anomalies that were not searched for. Undefined if all of it was judged. */
+  /** Why the search for anomalies was incomplete, if it was. */
   readonly undecided: string | undefined
 }
 
-/** Returns the weakest level that the anomalies rule out, or undefined if there are none. */
+/** The weakest isolation level that the anomalies violate, if any. */
 export function weakestLevel(anomalies: readonly Anomaly[]): Level | undefined {
   const broken = new Set(anomalies.map(({ name }) => RULES_OUT[name]))
   return LEVELS.find((level) => broken.has(level))
 }
 
-/**
- * The kinds of edges that each search for cycles follows, and what it adds to the names of the anomalies that it finds.
- */
+/** The edge kinds that each cycle search follows, and the suffix for its anomalies' names. */
 type Kinds = {
   readonly writes: ReadonlySet<EdgeKind>
   readonly dependencies: ReadonlySet<EdgeKind>
@@ -118,17 +113,12 @@ function describe(edge: Edge): string {
     : `the former read ${key.name} with ${before?.value ?? 'nothing'} before the latter wrote ${value} to it`
 }
 
-/**
- * Looks for one cycle of each kind in each strongly connected part of the graph. `lineOf` returns the line on which a
- * transaction was invoked.
- */
+/** Finds one cycle of each kind per strongly connected component. `lineOf` gives a transaction's invocation line. */
 export function cyclesOf(graph: Graph, lineOf: (transaction: number) => number): Anomaly[] {
   return cyclesAmong(PLAIN, graph, lineOf)
 }
 
-/**
- * The same for a graph that also has edges for real time. Only a history without other cycles is searched for these.
- */
+/** Like `cyclesOf`, with real-time edges. Used only if the history has no other cycles. */
 export function cyclesInRealTime(graph: Graph, lineOf: (transaction: number) => number): Anomaly[] {
   return cyclesAmong(STRICT, graph, lineOf)
 }
@@ -146,7 +136,7 @@ function cyclesAmong(
     found.push({ name, explanation: hops.join('; '), lines: cycle.map(({ from }) => lineOf(from)) })
   }
   const parts = components(graph, all)
-  // Every cycle lies in one of these parts. Without any, the searches below would find nothing.
+  // Every cycle is within a strongly connected component.
   if (parts.length === 0) return found
   for (const component of components(graph, writes)) tell(`G0${suffix}`, shortest(graph, component, writes))
   for (const component of components(graph, dependencies)) {
@@ -174,10 +164,7 @@ function isLostUpdate(cycle: readonly Hop[]): boolean {
   return one.version.key === other.version.key && kinds.includes('rw') && !kinds.includes('wr')
 }
 
-/**
- * Leaves out repetitions, because the same transactions may show an anomaly in two ways. Anomalies that rule out the
- * most levels come first.
- */
+/** Deduplicates anomalies, and sorts the most severe first. */
 export function distinct(anomalies: readonly Anomaly[]): readonly Anomaly[] {
   const known = new Set<string>()
   const once = anomalies.filter(({ name, lines }) => {

@@ -1,6 +1,6 @@
 /**
- * Checks that each answer in a recorded history fits its request. If a recorder mixes up operations, a verdict means
- * nothing: a wrong system may pass, and a correct one may be accused. Such a history is refused with the line.
+ * Validates that each response matches its invocation. If a recorder mixes up operations the verdict is meaningless, so
+ * such a history is rejected with the line number.
  */
 import { type Edn, nameOf, printEdn } from './edn.ts'
 import type { Event } from './events.ts'
@@ -19,10 +19,10 @@ export const MODELS = [
 ] as const
 export type ModelName = (typeof MODELS)[number]
 
-/** Throws Unreadable if the end of an operation is about something else than its beginning. */
+/** Throws `Unreadable` if a completion does not match its invocation. */
 type Check = (begun: Event, end: Event) => void
 
-/** The operations of each model whose answers repeat or confirm the request, and how that is checked. */
+/** Per model, the operations whose responses echo or confirm the request, with their validators. */
 const CHECKS: { readonly [Name in ModelName]: Readonly<Record<string, Check>> } = {
   register: { write: repeats, delete: tellsWhether },
   'cas-register': { write: repeats, cas: repeatsOrTellsWhether, delete: tellsWhether },
@@ -31,26 +31,20 @@ const CHECKS: { readonly [Name in ModelName]: Readonly<Record<string, Check>> } 
   'rw-register': { txn: repeatsSteps },
   lock: { write: repeats, release: confirms },
   election: { resign: confirms },
-  // The answer of a grant or a watch may be something new: the id of the lease, or the server's revision.
+  // Grants and watches are not validated: they return a new lease id or revision.
   lease: { renew: confirms, revoke: confirms },
   watch: {},
 }
 
-/**
- * Throws Unreadable if the answer does not fit. Only operations that ended as `ok` may be checked: others end with an
- * error, which may be any value.
- */
+/** Throws `Unreadable` on a mismatch. Only for `ok` completions, since an error may be any value. */
 export function checkAnswer(model: ModelName, begun: Event, end: Event): void {
   const checks = CHECKS[model]
-  // Recorders give transactions different names, and the models of transactions have no other operation.
+  // Recorders name transactions differently, and transactional models have no other operation.
   const f = 'txn' in checks ? 'txn' : end.f
   if (Object.hasOwn(checks, f)) checks[f]?.(begun, end)
 }
 
-/**
- * Checks that the answer repeats the request. Many recorders write the value only at one end of an operation, which is
- * no mistake.
- */
+/** The response must echo the request, though many recorders give the value on only one of the two events. */
 function repeats(begun: Event, end: Event): void {
   if (begun.value.kind === 'nil' || end.value.kind === 'nil') return
   const [asked, said] = [printEdn(begun.value), printEdn(end.value)]
@@ -72,10 +66,7 @@ function tellsWhether(begun: Event, end: Event): void {
   throw new Unreadable(end.line, `a :${end.f} answers true, false or nothing, not ${printEdn(end.value)}`)
 }
 
-/**
- * Checks that the answer does not contradict `ok`: false or 0 would say that the operation had no effect. Any other
- * answer is accepted, such as the time that a lease has left.
- */
+/** An `ok` response must not be false or 0, which mean no effect. Other values, such as a TTL, are accepted. */
 function confirms(begun: Event, end: Event): void {
   const said = printEdn(end.value)
   if ((said !== 'false' && said !== '0') || said === printEdn(begun.value)) return
@@ -83,12 +74,12 @@ function confirms(begun: Event, end: Event): void {
   throw new Unreadable(line, `process ${process} ends :${f} as ok with ${said}: what had no effect ends as fail`)
 }
 
-/** An answer must have the steps that the transaction was invoked with. Only the values that it read may differ. */
+/** A completion must repeat the transaction's steps. Only read values may differ. */
 function repeatsSteps(begun: Event, end: Event): void {
   if (!('items' in begun.value) || !('items' in end.value)) return
   const { items: asked } = begun.value
   const { items: said } = end.value
-  // Some recorders write the operations only at the end, and an empty list at the beginning.
+  // Some recorders log an empty list at invocation, and the steps only at completion.
   if (asked.length === 0) return
   const refuse = (what: string): never => {
     throw new Unreadable(end.line, `process ${end.process} ends ${what}`)
@@ -108,7 +99,7 @@ function isSameStep(asked: Edn, said: Edn): boolean {
   return f === saidF && key === saidKey && (f === 'r' || value === saidValue)
 }
 
-/** Returns the name of a step's operation, and its key and value as texts. */
+/** A step's operation name, key and value, as strings. */
 function partsOf(step: Edn): readonly (string | undefined)[] {
   const [f, ...rest] = 'items' in step ? step.items : []
   return [nameOf(f), ...rest.map(printEdn)]

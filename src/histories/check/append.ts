@@ -1,10 +1,8 @@
 /**
- * Finds anomalies in a history of transactions that append to lists and read them. Lists make writes traceable: a read
- * shows the order of all versions up to the last one that it saw.
+ * Elle's list-append checker. Each read of a list reveals the version order up to that point.
  *
- * Promises: (1) every anomaly that is reported is proved by what was read, but a history with anomalies that no read
- * shows passes; (2) each anomaly comes with the transactions that show it, and a cycle with as few of them as were
- * found.
+ * Guarantees: (1) it is sound but not complete: an anomaly that no read exposes passes; (2) each anomaly lists its
+ * transactions, and a cycle is the shortest found.
  * Source: Alvaro and Kingsbury, Elle (VLDB 2020), sections 4 to 6.
  */
 import { type Anomaly, cyclesInRealTime, cyclesOf, distinct, type FoundAnomalies } from './anomalies.ts'
@@ -42,10 +40,7 @@ export function checkAppend(recorded: Iterable<Recorded>, { strict = false }: St
 
 const shown = (list: readonly Version[]): string => `[${list.map(({ value }) => value).join(' ')}]`
 
-/**
- * Checks a transaction against its own steps: it must see its own appends, and two of its reads of a key must not
- * differ by appends of others.
- */
+/** Internal consistency: a transaction sees its own appends, and no foreign appends between two reads of a key. */
 function* inside(transaction: Transaction): Generator<Anomaly, void> {
   const { line, steps } = transaction
   if (steps.length < 2) return
@@ -77,8 +72,8 @@ function isBeginning(short: readonly Version[], long: readonly Version[]): boole
 }
 
 /**
- * Returns for each key the longest list that was read, which is the order of its versions. Every other list that was
- * read must be a beginning of it. Otherwise that is an anomaly, and the key is left out because its order is not known.
+ * Each key's version order: the longest list read. Every other read must be a prefix of it, or the key is reported as
+ * an anomaly and omitted.
  */
 function ordersOf(reads: readonly Transaction[], anomalies: Anomaly[]): ReadonlyMap<Key, readonly Version[]> {
   const disordered = new Set<Key>()
@@ -111,8 +106,8 @@ function firstRepeated(list: readonly Version[]): Version | undefined {
 }
 
 /**
- * Returns the appends that nobody read. They come after all that were read. This cannot accuse a transaction that never
- * took effect: it can be in a cycle only if somebody read something else that it wrote.
+ * Unread appends, which follow all read ones. This is sound for indeterminate transactions: one can be in a cycle only
+ * if another of its writes was read.
  */
 function unreadOf({ versions }: Key, order: readonly Version[]): readonly Version[] {
   if (versions.size === order.length) return []
@@ -120,14 +115,14 @@ function unreadOf({ versions }: Key, order: readonly Version[]): readonly Versio
   return [...versions.values()].filter((version) => !read.has(version))
 }
 
-/** Returns the dependencies between the transactions: an edge leads from one to another that must come after it. */
+/** Builds the dependency graph. An edge points to the transaction that must come later. */
 function graphOf(
   all: readonly Transaction[],
   reads: readonly Transaction[],
   orders: ReadonlyMap<Key, readonly Version[]>,
 ): Edge[][] {
   const graph: Edge[][] = all.map(() => [])
-  /** For each key the appends that nobody read, and the transactions that saw all that were read. */
+  /** Per key, the unread appends and the transactions that read the longest list. */
   const ends = new Map<Key, { readonly unread: readonly Version[]; readonly readers: Transaction[] }>()
   for (const [key, list] of orders) {
     for (let i = 1; i < list.length; i++) {

@@ -1,4 +1,4 @@
-/** Judges a recorded history against a model: yes, no with a witness, or unknown. */
+/** Checks a recorded history against a model. The verdict is yes, no (with a witness) or unknown. */
 import { type ModelName } from './answers.ts'
 import type { Result } from '../../base/index.ts'
 import { type Anomaly, type FoundAnomalies, type Level, RULES_OUT, weakestLevel } from './anomalies.ts'
@@ -24,7 +24,7 @@ export type CheckHistoryOptions = SearchLimits &
   LeaseOptions & {
     readonly format: Format
     readonly model: ModelName
-    /** The value of a register at the beginning, as EDN prints it. The default depends on the format. */
+    /** A register's initial value, in EDN. The default depends on the format. */
     readonly initial?: string
   }
 
@@ -32,9 +32,9 @@ export type HistoryVerdict = {
   readonly verdict: 'yes' | 'no' | 'unknown'
   readonly operations: number
   readonly objects: number
-  /** Sentences for people; empty if the verdict is yes. */
+  /** Human-readable explanation; empty if the verdict is yes. */
   readonly explanation: readonly string[]
-  /** The lines of the file that prove a no; empty if the verdict is another one. */
+  /** The witness's line numbers; empty unless the verdict is no. */
   readonly lines: readonly number[]
   /** The anomalies of transactions; empty for other models. */
   readonly anomalies: readonly Anomaly[]
@@ -42,12 +42,12 @@ export type HistoryVerdict = {
   readonly violates?: Level
 }
 
-/** How many of the operations that no order explains are listed. */
+/** The maximum number of witness operations to print. */
 const SHOWN = 20
 
 /**
- * `text` may come in pieces of any length, which are not kept in memory. Fails with `invalid-request`, naming the line,
- * if it is not a history of this format, or has operations that the model does not know.
+ * `text` may be streamed in chunks of any size. Fails with `invalid-request` and a line number if the history is
+ * malformed or has operations that the model lacks.
  */
 export function checkHistory(text: string | Iterable<string>, options: CheckHistoryOptions): Result<HistoryVerdict> {
   return reading(() => check(typeof text === 'string' ? [text] : text, options))
@@ -87,10 +87,7 @@ function check(chunks: Iterable<string>, options: CheckHistoryOptions): HistoryV
   }
 }
 
-/**
- * Passes the operations on and counts them: `count` is complete once all of them were read. Throws Unreadable if there
- * is none.
- */
+/** Counts operations while yielding them; `count` is final after iteration. Throws `Unreadable` if there are none. */
 function counted(recorded: Iterable<Recorded>, format: Format): Iterable<Recorded> & { readonly count: number } {
   let count = 0
   return {

@@ -1,12 +1,10 @@
-/**
- * Groups the operations of a register by the value that they write or see. zones.ts judges a register by these groups.
- */
+/** Groups a register's operations into clusters by the value written or read, for the zone test in `zones.ts`. */
 import type { Model, RegisterAnswer, RegisterCall } from './model.ts'
 import type { Timed } from './search.ts'
 
 export type ValueOperation = Timed<RegisterCall, RegisterAnswer>
 
-/** Thrown if no order explains the operations of the witness, whatever else happened. */
+/** Thrown if the witness's operations are not linearizable, regardless of the rest of the history. */
 export class Wrong extends Error {
   readonly witness: readonly ValueOperation[]
   constructor(witness: Iterable<ValueOperation | undefined>) {
@@ -19,16 +17,16 @@ export class Wrong extends Error {
 export type Cluster = {
   /** The write of the value; undefined for the initial one. */
   readonly writer: ValueOperation | undefined
-  /** True if the register certainly held the value: somebody saw it, or its write was answered. */
+  /** Whether the register certainly held the value: it was read, or its write was acknowledged. */
   isReal: boolean
-  /** True if the value was written more than once, so that a read does not tell which write it saw. */
+  /** Whether the value was written more than once, which makes its reads ambiguous. */
   isSetAside: boolean
   /** The read that completed first, and the one that was invoked last. */
   firstRead: ValueOperation | undefined
   lastRead: ValueOperation | undefined
   /** The compare-and-set that replaced the value. */
   replacedBy: ValueOperation | undefined
-  /** The value that replaced it; undefined if that one is set aside. */
+  /** The successor value's cluster; undefined if that value is ambiguous. */
   next: Cluster | undefined
   /** True if the value itself replaced another one by a compare-and-set. */
   hasPrevious: boolean
@@ -36,9 +34,9 @@ export type Cluster = {
 
 export type Clusters = {
   readonly byValue: ReadonlyMap<string, Cluster>
-  /** Operations on values that are set aside. */
+  /** Operations on ambiguous values (written more than once). */
   readonly loose: readonly ValueOperation[]
-  /** Compare-and-sets that found another value than they expected. */
+  /** Compare-and-sets whose comparison failed. */
   readonly failed: readonly ValueOperation[]
   /** True if the clusters hold all operations that matter, so that no search is needed. */
   readonly isWhole: boolean
@@ -76,7 +74,7 @@ export function clustersOf(
       continue
     }
     const made = byValue.get(makes(call) ?? '')
-    // An unanswered write may never have happened if nobody saw its value.
+    // An indeterminate write whose value was never read may not have happened.
     if (made === undefined || (answer === undefined && (made.isSetAside || !made.isReal))) continue
     if (made.isSetAside) loose.push(one)
     if (call.type !== 'cas') continue
@@ -101,8 +99,7 @@ function newCluster(writer: ValueOperation | undefined): Cluster {
 }
 
 /**
- * Marks a value that somebody saw as real. If a compare-and-set wrote it, the value that it replaced was real as well,
- * and so on.
+ * Marks an observed value as certainly written, and transitively the values that compare-and-sets replaced to reach it.
  */
 function markReal(byValue: ReadonlyMap<string, Cluster>, seen: string | undefined, by: ValueOperation): void {
   const way = [by]

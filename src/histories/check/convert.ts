@@ -1,7 +1,6 @@
 /**
- * Writes a recorded history in another notation, with the same verdict. The notations disagree about what a read of
- * `nil` says, what a compare-and-set that fails says, and what a register holds at the beginning. An event that would
- * change its meaning is written with other words, or refused with its line if there are none.
+ * Converts a history between formats, preserving the verdict. Formats differ on reads of `nil`, failed compare-and-sets
+ * and the initial value. Such events are translated, or rejected with their line number.
  */
 import type { Result } from '../../base/index.ts'
 import { DIALECTS, isMismatch } from './dialects.ts'
@@ -19,39 +18,31 @@ import { reading, Unreadable } from './unreadable.ts'
 export type ConvertOptions = {
   readonly from: Format
   readonly to: Format
-  /** The model of the history. The notations disagree only about registers. */
+  /** The history's model. Formats differ only for registers. */
   readonly model: ModelName
-  /** The value of a register at the beginning, as EDN prints it. The default depends on `from`. */
+  /** A register's initial value, in EDN. The default depends on `from`. */
   readonly initial?: string
-  /**
-   * Writes only the operations on this key, given by its name or as EDN prints it, and leaves the key out. The result
-   * is a history of one register.
-   */
+  /** Extracts the single-register history of this key, given by name or in EDN. */
   readonly key?: string
   /**
-   * The value to write for an empty register, as EDN prints it; ignored if `to` is `skein`. In EDN a read of `nil` says
-   * that the answer is not known.
+   * The EDN value to write for an empty register, because there a `nil` read means unknown. Ignored if `to` is `skein`.
    */
   readonly absent?: string
-  /**
-   * If the notation cannot express an answer, writes one that says less. A verdict of no may then become yes, but never
-   * the other way.
-   */
+  /** Weakens responses that the target format cannot express. This may turn a no into a yes, never the reverse. */
   readonly isWeaker?: boolean
 }
 
 export type Converted = {
-  /** Lines that were written. */
+  /** The number of lines written. */
   readonly events: number
-  /** Answers that say less than before. */
+  /** The number of weakened responses. */
   readonly weakened: number
 }
 
 /**
- * Calls `read` up to three times: to find operations that say nothing, to see whether the rest can be written, and to
- * write it. So a history that is refused never reaches `write`, which gets single lines without line feeds. What judges
- * do not look at is left out: events of the nemesis, indices, errors, and operations that never took place. Fails with
- * `invalid-request`, naming the line that cannot be read or written.
+ * Calls `read` up to three times (filter, dry run, write), so a rejected history never reaches `write`, which gets
+ * lines without line feeds. Drops nemesis events, indices, errors and operations that never happened. Fails with
+ * `invalid-request` and the line number.
  */
 export function convertHistory(
   read: () => Iterable<string>,
@@ -98,7 +89,7 @@ function convert(
 }
 
 type Translation = {
-  /** Returns the events to write for an event. If it ends an operation, `begun` is the invocation. */
+  /** Translates one event. For a completion, `begun` is its invocation. */
   eventsOf(event: Event, begun: Event | undefined): readonly Event[]
   readonly weakened: number
 }
@@ -106,7 +97,7 @@ type Translation = {
 function translationOf(options: ConvertOptions): Translation {
   const { model } = options
   if (model === 'register' || model === 'cas-register') return translateRegisters(options)
-  // Porcupine's reader skips lines that have a time. Other models keep it, because leases are judged by it.
+  // Porcupine skips lines with a timestamp. Other models keep it, since the lease checker needs it.
   const eventsOf =
     model === 'kv'
       ? (event: Event, begun: Event | undefined) => [{ ...event, value: saidOf(event, begun), timeMs: undefined }]
@@ -114,17 +105,12 @@ function translationOf(options: ConvertOptions): Translation {
   return { eventsOf, weakened: 0 }
 }
 
-/**
- * Returns the value to write: what a read was answered, or what a write asked for, because Knossos expects the answer
- * to repeat that.
- */
+/** A read's result, or a write's argument, which Knossos expects the completion to echo. */
 function saidOf(event: Event, begun: Event | undefined): Edn {
   return event.f === 'read' || event.f === 'get' ? event.value : askedOf(event, begun)
 }
 
-/**
- * Throws Unreadable if only the end of an operation says what it asked for, because other checkers read its beginning.
- */
+/** Throws `Unreadable` if the argument is only in the completion: other checkers read it from the invocation. */
 function askedOf({ type, f, value }: Event, begun: Event | undefined): Edn {
   if (begun === undefined) return value
   if (begun.value.kind !== 'nil' || type !== 'ok' || value.kind === 'nil' || f === 'delete') return begun.value
@@ -161,7 +147,7 @@ function translateRegisters({ from, to, initial, absent, isWeaker = false }: Con
     if (target.failedCas === 'mismatch') return refused
     return weaken(refused, 'a :cas found another value, and one that fails never took place in EDN')
   }
-  /** Only `skein` has a word for deleting. In other notations it is a write of the value for an empty register. */
+  /** Only the `skein` format has delete. Elsewhere it becomes a write of the `absent` value. */
   const remove = (event: Event): Event => {
     if (to === 'skein') return event
     if (none === NIL)
@@ -178,8 +164,7 @@ function translateRegisters({ from, to, initial, absent, isWeaker = false }: Con
     if (event.f === 'cas') return cas(event, begun)
     return event.f === 'delete' ? remove(event) : { ...event, value: renamed(saidOf(event, begun)) }
   }
-  // Knossos's tests begin with 0, but its command with an empty register. So a history from another notation begins
-  // with a write of the initial value.
+  // Knossos's tests start at 0, but its CLI at nil. So a converted history first writes the initial value.
   const isTaken = printEdn(renamed(begins)) === target.initial && (to !== 'edn' || from === 'edn')
   return {
     get weakened() {

@@ -1,21 +1,18 @@
-/** Functions that the judges of recorded locks, elections, leases and watches have in common. */
+/** Helpers shared by the lock, election, lease and watch checkers. */
 import type { Evidence } from '../judges/evidence.ts'
 import { type Edn, printEdn } from './edn.ts'
 import type { Recorded } from './recorded.ts'
 import { Unreadable } from './unreadable.ts'
 
 export type Judged = {
-  /** The number of locks, elections or leases. Each was judged by itself. */
+  /** The number of locks, elections or leases, each checked independently. */
   readonly objects: number
   readonly found: readonly Evidence<Pick<Recorded, 'line' | 'endLine'>>[]
-  /** The reason why the history proves nothing: nothing happened in it that could have been wrong. */
+  /** Set if the history is vacuous: it has nothing that could violate the model. */
   readonly undecided: string | undefined
 }
 
-/**
- * Keeps something for each object, which `make` makes. An object's name is its key as EDN prints it, or empty if it has
- * none.
- */
+/** Lazily created state per object, keyed by the object's key in EDN, or by the empty string. */
 export function byObject<Object>(make: () => Object): {
   of(name: string): Object
   readonly all: ReadonlyMap<string, Object>
@@ -31,10 +28,7 @@ export function byObject<Object>(make: () => Object): {
   }
 }
 
-/**
- * `what` names the value in the error message, such as a fencing token or a term. Throws Unreadable if it is no whole
- * number.
- */
+/** Throws `Unreadable` unless the value is an integer. `what` names it in the message. */
 export function wholeNumber(value: Edn, what: string, line: number): number {
   const number = value.kind === 'number' ? Number(value.text) : Number.NaN
   if (Number.isSafeInteger(number)) return number

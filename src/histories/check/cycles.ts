@@ -1,13 +1,12 @@
 /**
- * Finds cycles in a graph of dependencies between transactions: its strongly connected parts, and short cycles in them
- * whose edges are of given kinds. anomalies.ts says what a cycle means.
+ * Finds strongly connected components and short cycles in a transaction dependency graph. See `anomalies.ts` for their
+ * meaning.
  */
 import type { Transaction, Version } from './transactions.ts'
 
 /**
- * Three kinds are Adya's dependencies: write (`ww`), read (`wr`) and anti-dependency (`rw`). `rt` stands for real time:
- * one transaction had ended before the other one began. `shares` leads to a junction, a node whose edges belong to
- * every transaction that leads to it.
+ * Adya's write (`ww`), read (`wr`) and anti-dependency (`rw`) edges, and real-time order (`rt`). `shares` leads to a
+ * junction: a helper node whose outgoing edges apply to every transaction that points to it.
  */
 export type EdgeKind = 'ww' | 'wr' | 'rw' | 'rt' | 'shares'
 export type Dependency = {
@@ -19,7 +18,7 @@ export type Dependency = {
 }
 type Reason = Dependency | { readonly kind: 'rt' | 'shares' }
 export type Edge = Reason & { readonly to: number }
-/** For each transaction the edges that leave it, followed by those of each junction. */
+/** Adjacency lists: transactions first, then junction nodes. */
 export type Graph = readonly (readonly Edge[])[]
 
 /** Adds an edge between two transactions, unless one of them failed or is not known, or both are the same. */
@@ -33,10 +32,7 @@ export function join(
   graph[from.at]?.push({ ...reason, to: to.at })
 }
 
-/**
- * Adds edges from all transactions that read `before` to all that wrote a version after it. An edge for each pair would
- * be too many if much was written that nobody read, so the edges meet in a junction.
- */
+/** Adds `rw` edges from all readers of `before` to all later writers, through a junction node to avoid n² edges. */
 export function joinReaders(
   graph: Edge[][],
   readers: readonly Transaction[],
@@ -58,18 +54,18 @@ export function joinReaders(
       graph[reader.at]?.push({ kind: 'shares', to: junction })
       continue
     }
-    // A reader that also wrote must not come before itself, so it gets edges of its own. A second such reader gets
-    // none: one of the two has lost its update, which is reported anyway and rules out more than these edges.
+    // A reader that also wrote gets direct edges, to avoid a self-cycle. A second one gets none: that is a lost update,
+    // which is reported anyway and is more severe.
     if (writers.has(reader) && isUpdated) continue
     isUpdated ||= writers.has(reader)
     for (const [writer, edge] of writers) if (writer !== reader) graph[reader.at]?.push(edge)
   }
 }
 
-/** An edge and the node that it leaves. */
+/** An edge with its source node. */
 export type Hop = { readonly from: number; readonly edge: Edge }
 
-/** Removes the junctions from a cycle: an edge that leaves a junction begins at the transaction that led there. */
+/** Removes junction nodes from a cycle, attributing their edges to the preceding transaction. */
 function direct(cycle: readonly Hop[]): readonly Hop[] {
   return cycle.flatMap(({ from, edge }, i) => {
     const led = cycle.at(i - 1)
@@ -77,12 +73,12 @@ function direct(cycle: readonly Hop[]): readonly Hop[] {
   })
 }
 
-/** How many edges one search for a cycle may look at. Then it ends with the shortest cycle so far. */
+/** Edge budget of one cycle search, after which it returns the shortest cycle so far. */
 const MAX_LOOKS = 20_000_000
-/** How many starting points are tried for a shorter cycle: a witness should be short, but needs not be the shortest. */
+/** How many start edges to try for a shorter cycle. A witness need not be minimal. */
 const MAX_TRIES = 64
 
-/** Strongly connected parts with more than one transaction, by Tarjan's algorithm (1972), without recursion. */
+/** Strongly connected components of more than one node, by Tarjan's algorithm (1972), iteratively. */
 export function components(graph: Graph, kinds: ReadonlySet<EdgeKind>): readonly ReadonlySet<number>[] {
   const index = new Int32Array(graph.length).fill(-1)
   const low = new Int32Array(graph.length)
@@ -123,17 +119,17 @@ export function components(graph: Graph, kinds: ReadonlySet<EdgeKind>): readonly
   return found
 }
 
-/** Searches in one part of a graph. */
+/** A search within one strongly connected component. */
 type Search = {
   readonly graph: Graph
   readonly inside: ReadonlySet<number>
   /** The kinds of the edges that a path may have. */
   readonly kinds: ReadonlySet<EdgeKind>
-  /** How many edges the searches may still look at. */
+  /** The remaining edge budget. */
   looks: number
 }
 
-/** Returns the shortest path between two nodes, or undefined if there is none or too many edges were looked at. */
+/** Breadth-first shortest path. Undefined if there is none or the edge budget runs out. */
 function pathBetween(search: Search, from: number, to: number): readonly Hop[] | undefined {
   const { graph, inside, kinds } = search
   const cameBy = new Map<number, Hop>()
@@ -164,9 +160,9 @@ function hopsTo(to: number, from: number, cameBy: ReadonlyMap<number, Hop>): rea
   return hops.reverse()
 }
 
-/** Returns a short cycle in a part that edges of these kinds connect strongly. */
+/** Finds a short cycle in a strongly connected component. */
 export function shortest(graph: Graph, inside: ReadonlySet<number>, kinds: ReadonlySet<EdgeKind>): readonly Hop[] {
-  // Every node of such a part lies on a cycle, so the first search finds one, however long it takes.
+  // Every node of the component is on a cycle, so an unbounded search always finds one.
   return direct(cycleFrom({ graph, inside, kinds, looks: Number.POSITIVE_INFINITY }, kinds) ?? [])
 }
 

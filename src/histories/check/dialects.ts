@@ -1,19 +1,13 @@
-/** Lists the words that have different meanings in the different formats of histories. */
+/** The semantic differences between history formats. */
 import { type Edn, printEdn } from './edn.ts'
 import type { EventType, Format } from './events.ts'
 
 export type Dialect = {
-  /**
-   * The meaning of a read that answers `nil`. `absent` means that the register was empty, and `unknown` that the answer
-   * says nothing.
-   */
+  /** What a read of `nil` means: the register was empty (`absent`), or the result is `unknown`. */
   readonly readOfNil: 'absent' | 'unknown'
-  /**
-   * The meaning of a compare-and-set that ends as `fail`. `mismatch` means that the register had another value, and
-   * `never` that the operation never took place.
-   */
+  /** What a `fail` of a compare-and-set means: the comparison failed (`mismatch`), or it `never` ran. */
   readonly failedCas: 'mismatch' | 'never'
-  /** The value of a register at the beginning, as EDN prints it. */
+  /** A register's initial value, in EDN. */
   readonly initial: string
 }
 
@@ -27,7 +21,7 @@ export const DIALECTS: { readonly [Name in Format]: Dialect } = {
   skein: { readOfNil: 'absent', failedCas: 'never', initial: 'nil' },
 }
 
-/** Whether the answer to a compare-and-set says that the register held another value than expected. */
+/** Whether a compare-and-set's completion means that its comparison failed. */
 export function isMismatch(end: EventType, said: Edn, asked: Edn, { failedCas }: Dialect): boolean {
   if (end === 'ok') return said.kind === 'boolean' && !said.value
   // A failure that does not repeat the request carries an error, such as :timed-out.

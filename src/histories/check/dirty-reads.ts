@@ -1,4 +1,4 @@
-/** Finds reads of values that no transaction committed: aborted (G1a), intermediate (G1b), or written by nobody. */
+/** Finds dirty reads: aborted (G1a), intermediate (G1b) and never-written values. */
 import type { Anomaly } from './anomalies.ts'
 import type { Transaction, Version } from './transactions.ts'
 
@@ -20,7 +20,7 @@ function* uncommitted({ key, value, writer }: Version, reader: Transaction): Gen
       explanation: `${key.name} was read with ${value}, which nobody wrote`,
       lines: [reader.line],
     }
-  // A transaction without a known end took effect if somebody read what it wrote.
+  // An indeterminate transaction counts as committed once its write is read.
   else if (writer.end === 'fail')
     yield {
       name: 'G1a',

@@ -1,4 +1,4 @@
-/** Reads a single word of EDN: a number, a keyword, a symbol, nil, true or false. */
+/** Parses an EDN atom: a number, keyword, symbol, nil or boolean. */
 import { type Edn, NIL } from './edn.ts'
 
 const NUMBER = /^[+-]?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?[NM]?$/
@@ -6,13 +6,13 @@ const NUMBER = /^[+-]?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?[NM]?$/
 const HEXADECIMAL = /^0x[\da-f]+$/i
 const FRACTION = /^[+-]?\d+\/\d+$/
 
-/** Returns the value of the word, or a text that says what is wrong with it. */
+/** Returns the value, or an error message. */
 export function atomOf(token: string): Edn | string {
   if (token === 'nil') return NIL
   if (token === 'true' || token === 'false') return { kind: 'boolean', value: token === 'true' }
   if (token.startsWith(':'))
     return token === ':' ? 'a keyword without a name' : { kind: 'keyword', text: token.slice(1) }
-  // A fraction is kept as it is written, because JavaScript has no number for it.
+  // Ratios stay symbols, because JavaScript cannot represent them.
   if (!/^[+-]?\d/.test(token) || FRACTION.test(token)) return { kind: 'symbol', text: token }
   if (HEXADECIMAL.test(token)) return { kind: 'number', text: String(BigInt(token)) }
   if (!NUMBER.test(token)) return `${token} is no number`

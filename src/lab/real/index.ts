@@ -1,13 +1,13 @@
 /**
- * lab/real: the lab's half for real processes. It runs clusters on loopback, breaks them on purpose, and judges what
- * clients saw with the lab's checks. Begin with `chaos.ts`, which is one run from its beginning to the verdict.
+ * Chaos tests of real processes: runs a cluster on loopback, injects faults, and checks the clients' history. Start
+ * with `chaos.ts`.
  *
- * Promises: (1) the plan of faults depends on the seed and the cluster's shape alone, but what follows from it also
- * depends on the machine; (2) every process is ended by the handle that started it, also if this process dies; (3) an
- * outcome that is not known is recorded as unknown; (4) memory is bounded: a history goes to its file as it is made,
- * and stops at a stated number of operations.
- * Never: touches a process that it did not start; listens elsewhere than on 127.0.0.1.
- * Source: Jepsen (Kingsbury), its nemeses and generators; Shopify's Toxiproxy for faults of streams.
+ * Guarantees: (1) the fault plan depends only on the seed and the cluster's shape, though its effects also depend on
+ * the machine; (2) every child process is killed through its own handle, even if this process dies; (3) an unknown
+ * outcome is recorded as unknown; (4) memory is bounded: the history is streamed to a file, up to a stated number of
+ * operations.
+ * Never: touches a process that it did not start; listens on any address but 127.0.0.1.
+ * Source: Jepsen (Kingsbury), its nemeses and generators; Shopify's Toxiproxy for stream faults.
  */
 export { type ChaosOptions, startChaos } from './chaos.ts'
 export { type ChaosResult, type ChaosVerdict } from './report.ts'

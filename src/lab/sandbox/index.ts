@@ -1,13 +1,12 @@
 /**
- * lab/sandbox: the lab's face for Node.js, `skein/lab`. Runs ordinary TypeScript in the simulated world, and takes the
- * real clock, random numbers, timers and I/O away from it meanwhile. Begin with `simulate.ts`, which is what an
- * application calls.
+ * The `skein/lab` entry point: runs ordinary TypeScript in the deterministic simulator, with the real clock,
+ * randomness, timers and I/O replaced. Start with `simulate.ts`.
  *
- * Promises: (1) code inside gets the clock, random numbers and timers of its own simulated process, whatever name it
- * knows them by; (2) real I/O inside throws where it was asked for, and fails the run even if the error is swallowed;
- * (3) code outside, such as a test runner's, is not affected, and everything is put back at the end; (4) a failure
- * names its seed and the command that repeats it; (5) Skein's own code is refused everything but its doors.
- * Never: reaches what a program took for itself before, such as `const { now } = Date`.
+ * Guarantees: (1) sandboxed code gets the clock, randomness and timers of its simulated process, however it imports
+ * them; (2) real I/O throws at the call site, and fails the run even if the error is swallowed; (3) outside code, such
+ * as the test runner, is unaffected, and all globals are restored; (4) a failure reports its seed and a command to
+ * reproduce it; (5) Skein's own code may use only the World.
+ * Never: intercepts references captured earlier, such as `const { now } = Date`.
  * Source: FoundationDB's simulation (Zhou et al., SIGMOD 2021); the workflow sandbox of Temporal's TypeScript SDK.
  */
 import { observe } from './observed.ts'
