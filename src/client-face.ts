@@ -1,7 +1,4 @@
-/**
- * `skein/client`: the client alone. An application that runs no server of its own loads a tenth of the code with it,
- * and not the native part of the engine.
- */
+/** The `skein/client` entry point: the client only. It loads a tenth of the code and no native storage module. */
 import { connect } from './connect.ts'
 
 export type { FailureCode } from './base/index.ts'
@@ -101,5 +98,5 @@ export type {
 } from './client/index.ts'
 export { codecs, networkOf, serveDevices, sessionStore } from './client/index.ts'
 
-/** So that `Skein.connect` is written the same whichever of the two is imported. */
+/** Lets `Skein.connect` be written the same way with `skein` and `skein/client`. */
 export const Skein: { readonly connect: typeof connect } = { connect }

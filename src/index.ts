@@ -1,9 +1,10 @@
 /**
- * The library's face. `Skein.start` runs a server inside this process; `Skein.connect` speaks to any etcd v3 cluster.
+ * The package's main entry point. `Skein.start` embeds a server in this process; `Skein.connect` returns a client for
+ * any etcd v3 cluster.
  *
- * Promises: (1) promises, and typed errors (`SkeinError`) that name one fix; (2) never ends its host process, takes its
- * signals or writes to its console.
- * Never: contains behaviour of its own: it joins client and host to the Node.js world.
+ * Guarantees: (1) a promise-based API with typed errors (`SkeinError`) that name one fix; (2) never exits the host
+ * process, handles its signals or writes to its console.
+ * Never: has logic of its own. It only wires client and server to the Node.js World.
  */
 import { callback, failure, SkeinError } from './base/index.ts'
 import type { ClientOptions } from './client/index.ts'
@@ -23,14 +24,14 @@ export type { EmbeddedServer, SingleServerOptions, StartOptions } from './embedd
 
 const ALONE = '127.0.0.1:7701'
 
-/** One server that is a cluster by itself needs no more than its data directory. */
+/** Fills in defaults. A single-node cluster needs only `dataDirectory`. */
 function complete(options: StartOptions | SingleServerOptions): StartOptions {
   const { name = 'S1', listen = ALONE, cluster, join }: Partial<StartOptions> = options
   if (cluster === undefined && join === undefined) {
     const self = [{ name, address: options.advertise ?? listen }]
     return { ...options, name, listen, cluster: self }
   }
-  // Whether the data directory has a key is known only once it is locked.
+  // `clusterKey` may be stored in the data directory, which can be read only after it is locked.
   if (options.name !== undefined && options.listen !== undefined) return { ...options, name, listen }
   const missing = (['name', 'listen', 'clusterKey'] as const).filter((option) => options[option] === undefined)
   const message = `a server of a cluster with others needs the option ${missing.join(' and the option ')}`
@@ -38,20 +39,18 @@ function complete(options: StartOptions | SingleServerOptions): StartOptions {
 }
 
 /**
- * Starts a server in this process, in a thread of its own unless `thread` is false: one that begins a cluster
- * (`cluster`), or becomes a member of a running one (`join`). With neither it is a cluster by itself, on
- * 127.0.0.1:7701.
+ * Starts an embedded server, in a worker thread unless `thread` is false. It bootstraps a cluster (`cluster`) or joins
+ * a running one (`join`). With neither, it is a single-node cluster on 127.0.0.1:7701.
  *
  * ```ts
  * await using server = await Skein.start({ dataDirectory: './data' })
  * await server.client.put('greeting', 'hello')
  * ```
  *
- * Resolves once clients may come; an election may still be going on. Rejects with SkeinError: data-in-use,
- * address-in-use, log-damaged and the like. A server that its cluster removes stops by itself and tells `removed`; one
- * that fails tells `failed`, is closed, and never ends the process. What `onEvent` throws becomes a warning of the
- * process, and does nothing to the server. After `removed` and `failed` there is none, so there it is an uncaught
- * exception, by which a program can end.
+ * Resolves once the server accepts clients, possibly before a leader is elected. Rejects with a `SkeinError` such as
+ * `data-in-use`, `address-in-use` or `log-damaged`. A server that is removed from its cluster stops and emits
+ * `removed`; one that fails stops and emits `failed`. Neither exits the process. An exception from `onEvent` becomes a
+ * process warning, except for these two final events, where it is left uncaught so that the program can exit.
  */
 async function start(
   options: StartOptions | SingleServerOptions,
@@ -72,9 +71,7 @@ async function start(
   return { ...running, client, stop, [Symbol.asyncDispose]: stop }
 }
 
-/**
- * Returns the options for a client in the process of this server. This server comes first, because it answers soonest.
- */
+/** Client options for the embedded server's process. The local server is listed first, as it is the fastest. */
 function besides(options: ServerOptions, address: string): ClientOptions {
   const { name, advertise, cluster = [], join = [] } = options
   const own = advertise ?? cluster.find((member) => member.name === name)?.address ?? address

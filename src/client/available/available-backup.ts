@@ -1,10 +1,10 @@
 /**
- * Reads everything that an available space has as records for a file, and writes such records into a space. Of a
- * register the latest value is saved, and of a counter the part that does not end by itself. A value that changed
- * during the backup may be in several records, and the last one counts.
+ * Backup and restore of an available space as a stream of records. A backup has each register's latest value and each
+ * counter's sum without TTL increments. A value that changed during the backup may be in several records; the last one
+ * wins.
  *
- * A record replaces what the copy has that takes it. So a record may only go to a copy that has all earlier records,
- * and any earlier attempt to write the same one. Otherwise both would count.
+ * A record only overwrites what the receiving replica has seen. That replica must therefore have all earlier records
+ * and all earlier attempts at this one, or both writes would survive the merge.
  */
 import type { Failure, Result } from '../../base/index.ts'
 import { EMPTY, failure, SkeinError } from '../../base/index.ts'
@@ -24,18 +24,18 @@ import {
 import type { AvailableWatches } from './available-watch.ts'
 import type { Call } from '../calls/calls.ts'
 
-/** A counter takes two operations, and a request has at most 128. */
+/** Restoring a counter takes two operations, and a request has at most 128. */
 const RECORD_CHANGES = 60
 const RECORD_BYTES = 524_288
-/** A record whose outcome is unknown is written again, until it is certain that it counts once. */
+/** How often a record is written, if outcomes are unknown, until it is verified to be applied exactly once. */
 const ATTEMPTS = 5
 
 export interface AvailableBackup {
-  /** Reads the whole space. Rejects if the copy that was being read is lost. Then the backup has to begin again. */
+  /** Reads the whole space. Rejects if the replica being read is lost; the backup must then be restarted. */
   save(): AsyncIterable<Uint8Array>
   /**
-   * Writes what a record says into a space that nobody else uses. Records must be written in their order. Rejects with
-   * `outcome-unknown` if a part of it may have been written twice. Then delete the space, and begin again.
+   * Restores one record into an otherwise unused space. Load records in order. Rejects with `outcome-unknown` if some
+   * values may have been applied twice: delete the space and start over.
    */
   load(record: Uint8Array): Promise<void>
 }
@@ -46,7 +46,7 @@ export function createAvailableBackup(call: Call, all: AvailableWatches['all']):
       let changes: WireChange[] = []
       let sizeBytes = 0
       for await (const change of all()) {
-        // Nothing was read yet, so nothing is lost.
+        // A reset before the first change is harmless.
         if (change === undefined && changes.length === 0) continue
         if (change === undefined)
           throw new SkeinError(
@@ -81,7 +81,7 @@ const IN_DOUBT: Failure = {
   hint: 'Delete the space and restore the backup again when all servers are up.',
 }
 
-/** Resolves with true once all connected copies have the changes, and with false if the outcome is unknown. */
+/** Resolves with true once all connected replicas have the changes, or false if the outcome is unknown. */
 async function write(call: Call, changes: readonly WireChange[]): Promise<boolean> {
   const message = encodeAvailableWrite({ operations: changes.flatMap(operationsOf), copies: MAX_SPACE_COPIES })
   try {
@@ -94,11 +94,11 @@ async function write(call: Call, changes: readonly WireChange[]): Promise<boolea
 }
 
 /**
- * Asks a copy that has everything that the others have whether the changes were made. If an earlier attempt arrives
- * only after this, it replaces the same values, because all copies have them by then.
+ * Verifies on a fully caught-up replica that the changes were applied once. An earlier attempt that arrives later only
+ * overwrites the same values, because every replica has them by then.
  */
 async function countsOnce(call: Call, changes: readonly WireChange[]): Promise<boolean> {
-  // Values with a limited time may have ended meanwhile.
+  // Skip values with a TTL, which may have expired by now.
   const lasting = changes.filter(({ leftMs }) => leftMs === 0)
   const asked = lasting.map(async ({ type, name, map, element, removed, sum, endingSum }) => {
     const message = encodeAvailableRead({ type, name, map, element, after: EMPTY, bounded: true, staleMs: 0 })

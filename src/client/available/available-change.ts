@@ -1,4 +1,4 @@
-/** The changes that a watch of an available space reports. */
+/** The change events of a watch on an available space. */
 import { text } from '../../base/index.ts'
 import type { AvailableChange as WireChange } from '../../wire/index.ts'
 import { VALUE_TYPE } from '../../wire/index.ts'
@@ -6,34 +6,30 @@ import type { Codec } from '../codec.ts'
 import { decodeValue } from '../codec.ts'
 
 /**
- * A value as it is after a change. `map` is left out if it is in none. `bytes` is there only if the codec cannot decode
- * what is stored. Reading the values or the element throws `codec-failed` then, and the watch goes on.
+ * The state of a value after a change. `map` is absent for top-level values. If the codec fails, `bytes` has the raw
+ * data and reading `values` or `element` throws `codec-failed`; the watch continues.
  */
 export type AvailableChange<T = string> =
   | ({ readonly name: string; readonly map?: string } & (
       | {
           readonly type: 'register'
-          /**
-           * All values that were written without seeing each other, the latest first. Empty if the register was
-           * deleted.
-           */
+          /** All concurrently written values (siblings), latest first. Empty if the register was deleted. */
           readonly values: readonly T[]
           readonly bytes?: readonly Uint8Array[]
         }
-      /** `value` is undefined if the counter was deleted. From 2^53 on it is rounded, and `exact` has the exact sum. */
+      /** `value` is undefined if the counter was deleted. From 2^53 it is rounded, and `exact` has the exact sum. */
       | { readonly type: 'counter'; readonly value: number | undefined; readonly exact?: bigint }
       /** `has` says whether the element is in the set. */
       | { readonly type: 'set'; readonly element: T; readonly has: boolean; readonly bytes?: Uint8Array }
     ))
-  /** Changes may have been missed. Forget everything that was told before: all existing values follow. */
+  /** Changes may have been missed: discard all earlier events. All existing values follow. */
   | { readonly type: 'reset' }
 
-/** Returns whether a number can hold this sum exactly. */
 export function isExact(sum: bigint): boolean {
   return Number.isSafeInteger(Number(sum))
 }
 
-/** Returns what the application reads for a change. `undefined` stands for a reset. */
+/** Decodes a wire change into the public event. `undefined` means a reset. */
 export function changeOf<T>(codec: Codec<T>, change: WireChange | undefined): AvailableChange<T> {
   if (change === undefined) return { type: 'reset' }
   const { type, name, map, element, removed, values, sum } = change
@@ -54,8 +50,8 @@ export function changeOf<T>(codec: Codec<T>, change: WireChange | undefined): Av
 }
 
 /**
- * If the codec fails, the field is not enumerable, so that a program can print the change, copy it and turn it into
- * JSON without an error.
+ * Adds the decoded field. If decoding fails, the field is a throwing, non-enumerable getter, so the change can still be
+ * logged, spread and serialized.
  */
 function withDecoded<Change extends object, Field extends string, Stored, Decoded>(
   change: Change,

@@ -1,10 +1,10 @@
 /**
- * Watches of an available space as async iterators. Each has a stream of its own, which moves to another server if one
- * fails (failover-stream.ts), and goes on there from the last token.
+ * Watches on an available space, as async iterators. Each has its own stream (`failover-stream.ts`), which resumes from
+ * the last token after a failover.
  *
- * Promises: (1) the application is told of every value that has changed, as it is when it is told, and always gets the
- * newest in the end; (2) if that cannot be promised, it is told `reset` first, and then everything that exists; (3) if
- * it reads slowly, about READ_AHEAD changes or bytes are kept for it, and the server holds back the rest.
+ * Guarantees: (1) every changed value is reported in its current state, and the newest state is eventually delivered;
+ * (2) if changes may have been missed, `reset` is reported, followed by all existing values; (3) a slow consumer causes
+ * backpressure beyond about `READ_AHEAD_CHANGES` or `READ_AHEAD_BYTES`.
  */
 import type { Failure } from '../../base/index.ts'
 import { EMPTY, failure, fromBase64, SkeinError, toBase64 } from '../../base/index.ts'
@@ -24,41 +24,38 @@ import type { StreamRooms } from '../calls/stream-rooms.ts'
 
 const READ_AHEAD_CHANGES = 1_000
 const READ_AHEAD_BYTES = 1024 * 1024
-/** A copy allows no more watches for all of its clients together. */
+/** Equals a replica's limit on watches across all its clients. */
 const MAX_WATCHES = 10_000
 const TOO_MANY: Failure = {
   ...failure('too-many-requests', `this client has ${MAX_WATCHES} watches of the space, and can open no more`),
   hint: 'Watch the prefix of many names instead of each name.',
 }
-/** How long a server may take until the stream is open, and until its first answer. */
+/** Timeout for opening the stream, and for its first response. */
 const PATIENCE_MS = 4_000
 
 export type AvailableWatchOptions<T = string> = {
-  /** Only values of this name, of all types. In a space this includes the map of this name. */
+  /** Watches only values with this name, of any type. At the top level this includes the map with this name. */
   readonly name?: Bytes
-  /** Only values whose names begin with this. */
+  /** Watches only values whose names have this prefix. */
   readonly prefix?: Bytes
-  /** Begins with all existing values. Otherwise the watch begins with the next change. */
+  /** Reports all existing values first. By default the watch starts with the next change. */
   readonly existing?: boolean
-  /** Goes on after what an earlier watch has reported. This is the `token` of that watch. */
+  /** Resumes from the `token` of an earlier watch. */
   readonly after?: string
-  /** The codec for registers and elements of sets. The default is `codecs.text`. */
+  /** The codec for registers and set elements. Default: `codecs.text`. */
   readonly codec?: Codec<T>
-  /** With `existing`: ends the watch when all existing values have been reported. */
+  /** With `existing`: closes the watch once all existing values are reported. */
   readonly once?: boolean
-  /** Ends the watch. Its iterator throws `cancelled`. */
+  /** Cancels the watch; the iterator throws `cancelled`. */
   readonly signal?: AbortSignal
 }
 
 type ShownWatch<Shown> = Omit<AvailableWatch, typeof Symbol.asyncIterator> & AsyncIterable<Shown>
 
 export interface AvailableWatch<T = string> extends AsyncIterable<AvailableChange<T>> {
-  /** Resolves once a server has begun the watch. Rejects if that is impossible, with the same error as the iterator. */
+  /** Resolves once the watch is established. Rejects with the same error as the iterator. */
   readonly started: Promise<void>
-  /**
-   * Give this to another watch as `after`, and it goes on after what the iterator has given so far. Undefined if that
-   * is not possible yet.
-   */
+  /** Resume token for the events consumed so far; pass it to a new watch as `after`. Undefined until there is one. */
   readonly token: string | undefined
   close(): void
   [Symbol.asyncDispose](): Promise<void>
@@ -67,21 +64,21 @@ export interface AvailableWatch<T = string> extends AsyncIterable<AvailableChang
 export type AvailableWatchHost = {
   readonly rooms: StreamRooms
   readonly signals: Signals
-  /** What the client has written. It must not be told as news by a copy that gets it a moment later. */
+  /** The client's own writes, so that a lagging replica does not report them as new changes. */
   readonly own: Pick<OwnWrites, 'names'>
 }
 
 type Opener = AvailableWatchHost & {
-  /** Functions that close the watches that are open. */
+  /** The `close` functions of the open watches. */
   readonly open: Set<() => void>
-  /** Returns the reason why no further watch can be opened, if there is one. */
+  /** Returns why no more watches can be opened, or undefined. */
   readonly refusal: () => Failure | undefined
 }
 
-/** A change that the application has not read yet. Without a change this is a reset. */
+/** A buffered change that the application has not consumed. An undefined `change` is a reset. */
 type KeptChange = { readonly change: WireChange | undefined; readonly bytes: number; token: Uint8Array | undefined }
 
-/** Opens a watch. `show` converts a change to what the application reads, and gets undefined for a reset. */
+/** Opens a watch. `show` maps each wire change (undefined for a reset) to the item to yield. */
 function openAvailableWatch<Shown>(
   { rooms, signals, own, open, refusal }: Opener,
   map: Uint8Array,
@@ -91,14 +88,14 @@ function openAvailableWatch<Shown>(
   const wanted = { map, ...wantedOf(options), own: own.names() }
   const kept: KeptChange[] = []
   let keptBytes = 0
-  /** The token with which the next stream begins. */
+  /** The resume token for the next stream. */
   let after = tokenOf(options.after)
   let isExisting = options.existing ?? false
-  /** True once a server has answered. From then on the application may know values, also from other calls. */
+  /** True once a server has responded. From then on the application may hold state that a reset invalidates. */
   let hasBegun = after.length > 0
   let handedOut = after
   let isPaused = false
-  /** The number of servers that had too many watches to begin this one. */
+  /** How many servers rejected this watch because they were at their watch limit. */
   let fullServers = 0
   let isClosed = false
   let failed: SkeinError | undefined
@@ -107,7 +104,7 @@ function openAvailableWatch<Shown>(
   const started = new Promise<void>((resolve, reject) => {
     start = { resolve, reject }
   })
-  // The iterator reports the same error, so a program need not handle this promise.
+  // The iterator throws the same error, so avoid an unhandled rejection.
   started.catch(() => undefined)
 
   const wake = (): void => {
@@ -141,8 +138,8 @@ function openAvailableWatch<Shown>(
     if (reset && hasBegun) keep(undefined, 0)
     hasBegun = true
     for (const change of changes) keep(change, bytesOf(change))
-    // Without a token, the program may know values that other copies do not have yet, and that may be lost together
-    // with this copy. So if this stream ends, the next one has to begin with everything that exists.
+    // Without a token, the application may have seen unreplicated values that could be lost with this replica. The next
+    // stream must then resend all existing values.
     after = token
     if (token.length > 0) {
       const last = kept.at(-1)
@@ -176,8 +173,8 @@ function openAvailableWatch<Shown>(
       stream.succeeded()
       return take(response.value)
     },
-    // A watch that had begun goes on trying. If a server is lost, all of its watches come to the other servers at once,
-    // which may refuse some of them for a moment.
+    // An established watch keeps retrying: after a failover all watches reconnect at once, and the remaining servers
+    // may briefly reject some.
     givesUp: ({ code }) =>
       start !== undefined && code === 'too-many-requests' && ++fullServers >= room.servers.connections.length,
     onLost: (refusal) => (refusal === undefined ? undefined : end(new SkeinError(refusal))),
@@ -255,12 +252,12 @@ function bytesOf({ name, element, values }: WireChange): number {
 
 export interface AvailableWatches {
   readonly open: <T>(map: Uint8Array, options: AvailableWatchOptions<T>) => AvailableWatch<T>
-  /** Returns all existing values as they arrive. If it yields undefined, everything before that is void. */
+  /** Yields all existing values. `undefined` is a reset, which invalidates everything yielded before. */
   readonly all: () => AsyncIterable<WireChange | undefined>
   readonly close: () => void
 }
 
-/** Opens the watches of one space, and closes those that are open when the client closes. */
+/** Tracks the watches of one space, so that they close with the client. */
 export function createAvailableWatches(host: AvailableWatchHost): AvailableWatches {
   const open = new Set<() => void>()
   let isClosed = false

@@ -1,6 +1,6 @@
 /**
- * The values of an available space: registers, counters, sets, and maps of these. Each call is answered by one copy
- * that the client can reach. The other copies get what it wrote as soon as they can be reached.
+ * The client API of an available space: CRDT registers, counters, sets and maps. Any one reachable replica serves a
+ * call, and writes are replicated asynchronously.
  */
 import type { Warn } from '../../base/index.ts'
 import { failure, refusePromise, SkeinError, text } from '../../base/index.ts'
@@ -35,79 +35,67 @@ import { newName, writesRefused } from '../whole-names.ts'
 
 export type AvailableReadOptions = CallOptions & {
   /**
-   * The answer contains everything that was acknowledged up to this many milliseconds ago. If the asked copy may lack
-   * something, others are asked. If none is certain, the call rejects with `stale`, which names the servers that are
-   * away. 0 asks for everything that was acknowledged before the call.
+   * Bounded staleness: the result includes every write acknowledged more than this many milliseconds ago; 0 means all
+   * writes acknowledged before the call. Tries other replicas if needed. If none can guarantee the bound, rejects with
+   * `stale`, which names the unreachable servers.
    */
   readonly atMostStaleMs?: number
 }
 
 export type AvailableDeleteOptions = CallOptions & {
   /**
-   * Waits up to a second until this many copies have the change on their disks. The answer says how many have it, even
-   * if there are fewer. The default is 1, the copy that answers.
+   * Waits up to a second until the write is durable on this many replicas. The result has the actual count, which may
+   * be lower. Default: 1.
    */
   readonly copies?: number
 }
 
-/** `copies` is the number of copies that have the change on their disks, as far as the answering copy knows. */
+/** `copies` is the number of replicas on which the write is known to be durable. */
 export type Written = { readonly copies: number }
 
 export type AvailableWriteOptions = AvailableDeleteOptions & {
-  /** The written value ends by itself after this time, or a little later. Later writes to the same value stay. */
+  /** This write expires after this many seconds, or slightly later. Later writes to the same value are unaffected. */
   readonly ttlSeconds?: number
 }
 
-/** A register, which holds one value. The default codec is `codecs.text`. */
+/** A multi-value register. The default codec is `codecs.text`. */
 export interface Register<T> {
-  /** Replaces all values that the answering copy has. */
+  /** Overwrites all values that the serving replica has seen. */
   put(value: T, options?: AvailableWriteOptions): Promise<Written>
-  /**
-   * Resolves with the value, or undefined if there is none. If several values were written without seeing each other,
-   * it is the latest.
-   */
+  /** Resolves with the value, or undefined if there is none. Among concurrent writes, the latest wins. */
   get(options?: AvailableReadOptions): Promise<T | undefined>
-  /**
-   * Resolves with all values that were written without seeing each other, the latest first. The next `put` replaces
-   * them.
-   */
+  /** Resolves with all concurrently written values (siblings), latest first. The next `put` replaces them. */
   all(options?: AvailableReadOptions): Promise<readonly T[]>
   delete(options?: AvailableDeleteOptions): Promise<Written>
 }
 
-/** A sum to which every copy can add at any time. Each addition counts exactly once. */
+/** A CRDT counter: any replica accepts increments, and each counts exactly once. */
 export interface AvailableCounter {
   /**
-   * Adds a whole number, 1 if it is left out. Rejects with `outcome-unknown` if it may have been added, and with
-   * `invalid-request` if the sum would exceed 2^63. With `ttlSeconds` the addition counts for that time and up to an
-   * eighth longer. So a counter can tell, for instance, what was added in the last minute.
+   * Adds an integer (default 1). Rejects with `outcome-unknown` if it may have been applied, and with `invalid-request`
+   * if the sum would exceed 2^63. With `ttlSeconds` the increment expires after that time (up to an eighth later),
+   * which gives a sliding-window count.
    */
   add(by?: number, options?: AvailableWriteOptions): Promise<Written>
   /**
-   * Resolves with the sum of what the answering copy has, 0 if there is none. Rejects with `invalid-request`, which
-   * names the sum, if a number cannot hold it exactly.
+   * Resolves with the sum at the serving replica, or 0. If it is not a safe integer, rejects with `invalid-request` and
+   * the sum in the message.
    */
   get(options?: AvailableReadOptions): Promise<number>
-  /** Deletes the counter, together with additions that the answering copy has not received yet. */
+  /** Deletes the counter, including increments that the serving replica has not received yet. */
   delete(options?: AvailableDeleteOptions): Promise<Written>
 }
 
-/**
- * A set of elements without an order. If an element is added and deleted at the same time at different copies, it
- * stays.
- */
+/** An add-wins set: an element that is concurrently added and deleted stays. */
 export interface AvailableSet<T> {
   add(element: T, options?: AvailableWriteOptions): Promise<Written>
   delete(element: T, options?: AvailableDeleteOptions): Promise<Written>
   has(element: T, options?: AvailableReadOptions): Promise<boolean>
-  /** Resolves with all elements, in the order of their bytes. */
+  /** Resolves with all elements, in byte order. */
   values(options?: AvailableReadOptions): Promise<readonly T[]>
 }
 
-/**
- * The values of a space or of a map. The type is part of a value's name: `set('ann')` and `counter('ann')` are two
- * values.
- */
+/** The values of a space or map. Each type has its own namespace: `set('ann')` and `counter('ann')` are distinct. */
 export interface AvailableValues {
   register(name: Bytes): Register<string>
   register<T>(name: Bytes, codec: Codec<T>): Register<T>
@@ -115,7 +103,7 @@ export interface AvailableValues {
   set(name: Bytes): AvailableSet<string>
   set<T>(name: Bytes, codec: Codec<T>): AvailableSet<T>
   /**
-   * Reports each change, as the answering copy has it. If a server fails, the watch goes on at another one.
+   * Streams changes as the serving replica sees them, and fails over to another server if needed.
    *
    * ```ts
    * for await (const change of carts.watch({ prefix: 'ann' })) console.log(change)
@@ -125,38 +113,38 @@ export interface AvailableValues {
 }
 
 export type DeviceTokenOptions = CallOptions & {
-  /** The person who uses the device, by the application's own names. These people are no users of the cluster. */
+  /** The application's own id for the device's user. It is not a cluster user. */
   readonly person: string
-  /** What the names begin with that the device may read. */
+  /** Name prefixes that the device may read. */
   readonly read?: readonly Bytes[]
-  /** What the names begin with that the device may change, which includes reading them. */
+  /** Name prefixes that the device may read and write. */
   readonly write?: readonly Bytes[]
-  /** How long the token is good; 600. Nobody can take it back before. */
+  /** The token's lifetime. Default: 600. Tokens cannot be revoked. */
   readonly ttlSeconds?: number
 }
 
-/** How far a copy is behind the others, as far as the copy that answered knows. */
+/** A replica's replication lag, as known to the serving replica. */
 export type CopyDistance = {
   readonly memberId: bigint
   readonly name: string
-  /** The number of changes that other copies have and this one lacks. Undefined if the copy was not heard from. */
+  /** The number of changes that this replica is missing. Undefined if it has not been heard from. */
   readonly lacks: number | undefined
-  /** For how long it has lacked the oldest change that it lacks. */
+  /** How long the replica has been missing its oldest missing change. */
   readonly behindMs: number
-  /** For how long the answering copy has had no connection with this one. 0 if there is a connection. */
+  /** How long this replica has been disconnected from the serving replica; 0 if connected. */
   readonly awayMs: number
 }
 
 export interface AvailableSpace extends AvailableValues {
-  /** Saves and restores the whole space. `skein backup` uses it. */
+  /** Backup and restore of the whole space, used by `skein backup`. */
   readonly backup: AvailableBackup
-  /** Resolves with how far the copies are apart. The answering copy comes first. */
+  /** Resolves with each replica's replication lag, the serving replica first. */
   distance(options?: CallOptions): Promise<readonly CopyDistance[]>
-  /** Returns the map of this name, whose values have names of their own. */
+  /** Returns the named map, a separate namespace of values. */
   map(name: Bytes): AvailableValues
-  /** Signs what a device may read and write: see `skein/edge`. */
+  /** Issues a signed token with an offline client's permissions. See `skein/edge`. */
   deviceToken(options: DeviceTokenOptions): Promise<string>
-  /** Passes the calls of devices on. `serveDevices` uses it. */
+  /** Proxies the calls of offline clients, for `serveDevices`. */
   readonly devices: DeviceCalls
 }
 
@@ -235,7 +223,7 @@ export function createAvailableSpace(
   return { ...valuesIn(ask, NONE), backup, distance, map, deviceToken, devices }
 }
 
-/** `maps` has the name of the map as the program has given it, if there is one. */
+/** `maps` holds the map's name as the caller passed it; it is empty at the top level. */
 function valuesIn(ask: Ask, map: Uint8Array, maps: readonly Bytes[] = []): AvailableValues {
   const place = (type: keyof typeof VALUE_TYPE, name: Bytes): ValueName => ({
     type: VALUE_TYPE[type],

@@ -1,6 +1,6 @@
 /**
- * The calls of devices, which an application passes on for them. Each goes with the token of its device instead of the
- * client's own, to whichever server answers. A device sends a call again that was lost, so nothing is kept here.
+ * Proxies the push and pull calls of offline clients (devices) to any server, with the device's token instead of the
+ * client's credentials. Stateless, because devices retry lost calls.
  */
 import type { Failure } from '../../base/index.ts'
 import { failure } from '../../base/index.ts'
@@ -12,12 +12,12 @@ import { CLOSED } from '../calls/cancellation.ts'
 import { createFailoverStream } from '../calls/failover-stream.ts'
 import type { StreamRooms } from '../calls/stream-rooms.ts'
 
-/** A device waits ten seconds, and then asks again. */
+/** Below the ten seconds after which a device retries. */
 const PATIENCE_MS = 8_000
 
 export type DeviceNews = {
   readonly heard: (message: Uint8Array) => void
-  /** The device has to ask again. `why` is given if the servers have refused. */
+  /** The stream has closed and the device must reconnect. `why` is the error, if any. */
   readonly ended: (why: Failure | undefined) => void
 }
 
@@ -25,9 +25,9 @@ export type DeviceStream = { pause(): void; resume(): void; close(): void }
 
 export interface DeviceCalls {
   readonly warn: World['warn']
-  /** Resolves with the servers' answer to a batch of writes. Rejects with SkeinError. */
+  /** Forwards a batch of writes and resolves with the response. Rejects with `SkeinError`. */
   push(token: string, message: Uint8Array, signal: AbortSignal): Promise<Uint8Array>
-  /** Follows what changes at the servers, until one end is closed. */
+  /** Streams changes from the servers until either side closes. */
   pull(token: string, message: Uint8Array, news: DeviceNews): DeviceStream
 }
 
@@ -37,7 +37,7 @@ export function createDeviceCalls(
 ): DeviceCalls & { close(): void } {
   const open = new Set<(why: Failure) => void>()
   let isClosed = false
-  // A field must not end with a blank, so without a token there is none.
+  // A header value must not end in whitespace, so omit the header if the token is empty.
   const metadataOf = (token: string): Metadata =>
     token === '' ? credentials.open : new Map([...credentials.open, ['authorization', `Bearer ${token}`]])
 
@@ -45,7 +45,7 @@ export function createDeviceCalls(
     warn: world.warn,
     push(token, message, signal) {
       const deadlineMs = deadlineOf({ timeoutMs: PATIENCE_MS })
-      // A batch has a number of its own, by which the servers recognise it. So it may be sent as often as a read.
+      // Servers deduplicate batches by number, so a push can be retried like a read.
       return asker.ask({ path: DEVICE_PATHS.push, message, writes: false, deadlineMs, signal, as: metadataOf(token) })
     },
     pull(token, message, { heard, ended }) {
@@ -80,7 +80,7 @@ export function createDeviceCalls(
           heard(news)
         },
         onLost(refusal) {
-          // Only the device knows what it has heard, so it begins the next stream itself.
+          // Only the device knows its resume position, so no failover once data has been delivered.
           if (refusal !== undefined || hasBegun) end(refusal)
           else if (++failures > servers.connections.length)
             end(failure('unreachable', 'no server of the cluster has answered'))

@@ -1,31 +1,27 @@
 /**
- * Remembers the names of the writes that a client has made in an available space. Each later call contains them, and a
- * copy that lacks one waits for it for a moment. So the client finds what it wrote even if its server fails and another
- * one answers.
+ * Read-your-writes for available spaces. The client sends the dots of its latest writes with each call, and a replica
+ * that lacks one waits briefly for it, so the client sees its writes even after a failover.
  */
 import type { AvailableWriteResponse, Dot } from '../../wire/index.ts'
 
-/**
- * Writes are named by the run of their server and a number. The client remembers the last write in each of this many
- * runs.
- */
+/** A dot is (actor id, sequence number). The latest dot is kept for at most this many actors. */
 const MAX_RUNS = 16
 
 export interface OwnWrites {
-  /** Returns the last write in each run. A copy that has it also has the earlier ones. */
+  /** Returns the latest dot per actor. A replica that has a dot also has that actor's earlier ones. */
   names(): readonly Dot[]
-  /** Notes what an answer says about the client's writes. */
+  /** Updates the dots from a response. */
   heard(answer: Partial<AvailableWriteResponse>): void
 }
 
 export function createOwnWrites(): OwnWrites {
-  /** The number of the last write in each run. The run that took a write last comes last. */
+  /** The latest sequence number by actor id, least recently written first. */
   const numbers = new Map<bigint, number>()
 
   return {
     names: () => Array.from(numbers, ([run, number]) => ({ run, number })),
     heard({ name, lacking = [] }) {
-      // The copy has waited for these writes in vain. If they were named again, each later call would wait as well.
+      // Drop dots that the replica timed out waiting for, or every later call would wait too.
       for (const dot of lacking) if (numbers.get(dot.run) === dot.number) numbers.delete(dot.run)
       if (name === undefined || name.number <= (numbers.get(name.run) ?? 0)) return
       numbers.delete(name.run)

@@ -1,7 +1,6 @@
 /**
- * Serves the devices of an application's people in the application's own server: signs for them what they may read and
- * write, and passes their requests on to the cluster. They are the same requests that a server of the cluster takes at
- * `/skein/SPACE/`.
+ * HTTP middleware that serves offline clients (devices) from the application's own server: it issues their tokens and
+ * proxies their requests, the same ones that a Skein server accepts at `/skein/SPACE/`.
  */
 import type { Failure } from '../../base/index.ts'
 import { failure, messageOf, SkeinError } from '../../base/index.ts'
@@ -9,20 +8,18 @@ import { jsonString, JsonWriter, messageFromJson, parseJson } from '../../messag
 import type { AvailableSpace, DeviceTokenOptions } from './available.ts'
 import type { DeviceStream } from './device-calls.ts'
 
-/** The largest request of a device has a value of 1.5 MiB at most, which is a third longer in JSON. */
+/** Fits the largest value, 1.5 MiB, which grows by a third in JSON. */
 const LARGEST_BODY = 4 * 1_048_576
 
 type HeaderFields = Readonly<Record<string, string | readonly string[] | undefined>>
 type Hear = (event: string, heard: (part: Uint8Array) => void) => unknown
 
-/**
- * What the requests of `node:http`, Express and Fastify have in common. Fastify has the one of `node:http` in `raw`.
- */
+/** The common shape of `node:http`, Express and Fastify requests. Fastify has the `node:http` request in `raw`. */
 export type DeviceRequest = {
   readonly headers: HeaderFields
   readonly method?: string | undefined
   readonly url?: string | undefined
-  /** What the framework has read already. */
+  /** The body, if the framework has already read it. */
   readonly body?: unknown
   readonly raw?: DeviceRequest
   readonly on?: Hear
@@ -39,29 +36,29 @@ export type DeviceResponse = Partial<Outgoing> & { readonly raw?: Outgoing; read
 
 export type ServeDevicesOptions<Request> = {
   /**
-   * Says who asks, and what this person may read and write, or nothing if nobody is logged in. The session or the
-   * cookie of the request is the same as for all other requests of the application.
+   * Authorizes a request, usually by the application's session or cookie: returns the user and their permissions, or a
+   * falsy value if not logged in.
    */
   readonly allow: (request: Request) => DeviceAllowance | Nobody | Promise<DeviceAllowance | Nobody>
 }
 
-/** What programs write for nobody, also by `person && { person, … }`. */
+/** Falsy values that mean "not logged in", so that `person && { person, … }` type-checks. */
 type Nobody = undefined | null | false | ''
 
 export type DeviceAllowance = Pick<DeviceTokenOptions, 'person' | 'read' | 'write' | 'ttlSeconds'>
 
-/** Pages of every origin may ask, because a browser adds no token by itself. */
+/** CORS: any origin is safe, because browsers never attach the bearer token automatically. */
 const FOR_PAGES = {
   'access-control-allow-origin': '*',
   'access-control-allow-methods': 'POST',
   'access-control-allow-headers': 'authorization, content-type',
 } as const
-/** Whoever passes the answer on must neither keep it nor hold it back, also not to compress it. */
+/** Tells proxies not to cache, buffer or compress the response. */
 const AT_ONCE = { 'cache-control': 'no-store, no-transform', 'x-accel-buffering': 'no' } as const
 const JSON_TYPE = { 'content-type': 'application/json', ...AT_ONCE, ...FOR_PAGES } as const
 const TEXT_TYPE = { 'content-type': 'text/plain; charset=utf-8', ...AT_ONCE } as const
 
-/** Answers by failure: the status of HTTP, and that of gRPC, as servers of the cluster give them to devices. */
+/** HTTP and gRPC status by error code, the same that Skein servers send to devices. */
 const STATUS: { readonly [code in Failure['code']]?: readonly [http: number, grpc: number] } = {
   'authentication-failed': [401, 16],
   'permission-denied': [403, 7],
@@ -71,10 +68,7 @@ const STATUS: { readonly [code in Failure['code']]?: readonly [http: number, grp
 }
 const UNAVAILABLE = [503, 14] as const
 
-/**
- * Strangers are told what is wrong with their request, and nothing of the cluster: a client's errors begin with the
- * server's address.
- */
+/** Sanitizes an error for untrusted callers: hides cluster errors and strips the server's address. */
 function told(why: Pick<Failure, 'code' | 'message' | 'details'> | undefined): {
   readonly http: number
   readonly grpc: number
@@ -88,8 +82,8 @@ function told(why: Pick<Failure, 'code' | 'message' | 'details'> | undefined): {
 }
 
 /**
- * Makes a handler for the devices of one available space. It answers the paths that end in `/token`, `/push` and
- * `/pull`.
+ * Creates an HTTP handler for the offline clients of one available space. It serves paths ending in `/token`, `/push`
+ * and `/pull`.
  *
  * ```ts
  * const notes = client.space('notes', { kind: 'available' })
@@ -113,7 +107,7 @@ export function serveDevices<Request extends DeviceRequest>(
     const isPost = incoming.method === 'POST'
     const isKnown = call === 'token' || call === 'push' || call === 'pull'
     if (!isKnown && typeof next === 'function') return void next()
-    // Fastify answers by itself otherwise.
+    // Stops Fastify from sending its own response.
     response.hijack?.()
     if (!isKnown) return answer(outgoing, 404, 'There is nothing at this address.')
     if (call === 'token') return void sign(space, async () => allow(request), outgoing)
@@ -145,7 +139,7 @@ async function sign(
     return answer(outgoing, 200, await space.deviceToken(allowed))
   } catch (error) {
     const [status] = error instanceof SkeinError ? (STATUS[error.code] ?? UNAVAILABLE) : [500]
-    // People who use devices are told nothing of the application's mistakes.
+    // Log the application's error, but do not leak it to the device.
     space.devices.warn?.('SKEIN_DEVICES', `a device gets no token: ${messageOf(error)}`)
     return answer(outgoing, status === 503 ? 503 : 500, 'No token can be signed now.')
   }
@@ -186,7 +180,7 @@ function pull(space: AvailableSpace, token: string, message: Uint8Array, outgoin
   outgoing.on('close', () => stream.close())
 }
 
-/** Reads the body, unless the framework has done that. `done` gets undefined if it is too large. */
+/** Reads the body unless the framework already has. `done` gets undefined if it exceeds `LARGEST_BODY`. */
 function readBody(request: DeviceRequest, incoming: DeviceRequest, done: (json: string | undefined) => void): void {
   const { body } = request
   if (body !== undefined && body !== null)

@@ -1,31 +1,29 @@
-/** A key and its value at some revision, as a view gives them to an application. */
+/** `Entry`: a key-value pair at some revision, decoded with a view's codec. */
 import { latin1, text } from '../../base/index.ts'
 import type { KeyValue } from '../../messages/index.ts'
 import type { Codec } from '../codec.ts'
 import { decodeValue } from '../codec.ts'
 
 /**
- * A key with its value. `JSON.stringify` gives its key, value, revisions, version and lease. The lease is a decimal
- * string then, and a value of bytes is in base64.
+ * A key with its value. In `JSON.stringify` output (key, value, revisions, version, lease), the lease is a decimal
+ * string and a binary value is base64.
  */
 export interface Entry<T> {
   /** The key as a string, without the prefix of the view. */
   readonly key: string
-  /** The whole key, as it is stored. */
+  /** The full stored key, including the view's prefix. */
   readonly keyBytes: Uint8Array
-  /**
-   * Decoded when it is first read. Throws SkeinError `codec-failed` if that fails; `bytes` can be read all the same.
-   */
+  /** Decoded lazily. Throws `codec-failed` if decoding fails; `bytes` is still readable. */
   readonly value: T
-  /** The value as it is stored. */
+  /** The raw stored value. */
   readonly bytes: Uint8Array
   /** The revision at which the key was created. A key that was deleted and put again has a new one. */
   readonly createRevision: number
   /** The revision at which this value was written. */
   readonly modRevision: number
-  /** 1 for the first value since the key was created, and one more for each later value. */
+  /** 1 when the key is created, incremented by each write. */
   readonly version: number
-  /** The key is deleted when this lease ends. 0n if there is none. */
+  /** The id of the key's lease, or 0n. */
   readonly lease: bigint
 }
 
@@ -38,9 +36,8 @@ function shown(entry: Entry<unknown>, valueOf: (entry: Entry<unknown>) => unknow
 }
 
 /**
- * Methods for `JSON.stringify` and for the `console.log` of Node.js. Without them the first would throw because of the
- * BigInt, and the second would show a getter instead of the value. They are not enumerable, so that copies and
- * comparisons of entries ignore them.
+ * Hooks for `JSON.stringify`, which would throw on the bigint, and `console.log`, which would print a getter.
+ * Non-enumerable, so that spreading and deep equality ignore them.
  */
 const SHOWING: PropertyDescriptorMap = {
   toJSON: {
@@ -55,7 +52,7 @@ const SHOWING: PropertyDescriptorMap = {
         try {
           return entry.value
         } catch (error) {
-          // An entry is often printed to find a fault, which may be this one. So it is shown and not thrown.
+          // Print a decoding error instead of throwing it: the entry may be logged to debug exactly that.
           return error
         }
       })

@@ -1,9 +1,6 @@
-/**
- * Collects what is asked for while an earlier request is under way, and asks for all of it together. So hundreds of
- * calls at the same time cost few requests, and a single call is not delayed.
- */
+/** Request batching: calls made while a request is in flight share the next one. A lone call is not delayed. */
 
-/** `run` answers for each of its items, in their order; if it rejects, so does the call of each item. */
+/** `run` returns one result per item, in order. If it rejects, every call in the batch rejects. */
 export function createGatherer<Item, Answer>(
   run: (items: readonly Item[]) => Promise<readonly Answer[]>,
   mostItems: number,
@@ -19,7 +16,7 @@ export function createGatherer<Item, Answer>(
   const runAll = async (): Promise<void> => {
     if (isRunning) return
     isRunning = true
-    // Calls of the same turn go together.
+    // Wait a microtask, so that calls from the same tick share a batch.
     await Promise.resolve()
     while (waiting.length > 0) {
       const calls = waiting.splice(0, mostItems)

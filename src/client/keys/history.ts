@@ -1,4 +1,4 @@
-/** Reads what has changed in the past, as an async iterator: when, and with users switched on, by whom. */
+/** Reads the change history of keys as an async iterator, with timestamps and, if auth is enabled, users. */
 import { failure, SkeinError } from '../../base/index.ts'
 import type { KeyValue } from '../../messages/index.ts'
 import type { HistoryChange, HistoryRequest, HistoryResponse } from '../../wire/index.ts'
@@ -12,28 +12,26 @@ export type HistoryOptions = Keys &
   CallOptions & {
     /** Reads only changes after this time. */
     readonly since?: Date
-    /** Reads only the changes of this many last milliseconds, by the servers' clocks. */
+    /** Reads only changes from the last this many milliseconds, by the servers' clocks. */
     readonly withinMs?: number
   }
 
 export type PastChange = {
   readonly type: 'put' | 'delete'
-  /** A deletion has only the key and, as `modRevision`, the revision that deleted it. */
+  /** For a deletion, only the key and `modRevision` (the deleting revision) are set. */
   readonly kv: KeyValue
   /**
-   * When the change was made, in milliseconds since 1970, by the servers' clocks and at most about a second too late.
-   * Undefined if the cluster did not note times yet.
+   * Unix time of the change by the servers' clocks, up to about a second late. Undefined if the cluster did not record
+   * times yet.
    */
   readonly timeMs: number | undefined
-  /**
-   * The user who made the change. Undefined if the cluster had no users then, or if a server made the change by itself.
-   */
+  /** The user who made the change. Undefined if auth was disabled or a server made the change. */
   readonly user: string | undefined
 }
 
-/** Yields changes from the oldest to the newest. `timeoutMs` is the limit for each page. */
+/** Yields changes, oldest first. `timeoutMs` applies per page. */
 export interface History extends AsyncIterable<PastChange> {
-  /** Whether changes are missing at the beginning because they were compacted. Undefined before the first page. */
+  /** Whether compaction has removed the oldest requested changes. Undefined before the first page. */
   readonly isCut: boolean | undefined
 }
 

@@ -1,4 +1,4 @@
-/** The client's calls about keys: each encodes a request of etcd, sends it, and decodes the answer. */
+/** The client's KV calls: each encodes an etcd request, sends it and decodes the response. */
 import type { ResponseHeader, TxnRequest, TxnResponse } from '../../messages/index.ts'
 import {
   decodeCompactionResponse,
@@ -34,7 +34,7 @@ export function createKeyCalls(call: Call, leases: KeyLeases, clientOf: () => Ke
   const range: KeyCalls['range'] = async (request, options) => {
     const message = encodeRangeRequest({ ...RANGE_DEFAULTS, ...request, ...keysOf(request) })
     const rpc = { path: '/etcdserverpb.KV/Range', message, writes: false, decode: decodeRangeResponse }
-    // Any server answers a serializable read, so the leader need not be asked first.
+    // Any server can serve a serializable read, so do not route it to the leader.
     return call(rpc, request.serializable === true ? { ...options, trustClocks: false } : options)
   }
   const deleteRange: KeyCalls['deleteRange'] = async (request, options) => {
@@ -82,7 +82,7 @@ export function createKeyCalls(call: Call, leases: KeyLeases, clientOf: () => Ke
   }
 }
 
-/** `txn()` begins a transaction to be put together, and `txn(request)` commits one of etcd's. */
+/** `txn()` returns a builder; `txn(request)` commits a raw etcd `TxnRequest`. */
 function transactionsOf(call: Call): KeyCalls['txn'] {
   const commit = (request: TxnRequest, options: CallOptions | undefined): Promise<TxnResponse> => {
     const isOwn = takesJobs(request)
@@ -101,7 +101,7 @@ function transactionsOf(call: Call): KeyCalls['txn'] {
     request === undefined ? createTransaction(commit) : commitGiven(request, options)) as KeyCalls['txn']
 }
 
-/** Programs give keys as strings, although the type says bytes. */
+/** Validates the keys of puts, which callers may pass as strings although the type says bytes. */
 function checkNewKeys({ success = [], failure = [] }: Partial<TxnRequest>): void {
   for (const operation of [...success, ...failure]) {
     if (operation.type === 'put') newName('the key', operation.put.key)
@@ -109,12 +109,12 @@ function checkNewKeys({ success = [], failure = [] }: Partial<TxnRequest>): void
   }
 }
 
-/** Whether the transaction has an operation that only Skein knows. It never stands in a nested one. */
+/** Whether the transaction has Skein's `take` extension, which is never nested. */
 function takesJobs({ success }: TxnRequest): boolean {
   return success.some(({ type }) => type === 'take')
 }
 
 function written<T extends { readonly header?: ResponseHeader }>(response: T): WriteAnswer<T> {
-  // The response was decoded for this call alone. A copy with one more field would take longer than the encoding.
+  // Mutate in place: the response is not shared, and copying it would cost more than the encoding.
   return Object.assign(response, { revision: response.header?.revision ?? 0 })
 }

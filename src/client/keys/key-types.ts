@@ -1,4 +1,4 @@
-/** The calls about keys as applications see them. */
+/** The public types of the client's KV calls. */
 import type {
   CompactionResponse,
   DeleteRangeRequest,
@@ -22,19 +22,18 @@ import type { Operation, Transaction } from './transaction.ts'
 
 export type TouchOptions = CallOptions & {
   /**
-   * The key's entry, if it was read a moment ago. It saves the read, so that most calls ask no server. What has happened
-   * to the key since then may go unnoticed, but a deleted key is never brought back.
+   * A recently read entry for the key. Skips the read, so that most calls need no round trip. Changes since that read
+   * may be missed, but a deleted key is never recreated.
    */
   readonly known?: Pick<Entry<unknown>, 'keyBytes' | 'lease'> | undefined
 }
 
-/** A request about keys. */
+/** A request whose key range is given as `Keys`. */
 type RangeOf<Request> = Omit<Request, 'key' | 'rangeEnd'> & Keys
 
 export interface KeyCalls {
   /**
-   * Reads a range with all options of etcd. The whole answer comes at once and may have 64 MiB. Use `scan` for ranges
-   * that may be larger.
+   * Reads a range with all of etcd's options, in one response of at most 64 MiB. Use `scan` for larger ranges.
    *
    * ```ts
    * const { kvs, count } = await client.range({ prefix: 'user/', limit: 10 })
@@ -42,8 +41,8 @@ export interface KeyCalls {
    */
   range(request: RangeOf<Partial<RangeRequest>>, options?: ReadOptions): Promise<RangeResponse>
   /**
-   * Reads one key. Resolves with undefined if it does not exist. With `serializable` one server answers from its own
-   * copy, which is quicker and may be out of date.
+   * Reads one key, or resolves with undefined. A `serializable` read is served from one server's local replica: faster,
+   * but possibly stale.
    *
    * ```ts
    * const found = await client.get('greeting')
@@ -59,8 +58,8 @@ export interface KeyCalls {
    */
   scan(options: Keys & ScanOptions): Scan<KeyValue>
   /**
-   * Reads what has changed in the past, from the oldest change that is not compacted, or from a time on. Servers know
-   * when keys changed since the upgrade to 0.3.0 was finished. etcd does not, and answers with `unimplemented`.
+   * Reads the change history, from the oldest uncompacted change or from a given time. Timestamps exist once the
+   * cluster is upgraded to 0.3.0. On etcd this fails with `unimplemented`.
    *
    * ```ts
    * for await (const { timeMs, user, type, kv } of client.history({ prefix: 'config/', withinMs: 3_600_000 }))
@@ -69,8 +68,8 @@ export interface KeyCalls {
    */
   history(options?: HistoryOptions): History
   /**
-   * Writes one key. The request may have 1.5 MiB, as in etcd, and the key 1,900 bytes. With `prevKv` the answer has
-   * what was there before.
+   * Writes one key. Limits: 1.5 MiB per request, as in etcd, and 1,900 bytes per key. `prevKv` returns the previous
+   * value.
    *
    * ```ts
    * const { revision } = await client.put('greeting', 'hello')
@@ -82,16 +81,15 @@ export interface KeyCalls {
     options?: CallOptions &
       TtlOptions &
       Partial<Pick<PutRequest, 'prevKv' | 'ignoreLease' | 'ignoreValue'>> & {
-        /** The key is deleted when this lease ends. Rejects with `lease-not-found`. */
+        /** Attaches the key to this lease. Rejects with `lease-not-found` if the lease does not exist. */
         readonly lease?: LeaseName
       },
   ): Promise<WriteAnswer<PutResponse>>
-  /** The same as `View.touch`. */
+  /** Refreshes a key's TTL. See `View.touch`. */
   touch(key: Bytes, ttlSeconds: number, options?: TouchOptions): Promise<boolean>
   /**
-   * Runs any number of operations in their order, as many together as fit into a transaction. If it rejects,
-   * `details.done` of the error says how many operations have run. After `outcome-unknown`, up to `details.maybe` may
-   * have.
+   * Runs any number of operations in order, batched into transactions. On failure, the error's `details.done` counts
+   * the applied operations; after `outcome-unknown`, up to `details.maybe` may be applied.
    *
    * ```ts
    * await client.writeMany(list.map((user) => users.op.put(user.name, user)))
@@ -104,7 +102,7 @@ export interface KeyCalls {
   /** Deletes one key. Resolves with false if it did not exist. */
   delete(key: Bytes, options?: CallOptions): Promise<boolean>
   /**
-   * Deletes a range. With `prevKv` the answer has what was deleted.
+   * Deletes a range. `prevKv` returns the deleted entries.
    *
    * ```ts
    * const { deleted } = await client.deleteRange({ prefix: 'user/' })
@@ -116,11 +114,11 @@ export interface KeyCalls {
   ): Promise<WriteAnswer<DeleteRangeResponse>>
   /** Begins a transaction. See `Transaction`. */
   txn(): Transaction
-  /** Commits a transaction in the form of etcd's messages. */
+  /** Commits a raw etcd `TxnRequest`. */
   txn(request: TxnRequest, options?: CallOptions): Promise<WriteAnswer<TxnResponse>>
   /**
-   * Deletes old versions, so that nothing before this revision can be read or watched. With `physical` it resolves when
-   * they are gone from the disk.
+   * Compacts history, so that revisions before this one cannot be read or watched. With `physical`, resolves once they
+   * are removed from disk.
    */
   compact(revision: number, options?: CallOptions & { readonly physical?: boolean }): Promise<CompactionResponse>
 }

@@ -1,7 +1,4 @@
-/**
- * Reads or writes any number of keys. The number of operations in a transaction is limited, so it uses several
- * transactions if it has to.
- */
+/** Bulk reads and writes, split into as many transactions as the per-transaction limits require. */
 import { failure, messageOf, SkeinError } from '../../base/index.ts'
 import type { RequestOp } from '../../messages/index.ts'
 import type { Bytes } from '../bytes.ts'
@@ -10,15 +7,12 @@ import type { Operation } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { CallOptions } from '../types.ts'
 
-/** Operations in one transaction. etcd's usual limit is 128. */
+/** Operations per transaction; etcd's default limit is 128. */
 const MOST_OPERATIONS = 100
-/** The size at which a transaction is sent. A request may have 1.5 MiB, and the last value added may be large. */
+/** Batch size limit, with a margin below the 1.5 MiB request limit. */
 const MOST_BYTES = 1_000_000
 
-/**
- * Reads these keys, all as they were at one revision, and answers in the order of the keys. `read` makes the operation
- * that reads a key.
- */
+/** Reads all `keys` at one revision and returns the entries in the same order. `read` builds each get operation. */
 export async function getMany<T>(
   client: Pick<KeyCalls, 'txn'>,
   keys: readonly Bytes[],
@@ -39,7 +33,7 @@ export async function getMany<T>(
   return found
 }
 
-/** 0 stands for the newest revision. */
+/** Pins a range operation to `revision`; 0 means the latest. */
 function atRevision<T>({ request, read }: Operation<T>, revision: number): Operation<T> {
   return {
     request: request.type === 'range' ? { type: 'range', range: { ...request.range, revision } } : request,
@@ -47,11 +41,7 @@ function atRevision<T>({ request, read }: Operation<T>, revision: number): Opera
   }
 }
 
-/**
- * Runs these operations in their order. Those that fit into one transaction run together or not at all. If one fails,
- * the error's `details.done` says how many operations have run before it; if it is `outcome-unknown`, up to
- * `details.maybe` may have.
- */
+/** Runs the operations in order; each batch is atomic. See `KeyCalls.writeMany` for errors. */
 export async function writeMany(
   client: KeyCalls,
   operations: Iterable<Operation<unknown>>,
@@ -89,7 +79,7 @@ function* batchesOf(operations: Iterable<Operation<unknown>>): Generator<readonl
   if (batch.length > 0) yield batch
 }
 
-/** Counts what can be large: keys and values. */
+/** Estimates an operation's size from its keys and values. */
 function sizeOf(request: RequestOp): number {
   if (request.type === 'put') return request.put.key.length + request.put.value.length
   if (request.type !== 'txn') return 0

@@ -1,10 +1,8 @@
 /**
- * Sends small writes and reads that a client is asked for at the same time as one transaction. An application that
- * answers fifty requests at once reads their sessions and writes their limits and jobs. One by one, these calls would
- * cost the cluster several times as much. A single call leaves at once.
+ * Coalesces a client's concurrent small reads and writes (sessions, rate limits, job pushes) into shared transactions,
+ * which costs the cluster several times less. A lone call is sent at once.
  *
- * Merged calls do not depend on each other. If the servers refuse the whole transaction, each part is tried by itself,
- * so no call is refused because of another one.
+ * Coalesced calls stay independent: if the transaction is rejected, each call is retried on its own.
  */
 import type { Warn } from '../../base/index.ts'
 import { latin1, SkeinError } from '../../base/index.ts'
@@ -15,7 +13,7 @@ import type { KeyCalls } from './key-types.ts'
 import type { Operation } from './transaction.ts'
 
 export type Merged = {
-  /** Commits an operation. It changes single keys only, or it reads. Rejects as a transaction with it alone would. */
+  /** Commits an operation that reads, or writes single keys. Rejects as it would in a transaction of its own. */
   <T>(operation: Operation<T>): Promise<{ readonly result: T; readonly revision: number }>
 }
 
@@ -31,18 +29,15 @@ type MergedCall = {
 const MOST_PARTS = 32
 const MOST_BYTES = 262_144
 /**
- * What each operation counts in addition to its key and value, so that a transaction has at most about a thousand.
- * Servers refuse more than two thousand, and can repeat a lost answer only if it has at most 16 KiB.
+ * Size charged per operation, which caps a transaction at about 1,000 operations. Servers reject more than 2,000, and
+ * cache a response for retries only up to 16 KiB.
  */
 const OPERATION_BYTES = 256
-/**
- * While this many transactions are under way, further calls wait to be merged, until one ends or there are enough for a
- * full one.
- */
+/** With this many transactions in flight, new calls wait until one completes or a batch is full. */
 const MOST_AT_ONCE = 2
-/** A transaction that takes longer than this, perhaps because of an election, does not make further calls wait. */
+/** A transaction slower than this (during an election, say) stops counting as in flight. */
 const PATIENCE_MS = 200
-/** With these codes servers refuse a whole transaction because of one of its parts. Nothing was written then. */
+/** Error codes with which one operation can get the whole transaction rejected, with nothing written. */
 const REFUSALS: readonly string[] = [
   'invalid-request',
   'permission-denied',
@@ -55,24 +50,20 @@ const REFUSALS: readonly string[] = [
 type Merging = {
   readonly write: Merged
   readonly read: Merged
-  /** Warns the application, for functions that get nothing but a client. */
+  /** Emits a warning, for helpers that receive only a client. */
   readonly warn?: Warn | undefined
 }
-/**
- * The key under which the client's function `txn` has its merged calls. Copies of a client have the same function
- * `txn`, so they share them.
- */
+/** The coalescing state is stored on the `txn` function under this key, so shallow copies of a client share it. */
 const MERGING: unique symbol = Symbol('merging')
 
-/** Lets calls of this client be merged. */
+/** Enables call coalescing for a client. */
 export function mergeCalls({ clock, warn }: Pick<World, 'clock' | 'warn'>, { txn }: Pick<KeyCalls, 'txn'>): void {
   const merging: Merging = { write: createMerged(clock, txn), read: createMerged(clock, txn), warn }
   Object.assign(txn, { [MERGING]: merging })
 }
 
 /**
- * Returns the merged calls of a client. If it is another kind of client, for example one that an application has made
- * for its tests, each call is sent by itself.
+ * Returns a client's coalescing `read` and `write`. For other clients, such as test doubles, each call is sent alone.
  */
 export function merged({ txn }: Pick<KeyCalls, 'txn'>): Merging {
   const alone: Merged = async (operation) => commitAlone(txn, operation)
@@ -108,7 +99,7 @@ function createMerged(clock: World['clock'], txn: KeyCalls['txn']): Merged {
       waiting.push({ operation, sizeBytes, keys, resolve: resolve as MergedCall['resolve'], reject })
       if (isAwake) return
       isAwake = true
-      // This waits until the end of the turn, so that calls of the same turn are merged.
+      // Flush in a microtask, so that calls from the same tick are coalesced.
       void Promise.resolve().then(() => {
         isAwake = false
         begin()
@@ -116,10 +107,7 @@ function createMerged(clock: World['clock'], txn: KeyCalls['txn']): Merged {
     })
 }
 
-/**
- * Takes the first parts that fit into one transaction. If several parts change the same key, the later ones wait for
- * the next transaction, in their order.
- */
+/** Picks the calls for the next transaction. Later writes to the same key are deferred, in order. */
 function choose(waiting: readonly MergedCall[]): {
   readonly chosen: readonly MergedCall[]
   readonly left: MergedCall[]
@@ -140,7 +128,7 @@ function choose(waiting: readonly MergedCall[]): {
   return { chosen, left }
 }
 
-/** Returns the size of what an operation writes, and names the keys. */
+/** Returns the size of an operation's writes, and appends the written keys to `keys`. */
 function weigh(request: RequestOp, keys: string[]): number {
   switch (request.type) {
     case 'put':
@@ -161,9 +149,9 @@ function weigh(request: RequestOp, keys: string[]): number {
 }
 
 /**
- * Returns the keys that an application's operations write, or undefined if they must not share a transaction with those
- * of other calls. Servers judge all conditions of a transaction before any of its operations, so a condition would not
- * see the others' writes. And an answer with values may be too large to be repeated if it is lost.
+ * Returns the keys that `requests` write, or undefined if they cannot be coalesced. Compares are evaluated before any
+ * operation, so they would miss the other calls' writes; and a response with values may be too large to cache for
+ * retries.
  */
 export function keysIfMergeable(requests: readonly RequestOp[]): readonly string[] | undefined {
   if (!requests.every(onlyWrites)) return undefined
@@ -178,7 +166,7 @@ function onlyWrites(request: RequestOp): boolean {
   return request.type === 'txn' && request.txn.compare.length === 0 && request.txn.success.every(onlyWrites)
 }
 
-/** Never rejects. */
+/** Commits a batch and settles each call's promise. Never rejects. */
 async function commit(txn: KeyCalls['txn'], parts: readonly MergedCall[]): Promise<void> {
   const [first] = parts
   if (parts.length === 1 && first !== undefined)
@@ -198,7 +186,7 @@ async function commit(txn: KeyCalls['txn'], parts: readonly MergedCall[]): Promi
   }
 }
 
-/** Returns whether the parts of a transaction that has failed like this may be tried by themselves. */
+/** Whether a coalesced transaction was rejected without effect, so that its calls can be retried individually. */
 export function isRefusal(error: unknown): boolean {
   return error instanceof SkeinError && REFUSALS.includes(error.code)
 }

@@ -1,4 +1,4 @@
-/** The operations that a view makes for transactions. They use the view's codec and prefix. */
+/** A view's operation builders for transactions, which apply its codec and key prefix. */
 import { EMPTY } from '../../base/index.ts'
 import type { KeyValue, PutRequest } from '../../messages/index.ts'
 import { RANGE_DEFAULTS } from '../../messages/index.ts'
@@ -13,29 +13,25 @@ import { leaseId } from '../lease.ts'
 import type { Operation } from './transaction.ts'
 import { expected } from './transaction.ts'
 
-/**
- * A range of a view: the keys that begin with `prefix`, or those from `from` up to but not including `to`. An empty
- * object means the whole view.
- */
+/** A key range in a view: a `prefix`, or `from` (inclusive) to `to` (exclusive). `{}` is the whole view. */
 export type ViewRange = { readonly prefix?: Bytes; readonly from?: Bytes; readonly to?: Bytes }
 
 export type PutOptions = {
-  /** The key is deleted when this lease ends. If it is left out, the key has no lease. */
+  /** Attaches the key to this lease. Default: no lease. */
   readonly lease?: LeaseName
-  /** The key keeps the lease that it has. It must exist. */
+  /** Keeps the key's current lease. The key must exist. */
   readonly ignoreLease?: boolean
-  /** Also returns what was there before. */
+  /** Also returns the previous entry. */
   readonly previous?: boolean
 }
 
 export interface Operations<T> {
   put(key: Bytes, value: T, options?: PutOptions): Operation<{ readonly previous: Entry<T> | undefined }>
   get(key: Bytes): Operation<Entry<T> | undefined>
-  /** Reads a range in order of key. Without a limit all of it comes in one answer. */
+  /** Reads a range in key order, in one response. */
   list(
     range?: ViewRange & { readonly limit?: number; readonly keysOnly?: boolean },
   ): Operation<{ readonly entries: readonly Entry<T>[]; readonly count: number; readonly more: boolean }>
-  /** Deletes one key. */
   delete(key: Bytes, options?: DeleteOptions): Operation<Deletion<T>>
   /** Deletes a range; `{}` is the whole view. */
   deleteRange(range: ViewRange, options?: DeleteOptions): Operation<Deletion<T>>
@@ -44,14 +40,14 @@ export interface Operations<T> {
 /** With `previous` the result has the deleted entries. */
 export type DeleteOptions = Pick<PutOptions, 'previous'>
 
-/** `deleted` is the number of deleted keys, and `previous` has their entries if they were asked for. */
+/** The number of deleted keys and, if requested, their entries. */
 export type Deletion<T> = { readonly deleted: number; readonly previous: readonly Entry<T>[] }
 
-/** Turns the names that a view's caller gives into keys under the view's prefix. */
+/** Maps a view's relative keys and ranges to full keys under its prefix. */
 export type Naming = {
   readonly prefix: Uint8Array
   readonly keyOf: (key: Bytes) => Uint8Array
-  /** The same for a key that will be written. Throws `invalid-request` if UTF-8 cannot hold it. */
+  /** Like `keyOf`, for writes: throws `invalid-request` if the key is not well-formed Unicode. */
   readonly newKeyOf: (key: Bytes) => Uint8Array
   readonly intervalOf: (range: ViewRange) => Interval
 }

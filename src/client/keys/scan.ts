@@ -1,11 +1,9 @@
 /**
- * Reads a range of any size page by page, as an async iterator.
+ * Paginated range reads, as an async iterator.
  *
- * Promises: (1) all pages are read at the revision of the first one, so concurrent writes do not show, and each key
- * comes once, in order; (2) a page has about PAGE_BYTES, so a range of large values does not need much more memory than
- * one of small values. If a page turns out too large for one answer, it is read in smaller ones; (3) the result is
- * never a mixture of two states: the iterator throws `compacted` if the revision is compacted away meanwhile, and
- * `wrong-cluster` if another cluster answers than before.
+ * Guarantees: (1) all pages are read at the first page's revision, so each key appears once, in order; (2) a page is
+ * about `PAGE_BYTES`, and one that exceeds the response limit is retried smaller; (3) results never mix two states: the
+ * iterator throws `compacted` if the revision is compacted, and `wrong-cluster` if the cluster id changes.
  */
 import { SkeinError } from '../../base/index.ts'
 import type { KeyValue, RangeRequest, RangeResponse } from '../../messages/index.ts'
@@ -19,19 +17,19 @@ const LARGEST_PAGE = 10_000
 const PAGE_BYTES = 1024 * 1024
 
 export type ScanOptions = ReadOptions & {
-  /** The revision to read at. If it is left out, that is the store's revision when the first page is read. */
+  /** The revision to read at. Default: the current revision when the first page is read. */
   readonly revision?: number
-  /** The most entries in all. */
+  /** The maximum total number of entries. */
   readonly limit?: number
-  /** The most entries in a page, from 1 to 10,000. If it is left out, a page has about a megabyte. */
+  /** The maximum entries per page, from 1 to 10,000. Default: about 1 MiB per page. */
   readonly pageSize?: number
   /** Reads keys and versions, but not values. */
   readonly keysOnly?: boolean
 }
 
 /**
- * Entries in order of key. Each `for await` begins at the first key again, at the same revision. `timeoutMs` is the
- * limit for each page.
+ * Entries in key order. Each `for await` restarts from the first key, at the same revision. `timeoutMs` applies per
+ * page.
  *
  * ```ts
  * for await (const { key, value } of users.scan({ prefix: 'a' })) console.log(key, value)
@@ -40,7 +38,7 @@ export type ScanOptions = ReadOptions & {
 export interface Scan<E> extends AsyncIterable<E> {
   /** The revision at which the range is read. Undefined before the first page, unless it was given. */
   readonly revision: number | undefined
-  /** The same entries, one array for each page. */
+  /** Iterates over the entries one page at a time. */
   pages(): AsyncIterable<readonly E[]>
   /** Reads everything into one array. Use it only if the range is known to be small. */
   all(): Promise<readonly E[]>
@@ -58,7 +56,7 @@ export function createScan<E>(
   wrap: (kv: KeyValue) => E,
 ): Scan<E> {
   let { revision } = options
-  /** The cluster that has answered the first page. */
+  /** The cluster id from the first page. */
   let clusterId = 0n
 
   async function* pages(): AsyncGenerator<readonly E[], void, undefined> {
@@ -109,10 +107,7 @@ export function createScan<E>(
   }
 }
 
-/**
- * Computes how many entries like these fill a page. The result is at most four times their number, because the next
- * ones may be larger.
- */
+/** Sizes the next page from this page's mean entry size. Grows at most fourfold, as later entries may be larger. */
 function nextSize(kvs: readonly KeyValue[]): number {
   let bytes = 0
   for (const kv of kvs) bytes += kv.key.length + kv.value.length + 32

@@ -1,4 +1,4 @@
-/** Several operations as one transaction without a condition: all at one revision. */
+/** Commits several operations atomically, in a transaction without compares. */
 import { failure, SkeinError } from '../../base/index.ts'
 import type { Operation, ResultsOf } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'

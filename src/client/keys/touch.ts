@@ -1,4 +1,4 @@
-/** Lets a key live longer. */
+/** `touch`: refreshes a key's TTL without rewriting its value. */
 import { EMPTY, equalBytes } from '../../base/index.ts'
 import type { KeyValue, RequestOp } from '../../messages/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../messages/index.ts'
@@ -10,13 +10,10 @@ import { merged } from './merged.ts'
 import type { Operation } from './transaction.ts'
 import { expected } from './transaction.ts'
 
-/** Makes the leases for keys with a limited time. */
+/** The lease caches behind keys with a TTL. */
 export type KeyLeases = { readonly ttlLeases: TtlLeases; readonly othersLeases: OthersLeases }
 
-/**
- * Gives a key the newest lease for this time, unless its own lease lasts as long. Resolves with false if the key does
- * not exist.
- */
+/** Attaches the key to the current lease for this TTL, unless its lease lasts as long. False if the key is missing. */
 export async function touch(
   client: KeyCalls,
   { ttlLeases, othersLeases }: KeyLeases,
