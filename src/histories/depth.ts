@@ -1,14 +1,13 @@
 /**
- * Limits how deep the JSON in a file may be nested. `JSON.parse` takes any depth, but code that walks through the value
- * afterwards calls itself for each level, and would run out of stack. So each reader calls `deepPlace` before anything
- * else.
+ * Limits JSON nesting. `JSON.parse` accepts any depth, but recursive code would overflow the stack, so readers call
+ * `deepPlace` first.
  */
 
 export const MAX_DEPTH = 200
 
 export const TOO_DEEP: string = `nested deeper than ${MAX_DEPTH} levels`
 
-/** A place names at most this many steps: enough to point to a fault in a plan, and to its parameter. */
+/** Path segments shown in the error: enough to identify a fault's parameter in a plan. */
 const SHOWN_STEPS = 4
 
 /** Returns where in `json` something is nested too deep, as in `.plan[3].params`, or undefined if nothing is. */

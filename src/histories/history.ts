@@ -1,7 +1,4 @@
-/**
- * Records what clients asked and what they were answered, with all invocations and completions in one order. Checks of
- * the guarantees to clients look at nothing else.
- */
+/** Records client operations, with invocations and completions in one total order. This is the checkers' only input. */
 
 /**
  * The request of a client about one key. Each value is written only once in a run, so a read shows which write it saw.
@@ -15,7 +12,7 @@ export type Call =
    */
   | { readonly type: 'compareAndSet'; readonly expected: string | undefined; readonly value: string }
 
-/** The server's answer. `revision` is the store's revision at that time. */
+/** The server's response. `revision` is the store's revision at that time. */
 export type Answer = {
   readonly revision: number
   /** For a get: the value, or undefined if the key does not exist. */
@@ -27,9 +24,8 @@ export type Answer = {
 }
 
 /**
- * One operation. If its outcome is `unknown`, it may have taken effect at any time after its invocation, or may still
- * do so, or never. A history leaves out operations that certainly had no effect, such as refused writes and reads
- * without an answer.
+ * One operation. With an `unknown` outcome it may take effect at any time after its invocation, or never. Rejected
+ * writes and failed reads are omitted from histories.
  */
 export type Operation = {
   readonly client: string
@@ -41,20 +37,17 @@ export type Operation = {
   readonly invoked: number
   readonly completed: number
   readonly outcome: { readonly type: 'answered'; readonly answer: Answer } | { readonly type: 'unknown' }
-  /**
-   * Times for people who look at the history. They are undefined if the recorder has no clock, and `completedMs` also
-   * if the outcome is unknown.
-   */
+  /** Timestamps for display. Undefined without a clock; `completedMs` also if the outcome is unknown. */
   readonly invokedMs?: number
   readonly completedMs?: number
 }
 
 export interface HistoryRecorder {
-  /** Begins an operation. The returned function ends it. */
+  /** Records an invocation. Call the returned function with the outcome. */
   invoke(client: string, key: string, call: Call): (outcome: Operation['outcome'] | { readonly type: 'none' }) => void
   /** Returns all operations in the order of their invocations. Those that have not ended have an unknown outcome. */
   operations(): readonly Operation[]
-  /** How many operations were answered. */
+  /** The number of completed operations. */
   readonly answered: number
   readonly unknown: number
   readonly refused: number

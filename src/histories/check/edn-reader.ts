@@ -1,7 +1,6 @@
 /**
- * Reads EDN form by form from pieces of text, so that a file need not be in memory as a whole. A form that reaches the
- * end of the text so far is read again once there is more.
- * Bounds: MAX_DEPTH levels; MAX_FORM characters for one form.
+ * Streaming EDN parser. A form that reaches the end of the buffer is parsed again with more input. Bounded by
+ * `MAX_DEPTH` levels and `MAX_FORM` characters per form.
  */
 import { MAX_DEPTH, TOO_DEEP } from '../depth.ts'
 import { type Edn, NIL } from './edn.ts'
@@ -15,7 +14,7 @@ const ENDS = 'the text ends where a value was expected: is the file whole?'
 const LINE_FEED = 10
 const SPACE = 32
 const COMMA = 44
-/** Some editors begin a file with this character. It stands in the middle if two files were joined. */
+/** A BOM can also appear mid-file if files were concatenated. */
 const BYTE_ORDER_MARK = 0xfeff
 
 /** A form, and the line on which it begins, from 1. */
@@ -34,7 +33,7 @@ export function ednItems(chunks: Iterable<string>): Generator<Form, void> {
 class Reader {
   private readonly chunks: Iterator<string, unknown>
   private isWhole = false
-  /** The text that was read from the file, from the current form on. */
+  /** The buffered input, from the current form on. */
   private text = ''
   private at = 0
   /**
@@ -95,10 +94,7 @@ class Reader {
     return new Unreadable(line, message, at - lineStart + 1)
   }
 
-  /**
-   * Reads something that may go on in the next piece. If it reaches the end of the text so far, its result or error is
-   * ignored, and it is read again with more text.
-   */
+  /** Runs a parse step, and repeats it with more input whenever it reaches the end of the buffer. */
   private complete<T>(read: () => T): T {
     for (;;) {
       const start = this.at
@@ -113,7 +109,7 @@ class Reader {
     }
   }
 
-  /** Drops the text that was read, and adds the next piece. */
+  /** Drops the consumed input and appends the next chunk. */
   private more(): void {
     const next = this.chunks.next()
     if (next.done === true) {
@@ -171,7 +167,7 @@ class Reader {
     }
   }
 
-  /** Reads what begins with `#`: EDN has sets and tags, and Clojure prints values that EDN has no words for. */
+  /** Parses a `#` form: EDN's sets and tags, and Clojure's non-EDN literals. */
   private dispatched(depth: number): Edn {
     const { text, at } = this
     const next = text[at + 1]
@@ -199,7 +195,7 @@ class Reader {
     for (let open = 0; ;) {
       const char = this.text[this.at++]
       if (char === undefined || char === '\n') throw this.malformed(start, 'what #< opens here is never closed')
-      // An arrow, such as `a -> b`, closes nothing.
+      // The `>` of an arrow (`a -> b`) is not a closing bracket.
       if (char === '<') open++
       else if (char === '>' && this.text[this.at - 2] !== '-' && --open === 0) return this.text.slice(start, this.at)
     }
@@ -261,7 +257,7 @@ class Reader {
 
   private character(): Edn {
     const start = this.at
-    // The first character may be one that ends tokens.
+    // The character itself may be a delimiter.
     this.at += 2
     this.toTokenEnd()
     const text = this.text.slice(start + 1, this.at)

@@ -17,7 +17,7 @@ export type Edn =
 
 export const NIL: Edn = { kind: 'nil' }
 
-/** Prints a value. Equal values have the same text, whatever notation they were written in. */
+/** Prints a value canonically: equal values give equal strings. */
 export function printEdn(value: Edn): string {
   switch (value.kind) {
     case 'nil':
@@ -57,8 +57,7 @@ export function nameOf(value: Edn | undefined): string | undefined {
 }
 
 /**
- * Converts a value of JSON. Texts stay texts, and the names of an object become keywords. `depth` counts from 1,
- * because the value stands in an event. Throws Unreadable with `line`.
+ * Converts a JSON value to EDN; object keys become keywords. `depth` starts at 1, inside an event. Throws `Unreadable`.
  */
 export function ednOf(value: unknown, line: number, depth = 1): Edn {
   if (depth > MAX_DEPTH) throw new Unreadable(line, TOO_DEEP)

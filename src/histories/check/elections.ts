@@ -1,6 +1,6 @@
 /**
- * Judges recorded elections. `campaign` answers the term in which the process leads, and `observe` answers who leads:
- * `[TERM LEADER]`. A term is any number that grows with each leadership: Raft's, or the revision of the leader's key.
+ * Checks recorded elections. `campaign` returns the term won, and `observe` returns `[TERM LEADER]`. A term is any
+ * number that grows with each leader, such as Raft's term or the leader key's revision.
  */
 import { judgeElections, type Leadership } from '../judges/election.ts'
 import { judgeTaken, type Taken } from '../judges/lock.ts'

@@ -3,8 +3,8 @@ import { type Edn, nameOf, NIL } from './edn.ts'
 import { Unreadable } from './unreadable.ts'
 
 /**
- * The notations of histories. `edn` is what Jepsen and Knossos write, in EDN or in JSON. `jepsen-log` is the log that
- * Jepsen writes. `skein` is JSON that any program can write. dialects.ts says which words mean something else in each.
+ * History formats: `edn` (Jepsen and Knossos, as EDN or JSON), `jepsen-log` (Jepsen's log) and `skein` (plain JSON).
+ * See `dialects.ts` for their semantic differences.
  */
 export const FORMATS = ['edn', 'jepsen-log', 'skein'] as const
 export type Format = (typeof FORMATS)[number]
@@ -23,7 +23,7 @@ export type Event = {
   readonly line: number
 }
 
-/** An event as a file has it: some leave out `f`, which the invocation or the value tells as well. */
+/** An event as parsed. `f` may be missing, and is then inferred from the invocation or the value. */
 export type FileEvent = Omit<Event, 'f'> & { readonly f: string | undefined }
 
 const TYPES: ReadonlySet<string> = new Set<EventType>(['invoke', 'ok', 'fail', 'info'])
@@ -32,18 +32,15 @@ export function isEventType(type: unknown): type is EventType {
   return typeof type === 'string' && TYPES.has(type)
 }
 
-/** A history without processes is the history of one client, which does one thing at a time. */
+/** The process name for histories without processes, which have one sequential client. */
 export const UNNAMED = 'unnamed'
 
-/** Jepsen's nemesis breaks the system on purpose. Its events are in the history, but it is no client. */
+/** Jepsen's fault injector appears in histories, but is not a client. */
 export function isNemesis(process: string): boolean {
   return process === 'nemesis' || process === ':nemesis'
 }
 
-/**
- * Yields every event, with its `f` if the file leaves that out. An `info` of a process that has asked nothing is
- * dropped: it reports something, and ends no operation. Throws Unreadable.
- */
+/** Fills in missing `f` fields, and drops `info` events that complete no operation. Throws `Unreadable`. */
 export function* completed(events: Iterable<FileEvent>): Generator<Event, void> {
   const open = new Map<string, string>()
   for (const event of events) {
@@ -62,7 +59,7 @@ export function* completed(events: Iterable<FileEvent>): Generator<Event, void> 
   }
 }
 
-/** A history may have millions of events, and nearly all have their `f`: those are not copied. */
+/** Avoids copying events that already have `f`: there may be millions. */
 function withName(event: FileEvent, f: string): Event {
   return hasName(event) ? event : { ...event, f }
 }

@@ -1,4 +1,4 @@
-/** Guesses from the beginning of a history how it is written and which model it needs. */
+/** Guesses a history's format and model from its first bytes. */
 import { type Edn, nameOf } from './edn.ts'
 import type { ModelName } from './answers.ts'
 import { type Format, isTransaction } from './events.ts'
@@ -7,7 +7,7 @@ import { hasLoggedOperation } from './log-events.ts'
 import { readEvents } from './read-events.ts'
 import { Unreadable } from './unreadable.ts'
 
-/** Each model has words that no other one has. */
+/** Operation names that are unique to one model. */
 const WORDS: Readonly<Record<string, ModelName>> = {
   acquire: 'lock',
   release: 'lock',
@@ -47,7 +47,7 @@ export function guessModel(text: string, format: Format): ModelName {
       if (model !== undefined) return model
     }
   } catch (thrown) {
-    // The beginning may end in the middle of an event. If the file is wrong, the check that reads all of it says so.
+    // The sample may end mid-event. Real errors are reported by the full check.
     if (!(thrown instanceof Unreadable)) throw thrown
   }
   return seen.transactions > 0 && seen.others === 0 ? 'rw-register' : 'cas-register'
@@ -56,7 +56,7 @@ export function guessModel(text: string, format: Format): ModelName {
 /** A line of Jepsen's log. The first operation may come late, because Jepsen first logs how it sets up the test. */
 const IS_LOG = /^\s*(?:INFO|WARN|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3})\S*\s/
 
-/** Returns the names of a transaction's writes. There are none if it only reads, which fits both models. */
+/** The names of a transaction's writes. A read-only transaction has none and fits both models. */
 function stepsOf(value: Edn): readonly string[] {
   const items = 'items' in value ? value.items : []
   return items

@@ -1,16 +1,14 @@
 /**
- * Reads histories of several registers as `jepsen.independent` writes them: each value is `[KEY VALUE]`, a
- * compare-and-set asks for `[KEY [EXPECTED NEW]]`, and a read for `[KEY nil]`. Such a history would be wrong if it were
- * taken for one of a single register.
+ * Reads multi-register histories in the `jepsen.independent` form: values are `[KEY VALUE]`, compare-and-sets `[KEY
+ * [EXPECTED NEW]]` and reads `[KEY nil]`. Read as one register, they would fail the check.
  */
 import { type Edn, printEdn } from './edn.ts'
 import type { Event } from './events.ts'
 import { Unreadable } from './unreadable.ts'
 
 /**
- * Gives the events their keys if every value of the history is such a pair, and otherwise leaves them as they are.
- * Events are held back only until one of them decides that: a read that asks for `[KEY nil]`, or a value that is no
- * such pair. Throws Unreadable.
+ * Extracts keys if every value is a `[KEY VALUE]` pair. Buffers events until one decides the matter: a read of `[KEY
+ * nil]`, or a value that is not a pair. Throws `Unreadable`.
  */
 export function* withKeys(events: Iterable<Event>): Generator<Event, void> {
   const kept: Event[] = []
@@ -34,10 +32,7 @@ function pairOf(value: Edn): readonly [Edn, Edn] | undefined {
   return first === undefined || second === undefined || more.length > 0 ? undefined : [first, second]
 }
 
-/**
- * Whether the value of an event may have a key in it. The end of an operation may have any value, such as an error,
- * unless it says what was read.
- */
+/** Whether the event is consistent with keyed values. Completions other than successful reads may hold anything. */
 function mayHaveKey({ type, f, key, value }: Event): boolean {
   if (key !== undefined) return false
   if (type !== 'invoke' && (type !== 'ok' || f !== 'read')) return true
@@ -45,7 +40,7 @@ function mayHaveKey({ type, f, key, value }: Event): boolean {
   return pair !== undefined && (f !== 'cas' || pairOf(pair[1]) !== undefined)
 }
 
-/** Whether a read asks for a key. In a history of one register, reads ask for nothing. */
+/** Whether a read names a key, which it never does in a single-register history. */
 function asksForKey({ type, f, value }: Event): boolean {
   return type === 'invoke' && f === 'read' && pairOf(value)?.[1].kind === 'nil'
 }

@@ -1,12 +1,11 @@
-/** Reads events that are objects of JSON: one a line, one after another over many lines, or in an array. */
+/** Reads JSON events: one per line, concatenated, or in an array. */
 import { ednOf } from './edn.ts'
 import { type FileEvent, isEventType, isNemesis, UNNAMED } from './events.ts'
 import { jsonObjects } from './json-objects.ts'
 import { Unreadable } from './unreadable.ts'
 
 /**
- * An object whose first name has a colon and a value behind it. In EDN a name such as `"f"` may only have a
- * keyword there.
+ * Matches an object whose first key is followed by a colon and a JSON value. In EDN that colon would start a keyword.
  */
 const JSON_BEGINNING = /^\s*(?:\[\s*)?\{\s*"(?:[^"\\]|\\.)*"\s*:\s*(?:["\d[{-]|true\b|false\b|null\b)/
 
@@ -14,7 +13,7 @@ export function isJson(beginning: string): boolean {
   return JSON_BEGINNING.test(beginning)
 }
 
-/** `timesPerMs` says how many units of "time" a millisecond has. Throws Unreadable. */
+/** `timesPerMs` is the number of `time` units per millisecond. Throws `Unreadable`. */
 export function* readJsonEvents(chunks: Iterable<string>, timesPerMs: number): Generator<FileEvent, void> {
   for (const { text, line } of jsonObjects(chunks)) {
     const fields = fieldsOf(text, line)

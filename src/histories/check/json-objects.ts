@@ -1,10 +1,7 @@
-/**
- * Finds the objects in a text of JSON that comes in pieces, so that no file is in memory as a whole. It only looks for
- * where each object ends: whether it is right inside is up to JSON.parse.
- */
+/** Splits streamed JSON into top-level objects. It only finds their boundaries; `JSON.parse` validates them. */
 import { Unreadable } from './unreadable.ts'
 
-/** A text that is no history may open an object and never close it. */
+/** Bounds memory if the input never closes an object. */
 const MAX_OBJECT = 64 * 1024 * 1024
 
 /** The text of an object, and the line on which it begins, from 1. */
@@ -13,11 +10,11 @@ export type JsonObject = { readonly text: string; readonly line: number }
 const [QUOTE, BACKSLASH, LINE_FEED] = [34, 92, 10]
 const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [91, 93, 123, 125]
 
-/** Objects may stand in an array, and have commas or nothing between them. Throws Unreadable. */
+/** Objects may be in an array, with or without commas between them. Throws `Unreadable`. */
 export function* jsonObjects(chunks: Iterable<string>): Generator<JsonObject, void> {
   let line = 1
   let arrayLine: number | undefined
-  /** The object that is open: how deep the text is in it, where it begins, and what earlier pieces have of it. */
+  /** The current object's nesting depth, first line, and text from earlier chunks. */
   let depth = 0
   let objectLine = 1
   let kept = ''

@@ -1,16 +1,10 @@
-/**
- * Writes values of EDN as JSON. Values that JSON cannot tell apart are refused, so that different values stay
- * different.
- */
+/** Writes EDN values as JSON, rejecting any that would become indistinguishable. */
 import { type Edn, printEdn } from './edn.ts'
 import { Unreadable } from './unreadable.ts'
 
-/**
- * Returns a function that writes a value. Keywords become texts with a colon. The function throws Unreadable with
- * `line` if JSON cannot express the value.
- */
+/** Keywords become strings with a leading colon. The returned function throws `Unreadable` for inexpressible values. */
 export function createJsonWriter(): (value: Edn, line: number) => string {
-  /** For each text that begins with a colon, whether it was a keyword. */
+  /** For each string that starts with a colon, whether it was a keyword. */
   const colons = new Map<string, boolean>()
   const text = (said: string, isKeyword: boolean, line: number): string => {
     if (said.startsWith(':')) {
@@ -52,7 +46,7 @@ export function createJsonWriter(): (value: Edn, line: number) => string {
   return write
 }
 
-/** Readers take the names of an object for keywords, so only keywords can become names. */
+/** Object keys are read back as keywords, so only keywords may be written as keys. */
 function nameOf(name: Edn, line: number): string {
   if (name.kind === 'keyword') return JSON.stringify(name.text)
   throw new Unreadable(line, `JSON has no map with the key ${printEdn(name)}`)

@@ -1,6 +1,6 @@
 /**
- * Judges recorded leases, each under a key of its own. `grant` asks for a time to live in milliseconds, `renew` and
- * `revoke` for nothing, and `look` answers whether the lease exists. Every event has its time, all by one clock.
+ * Checks recorded leases, one per key. `grant` takes a TTL in milliseconds, `renew` and `revoke` take nothing, and
+ * `look` returns whether the lease exists. All events need timestamps from one clock.
  */
 import type { Evidence } from '../judges/evidence.ts'
 import { judgeLeaseEnd } from '../judges/lease.ts'
@@ -10,7 +10,7 @@ import { askedOf, type Recorded } from './recorded.ts'
 import { Unreadable } from './unreadable.ts'
 
 export type LeaseOptions = {
-  /** How many milliseconds a lease may still exist after its time to live has passed. Default 10000. */
+  /** How long a lease may outlive its TTL, in milliseconds. Default 10000. */
   readonly lateMs?: number
 }
 
@@ -25,7 +25,7 @@ type Lease = {
 
 const LATE_MS = 10_000
 
-/** Checks that no lease ends early, stays for long after its time, or comes back. Throws Unreadable. */
+/** Checks that no lease expires early, expires too late or reappears. Throws `Unreadable`. */
 export function judgeLeases(recorded: Iterable<Recorded>, { lateMs = LATE_MS }: LeaseOptions): Judged {
   const leases = byObject((): Lease => ({ grant: undefined, renewals: [], revocations: [], looks: [] }))
   for (const untimed of recorded) {
@@ -39,7 +39,7 @@ export function judgeLeases(recorded: Iterable<Recorded>, { lateMs = LATE_MS }: 
       lease.grant = one
     } else if (f === 'renew') lease.renewals.push(one)
     else if (f === 'revoke') {
-      // A revocation that failed does not excuse the end of a lease.
+      // A failed revoke does not explain a missing lease.
       if (end !== 'fail') lease.revocations.push(one)
     } else if (f !== 'look') throw new Unreadable(line, `:${f} is not one of :grant, :renew, :revoke, :look`)
     else if (end === 'ok') lease.looks.push(one)
@@ -57,10 +57,7 @@ function timed(one: Recorded): TimedOperation {
   return { ...one, invokedMs, endedMs }
 }
 
-/**
- * Says for each look until when the lease may have been kept alive. The looks must be asked about in order of
- * completion.
- */
+/** Gives each `look` the lease's latest possible expiry. Must be queried in order of completion. */
 function createLife(
   { renewals, looks }: Lease,
   grant: TimedOperation,
@@ -68,8 +65,8 @@ function createLife(
   lateMs: number,
 ): { before(look: TimedOperation): { readonly latest: TimedOperation; readonly untilMs: number } } {
   /**
-   * The latest time at which the lease may have been granted or renewed. A renewal or a look that found it proves that
-   * it was granted, even if the grant has no answer.
+   * The latest possible time of the last grant or renewal. Any sighting of the lease also bounds an indeterminate
+   * grant.
    */
   let lastMs = grant.endedMs
   for (const one of [...renewals, ...looks]) if (isPositive(one)) lastMs = Math.min(lastMs, one.endedMs)
@@ -85,8 +82,7 @@ function createLife(
         lastMs = next.endedMs
       }
       let untilMs = lastMs + ttlMs
-      // A renewal without an answer may have taken effect at any time while the lease existed, but it cannot revive
-      // one.
+      // An indeterminate renewal may extend a live lease, but cannot revive an expired one.
       for (const { invokedMs } of unanswered) if (invokedMs <= untilMs + lateMs) untilMs += lateMs + ttlMs
       return { latest, untilMs }
     },
@@ -98,10 +94,9 @@ const isPositive = ({ f, end, said }: TimedOperation): boolean =>
   end === 'ok' && (f !== 'look' || (said.kind === 'boolean' && said.value))
 
 /**
- * Judges the looks that did not find the lease. It must not have ended early, and must not come back afterwards. A
- * grant without an answer may have taken effect at any time until somebody renews or sees the lease. Its time to live
- * counts from the call, which is the earliest possible time.
- * `renewals` must be sorted by invocation, and `looks` by completion.
+ * Checks that a missing lease did not expire early and does not reappear. An indeterminate grant may take effect until
+ * the lease is first seen; its TTL counts from the invocation. `renewals` must be sorted by invocation, `looks` by
+ * completion.
  */
 function judgeAbsence(name: string, grant: TimedOperation, ttlMs: number, lease: Lease): Evidence<TimedOperation>[] {
   const { renewals, revocations, looks } = lease

@@ -1,7 +1,7 @@
-/** Writes what the clients of a run saw as lines of the format `skein`, so that other checkers can judge it too. */
+/** Exports a history in the `skein` format, for other checkers. */
 import type { Call, Operation } from '../history.ts'
 
-/** Returns a line for each event in the order of events. An operation without a known end has no line for that. */
+/** One line per event, in order. An indeterminate operation has no completion line. */
 export function historyLines(operations: readonly Operation[]): readonly string[] {
   const events: { readonly at: number; readonly operation: Operation; readonly isEnd: boolean }[] = []
   for (const operation of operations) {
@@ -20,8 +20,7 @@ export function historyLines(operations: readonly Operation[]): readonly string[
 }
 
 /**
- * Names the process of each event. A process has one operation at a time, but a client may have several, and goes on
- * after one without a known end. Such a client becomes several processes.
+ * Maps clients to Jepsen processes, which are sequential. Concurrent or indeterminate operations need extra processes.
  */
 function createProcesses(): (operation: Operation, isEnd: boolean) => string {
   const busy = new Map<string, Operation>()

@@ -1,7 +1,6 @@
 /**
- * Judges recorded locks. `acquire` answers the fencing token, a number, or nil if the lock has none. `release` fails if
- * the process still holds the lock. `write` sends something to what the lock guards, under a token, and fails if that
- * is refused.
+ * Checks recorded locks. `acquire` returns a fencing token, or nil if the lock has none. A failed `release` leaves the
+ * lock held. `write` sends a token to the guarded resource, and fails if it is fenced off.
  */
 import { type Hold, type Holding, judgeHoldings, judgeTaken, judgeTokens, type Taken } from '../judges/lock.ts'
 import { printEdn } from './edn.ts'
@@ -15,13 +14,10 @@ type Lock = {
   readonly had: (CallLines & Holding & { to: number })[]
 }
 
-/**
- * Judges locks with tokens by the order of these, and others by whether two processes held one at once. Throws
- * Unreadable.
- */
+/** Checks token order for locks with fencing tokens, and mutual exclusion for others. Throws `Unreadable`. */
 export function judgeLocks(recorded: Iterable<Recorded>): Judged {
   const locks = byObject((): Lock => ({ given: [], written: [], had: [] }))
-  /** The locks without tokens that each process holds. One that it never releases is held to the end of the history. */
+  /** Tokenless locks held by each process. An unreleased lock is held until the history ends. */
   const having = new Map<string, Map<string, Lock['had'][number]>>()
   for (const one of recorded) {
     const { process, f, key, end, invoked, completed, line, endLine } = one
@@ -34,7 +30,7 @@ export function judgeLocks(recorded: Iterable<Recorded>): Judged {
       has.delete(name)
     }
     if (f === 'release') {
-      // A release without an answer may have taken effect at once. One that failed certainly did not.
+      // An indeterminate release may have taken effect at once; a failed one did not.
       if (end !== 'fail') leave()
     } else if (f !== 'acquire' && f !== 'write')
       throw new Unreadable(line, `:${f} is not one of :acquire, :release, :write`)
@@ -43,7 +39,7 @@ export function judgeLocks(recorded: Iterable<Recorded>): Judged {
       const place = { line, endLine, invoked, completed }
       if (f === 'write') lock.written.push({ ...place, token: wholeNumber(askedOf(one), 'a fencing token', line) })
       else if (one.said.kind === 'nil') {
-        // A process that acquires a lock that it holds is no second holder.
+        // Reacquiring a held lock does not make a second holder.
         leave()
         const holding = { ...place, holder: process, from: completed, to: Number.POSITIVE_INFINITY }
         lock.had.push(holding)
@@ -55,7 +51,7 @@ export function judgeLocks(recorded: Iterable<Recorded>): Judged {
     const lock = name === '' ? 'the lock' : `lock ${name}`
     const order = (what: string) => (token: number, newest: number) =>
       `lock-order: ${what} token ${token} after ${newest}`
-    // A process that asks for a lock that it holds is told the same token again. That counts once.
+    // Reacquiring a held lock returns the same token, which counts once.
     const once = new Map(given.map((one) => [`${one.token} ${one.holder}`, one]))
     return [
       judgeTokens([...once.values()]),

@@ -15,10 +15,10 @@ import { ednForms } from './edn-reader.ts'
 import { type FileEvent, isEventType } from './events.ts'
 import { Unreadable } from './unreadable.ts'
 
-/** A file that is no log may have no line feed at all. */
+/** Bounds memory if the input has no line feeds. */
 const MAX_LINE = 64 * 1024 * 1024
 
-/** How an operation of the oldest form begins. */
+/** The prefix of an operation line in Jepsen's oldest log format. */
 const BEGINNING = 'INFO  jepsen.util'
 
 /**
@@ -45,7 +45,7 @@ export function* readLogEvents(chunks: Iterable<string>): Generator<FileEvent, v
     }
     const [, logged, bare, type, f, said] = parts
     const process = logged ?? bare ?? ''
-    // The nemesis and others that are no clients have names instead of numbers.
+    // Non-client processes, such as the nemesis, have names instead of numbers.
     if (process.startsWith(':')) continue
     if (!isEventType(type) || f === undefined || said === undefined)
       throw new Unreadable(line, 'not of the form PROCESS, :TYPE, :F, VALUE with white space between them')
@@ -72,8 +72,7 @@ function* linesOf(chunks: Iterable<string>): Generator<string, void> {
 }
 
 /**
- * A compare-and-set that fails without an error found another value. If there is an error, such as a refused
- * connection, it proves nothing about the value, so the value that it asked for is left out.
+ * A failed compare-and-set without an error is a mismatch. With an error it proves nothing, so its value is dropped.
  */
 function refusedValue(said: string, line: number): Edn {
   const [value = '', ...error] = said.split('\t')

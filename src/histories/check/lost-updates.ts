@@ -1,15 +1,12 @@
 /**
- * Finds lost updates: two transactions that committed read the same version of a key, and both wrote the key. Whichever
- * wrote last had not seen what the other one wrote. This needs no order of versions.
+ * Finds lost updates: two committed transactions read the same version of a key and both wrote it. Needs no version
+ * order.
  */
 import type { Anomaly } from './anomalies.ts'
 import { type Key, touchesOf, type Transaction, type Version } from './transactions.ts'
 
 export function* lostUpdates(committed: Iterable<Transaction>): Generator<Anomaly, void> {
-  /**
-   * The last transaction that read each version and wrote the key. The key itself stands for the state without a
-   * version.
-   */
+  /** The last transaction that read each version and then wrote its key. A `Key` represents the initial state. */
   const updates = new Map<Version | Key, Transaction>()
   for (const transaction of committed) {
     for (const [key, { seen, written }] of touchesOf(transaction)) {

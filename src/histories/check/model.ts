@@ -1,25 +1,16 @@
-/**
- * The models that a history is judged by. A model says what each call does to the state of one object if calls come one
- * after another. States are texts, so that equal states have equal texts.
- */
+/** Sequential specifications for the linearizability checker. States are strings, so they compare by value. */
 
 export interface Model<Call, Answer> {
   readonly initial: string
-  /**
-   * Returns the state after the call, or undefined if the call cannot have this answer in this state. Without an
-   * answer, undefined says that the call would change nothing.
-   */
+  /** The next state, or undefined if the response is impossible here, or if an indeterminate call would be a no-op. */
   readonly step: (state: string, call: Call, answer: Answer | undefined) => string | undefined
   /** Whether the call never changes a state. */
   readonly isRead: (call: Call) => boolean
-  /** Whether the call changes no state if it has this answer: it reads, or it found nothing to change. */
+  /** Whether the call with this response leaves the state unchanged. */
   readonly isPure: (call: Call, answer: Answer) => boolean
-  /**
-   * Names the class of a call without an answer: calls of one class do the same. `nameOf` gives all states that no call
-   * distinguishes one name.
-   */
+  /** The equivalence class of an indeterminate call. `nameOf` merges states that no call distinguishes. */
   readonly classOf: (call: Call, nameOf: (state: string) => string) => string
-  /** The only state in which the call can have this answer; undefined if there are several. */
+  /** The only state in which the call can give this response; undefined if there are several. */
   readonly needs: (call: Call, answer: Answer) => string | undefined
   /** The only state that the call can produce if it changes anything; undefined if there are several. */
   readonly makes: (call: Call) => string | undefined
@@ -33,7 +24,7 @@ export interface Model<Call, Answer> {
 /** The state of an empty register, as EDN prints it. */
 export const ABSENT = 'nil'
 
-/** Values are texts, as EDN prints them. ABSENT stands for an empty register. */
+/** Values are strings in EDN. `ABSENT` is the empty register. */
 export type RegisterCall =
   | { readonly type: 'read' }
   | { readonly type: 'write'; readonly value: string }
@@ -44,7 +35,7 @@ export type RegisterAnswer =
   | { readonly type: 'read'; readonly value: string }
   | { readonly type: 'write' }
   | { readonly type: 'cas'; readonly swapped: boolean }
-  /** Whether there was something to delete; undefined if the answer does not say. */
+  /** `deleted` is undefined if the response does not say whether a value existed. */
   | { readonly type: 'delete'; readonly deleted: boolean | undefined }
 
 /** One register with read, write, compare-and-set and delete. */
@@ -99,10 +90,10 @@ export type TextCall =
   | { readonly type: 'put'; readonly value: string }
   | { readonly type: 'append'; readonly value: string }
 
-/** A get answers with the value, and a write with nothing. */
+/** Only a get returns a value. */
 export type TextAnswer = { readonly value?: string }
 
-/** One key whose value is a text that begins empty, with get, put and append. */
+/** A string key, initially empty, with get, put and append. */
 export const textValue: Model<TextCall, TextAnswer> = {
   initial: '',
   step(state, call, answer) {

@@ -1,9 +1,6 @@
 /**
- * Tells a search for an order which states still matter to the operations that have no place in the order yet.
- *
- * An operation may need a certain state, and others may still be able to make it. The search must not leave a state
- * that is needed and that no operation can make again. An operation may also distinguish a state from all others.
- * States that no operation distinguishes count as one.
+ * Prunes the linearizability search by tracking which states the remaining operations depend on. The search must not
+ * leave a needed state that nothing can produce again, and treats indistinguishable states as one.
  */
 import type { Model } from './model.ts'
 
@@ -12,19 +9,16 @@ export interface Needs<Call> {
   giveBack(id: number): void
   takeUnanswered(call: Call): void
   giveBackUnanswered(call: Call): void
-  /** Whether an order that leaves this state can never be completed. */
+  /** Whether leaving this state is a dead end. */
   isLost(state: string): boolean
   /** Returns the state itself, or a common name if no operation distinguishes it. */
   nameOf(state: string): string
 }
 
-/** How many operations without a place need a state, can make it, and distinguish it from others. */
+/** How many remaining operations need, can produce, and distinguish a state. */
 type Count = { needed: number; makers: number; distinguishing: number }
 
-/**
- * The common name of states that no operation distinguishes. Registers have no such state, because a printed value has
- * no line feed.
- */
+/** The name for all indistinguishable states. It cannot collide: printed values contain no line feed. */
 const ANY = '\n'
 
 export function createNeeds<Call, Answer>(
@@ -39,10 +33,7 @@ export function createNeeds<Call, Answer>(
     if (count === undefined) counts.set(state, (count = { needed: 0, makers: 0, distinguishing: 0 }))
     return count
   }
-  /**
-   * True if some call turns each state into another one, as an append does. Then any state may come up, so all of them
-   * matter.
-   */
+  /** True if a call, such as append, derives the next state from the current one, so that every state matters. */
   const isOpen = [...answered.map(({ call }) => call), ...unanswered].some(
     (call) => !model.isRead(call) && model.makes(call) === undefined,
   )
@@ -75,7 +66,7 @@ export function createNeeds<Call, Answer>(
   }
 }
 
-/** Returns a function like `nameOf`, but for the whole history: it gives the unanswered calls their classes. */
+/** Like `nameOf` for the whole history. Used to classify indeterminate calls. */
 export function namesOf<Call, Answer>(
   operations: readonly { readonly call: Call; readonly answer: Answer | undefined }[],
   model: Model<Call, Answer>,

@@ -1,4 +1,4 @@
-/** Writes events as lines of each format. What a format cannot express is refused with the line. */
+/** Serializes events in each history format, rejecting what the format cannot express. */
 import { type Edn, nameOf, printEdn } from './edn.ts'
 import type { Event, Format } from './events.ts'
 import { createJsonWriter } from './json-writer.ts'
@@ -69,10 +69,7 @@ function createNames(): { of(name: string): number; forget(name: string): void }
   }
 }
 
-/**
- * Numbers the processes for other checkers. To these a process whose operation has no known end is gone, so a client
- * that goes on after that gets a new number.
- */
+/** Numbers the processes. Other checkers treat a process as crashed after `info`, so its client gets a new number. */
 function createNumbers(): (event: Event) => number {
   const names = createNames()
   return ({ process, type }) => {
@@ -86,10 +83,7 @@ function isOfRegister(f: string): boolean {
   return f === 'read' || f === 'write' || f === 'cas'
 }
 
-/**
- * Writes the values of a register as numbers, because Porcupine's reader skips lines with other values. Only their
- * equality matters.
- */
+/** Maps register values to integers, because Porcupine skips lines with other values. Only equality matters. */
 function inNumbers({ type, f, value, line }: Event, values: ReturnType<typeof createNames>): string {
   if (f === 'read' && (type === 'invoke' || value.kind === 'nil')) return 'nil'
   const numberOf = (one: Edn): number => {
@@ -104,7 +98,7 @@ function keyword({ f, line }: Event): string {
   throw new Unreadable(line, `${JSON.stringify(f)} cannot be the name of an operation in EDN`)
 }
 
-/** In EDN a step of a transaction begins with a keyword, as in `[:append x 1]`, and in JSON with a text. */
+/** A transaction step starts with a keyword in EDN (`[:append x 1]`), and with a string in JSON. */
 function inKeywords(event: Event): Edn {
   return stepsAs(event, (text) => ({ kind: 'keyword', text }))
 }

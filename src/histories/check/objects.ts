@@ -1,6 +1,5 @@
 /**
- * Turns recorded operations into calls and answers of a model, object by object. Operations that certainly had no
- * effect are left out. Those without an answer stay open to the end of the history.
+ * Turns recorded operations into model calls per object. Failed ones are dropped; indeterminate ones stay open forever.
  */
 import { type Dialect, isMismatch } from './dialects.ts'
 import { printEdn } from './edn.ts'
@@ -9,15 +8,12 @@ import { askedOf, type Recorded } from './recorded.ts'
 import type { Timed } from './search.ts'
 import { Unreadable } from './unreadable.ts'
 
-/** One operation and where it stands in the file. */
+/** An operation with its lines in the file. */
 export type Placed<Call, Answer> = Timed<Call, Answer> & Pick<Recorded, 'process' | 'line' | 'endLine'>
-/**
- * The operations of each object in the order of their ends. An object's name is its printed key, or empty if it has
- * none.
- */
+/** Each object's operations in order of completion, by printed key (empty if there is none). */
 export type Objects<Call, Answer> = ReadonlyMap<string, readonly Placed<Call, Answer>[]>
 
-/** Returns a call and its answer, or undefined if the operation says nothing. Throws Unreadable. */
+/** Returns undefined if the operation constrains nothing. Throws `Unreadable`. */
 type Read<Call, Answer> = (
   recorded: Recorded,
 ) => { readonly call: Call; readonly answer: Answer | undefined } | undefined
@@ -42,7 +38,7 @@ function collect<Call, Answer>(recorded: Iterable<Recorded>, read: Read<Call, An
     const completed = answer === undefined ? Number.POSITIVE_INFINITY : one.completed
     const key = one.key === undefined ? '' : printEdn(one.key)
     const list = objects.get(key)
-    // A history may have a million operations, so they get no field that is not needed.
+    // No extra fields: a history may have a million operations.
     const placed = { call, answer, invoked, completed, process, line, endLine }
     if (list === undefined) objects.set(key, [placed])
     else list.push(placed)
@@ -64,7 +60,7 @@ function registerOperation(one: Recorded, dialect: Dialect): ReturnType<Read<Reg
       if (end === 'fail') return undefined
       return { call: { type: 'write', value: printEdn(askedOf(one)) }, answer: end === 'ok' ? WRITTEN : undefined }
     case 'cas': {
-      // An answer of true or false says whether the value was replaced. Any other one repeats the request.
+      // A boolean response says whether the swap happened. Any other response echoes the request.
       const asked = said.kind === 'boolean' ? one.asked : askedOf(one)
       const [expected, value, ...more] = asked.kind === 'vector' || asked.kind === 'list' ? asked.items : []
       if (expected === undefined || value === undefined || more.length > 0)

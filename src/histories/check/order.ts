@@ -1,9 +1,8 @@
 /**
- * Decides whether some order explains the operations of one object: without a search if possible, and otherwise with
- * one. Both recorded histories and those of the lab's own runs are judged by it.
+ * The linearizability checker for one object: tries the zone test, then a search.
  *
- * Promises: (1) `yes` and `no` are proofs; (2) a search beyond its limits is `unknown`; (3) a `no` comes with few
- * operations that no order explains, whatever the others did.
+ * Guarantees: (1) `yes` and `no` are certain; (2) a search that exceeds its limits is `unknown`; (3) a `no` has a small
+ * witness that is non-linearizable regardless of the other operations.
  */
 import {
   type Model,
@@ -40,7 +39,7 @@ export function orderRegister<One extends Timed<RegisterCall, RegisterAnswer>>(
   return conclude(operations, model, limits, decide)
 }
 
-/** Judges a key whose value is a text that begins empty. */
+/** Checks a string key that is initially empty. */
 export function orderText<One extends Timed<TextCall, TextAnswer>>(
   operations: readonly One[],
   limits: SearchLimits = {},
@@ -73,7 +72,7 @@ export type OrderedObjects<One> =
   | Extract<Ordered<One>, { verdict: 'yes' }>
   | (Exclude<Ordered<One>, { verdict: 'yes' }> & { readonly key: string })
 
-/** Judges each object by itself, because linearizability is a local property (Herlihy and Wing 1990, theorem 1). */
+/** Checks each object separately: linearizability is a local property (Herlihy and Wing 1990, theorem 1). */
 export function orderObjects<One>(
   objects: ReadonlyMap<string, readonly One[]>,
   decide: (operations: readonly One[]) => Ordered<One>,

@@ -1,34 +1,28 @@
-/**
- * Keeps which answered operations already have a place in the order that a search builds. The id of an operation is its
- * rank by invocation.
- */
+/** Tracks which completed operations the search has linearized. An operation's id is its rank by invocation. */
 
 export interface Progress<One> {
   take(id: number): void
   giveBack(id: number): void
-  /**
-   * The earliest completion of an operation without a place. What was invoked after it cannot come next. Infinity if
-   * all have a place.
-   */
+  /** The earliest completion among the remaining operations, or Infinity. Nothing invoked later can come next. */
   limit(): number
-  /** The operation with that completion. */
+  /** The remaining operation that completed first. */
   first(): One | undefined
-  /** The operations without a place that were invoked before `limit`, so that each may come next. */
+  /** The candidates to linearize next: remaining operations invoked before `limit`. */
   open(limit: number): readonly number[]
-  /** Returns a text that is equal for equal sets of operations that have a place. */
+  /** A memoization key for the set of linearized operations. */
   text(): string
 }
 
-/** How many words are turned into text at once. */
+/** How many 15-bit words are converted to a string at once. */
 const WORDS = 4_096
 
 export function createProgress<One extends { readonly invoked: number; readonly completed: number }>(
   operations: readonly One[],
 ): Progress<One> {
   const done = new Uint8Array(operations.length + 1)
-  /** All operations below this id have a place. */
+  /** All operations below this id are linearized. */
   let lowest = 0
-  /** No operation from this id on has a place. */
+  /** No operation from this id on is linearized. */
   let highest = 0
   const first = (): One | undefined => {
     let found: One | undefined
@@ -70,7 +64,7 @@ export function createProgress<One extends { readonly invoked: number; readonly 
       for (let id = lowest; id < highest; id += 15) {
         let word = 0
         for (let bit = 0; bit < 15 && id + bit < highest; bit++) if (done[id + bit] === 1) word |= 1 << bit
-        // Words are joined in groups: if a text grows character by character, V8 keeps 32 bytes for each step.
+        // Concatenate in batches: V8 keeps 32 bytes per concatenation.
         if (words.push(0x100 + word) === WORDS) flush()
       }
       flush()

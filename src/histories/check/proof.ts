@@ -1,7 +1,6 @@
 /**
- * Completes a proof of zones.ts that a history is wrong. Such a proof assumes that each value was written once, and
- * that writes without an answer took place because somebody saw their values. The operations that show this belong to
- * the proof.
+ * Completes a witness from `zones.ts` with the operations behind its assumptions: that each value was written once, and
+ * that indeterminate writes took effect.
  */
 import type { ValueOperation } from './clusters.ts'
 import type { Model, RegisterAnswer, RegisterCall } from './model.ts'
@@ -24,7 +23,7 @@ export function proofOf(
   )
   for (const one of operations) {
     const { call, answer } = one
-    // If its answer were not known, the operation might have written the same value.
+    // Without its response, this no-op could be another writer of the same value.
     const isRefused = answer !== undefined && !isRead(call) && isPure(call, answer)
     if (isRefused && values.has(makes(call))) proof.add(one)
   }
@@ -32,8 +31,8 @@ export function proofOf(
 }
 
 /**
- * Returns the operations that prove that a value was written: an answered one that saw it, or unanswered
- * compare-and-sets that lead from it to a value that an answered one saw.
+ * Operations that prove a value was written: a completed one that observed it, possibly through a chain of
+ * indeterminate compare-and-sets.
  */
 function seenBy(
   operations: readonly ValueOperation[],

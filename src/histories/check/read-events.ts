@@ -20,15 +20,13 @@ const READERS: { readonly [Name in Format]: (chunks: Iterable<string>) => Genera
   skein: (chunks) => readJsonEvents(chunks, 1),
 }
 
-/**
- * People convert Jepsen's histories to JSON for tools that read no EDN. The words still mean what they mean to Jepsen.
- */
+/** Jepsen histories converted to JSON keep Jepsen's semantics. */
 function* readJepsenEvents(chunks: Iterable<string>): Generator<FileEvent, void> {
   const { beginning, all } = peek(chunks)
   yield* isJson(beginning) ? readJsonEvents(all, NS_PER_MS) : readEdnEvents(all)
 }
 
-/** How many characters tell JSON from EDN: more than white space and the first name of an event take. */
+/** Characters needed to distinguish JSON from EDN: enough for white space and the first key. */
 const PEEKED = 1_000
 
 function peek(chunks: Iterable<string>): { readonly beginning: string; readonly all: Iterable<string> } {
@@ -47,7 +45,7 @@ function* joined(beginning: string, rest: Iterator<string>): Generator<string, v
     yield beginning
     for (let next = rest.next(); next.done !== true; next = rest.next()) yield next.value
   } finally {
-    // A reader that gives up in the middle still has to close the file.
+    // Close the source even if parsing stops early.
     rest.return?.()
   }
 }

@@ -1,19 +1,15 @@
-/**
- * Adds real time to the dependencies of transactions. Strict serializability demands that a transaction comes after all
- * that had ended before it began.
- */
+/** Adds real-time edges for strict serializability: a transaction follows all that completed before it started. */
 import { type Edge, join } from './cycles.ts'
 import type { Transaction } from './transactions.ts'
 
 export type StrictOptions = {
-  /** Judges whether transactions are strictly serializable, and not only whether some order explains them. */
+  /** Checks strict serializability, not just serializability. */
   readonly strict?: boolean
 }
 
 /**
- * Adds an edge between two transactions only if no third one lies between them, because the other edges follow from
- * these. So each transaction gets at most as many edges as transactions ran at once. `all` must be sorted by
- * invocation.
+ * Adds the transitive reduction of the real-time order, so edges per node are bounded by the concurrency. `all` must be
+ * sorted by invocation.
  */
 export function joinInRealTime(graph: readonly Edge[][], all: readonly Transaction[]): void {
   const ends = all.filter(({ end }) => end === 'ok').sort((a, b) => a.completed - b.completed)

@@ -10,14 +10,14 @@ export type Recorded = {
   readonly process: string
   readonly f: string
   readonly key: Edn | undefined
-  /** The value in the event that began the operation. */
+  /** The invocation's value. */
   readonly asked: Edn
   /**
-   * The type of the event that ended the operation. `info` means that the outcome is not known, or that the file ends
-   * first. Then the operation may have taken effect, may still do so, or never will.
+   * The completion's type. `info` means indeterminate, also at end of file: the operation may take effect at any time,
+   * or never.
    */
   readonly end: Exclude<EventType, 'invoke'>
-  /** The value in the event that ended the operation, or nil if there is none. */
+  /** The completion's value, or nil. */
   readonly said: Edn
   readonly invoked: number
   /** Infinity if `end` is `info`. */
@@ -33,13 +33,10 @@ export type Recorded = {
   readonly endLine: number
 }
 
-/** The lines of the file that have a call and its end. */
+/** The line numbers of an invocation and its completion. */
 export type CallLines = Pick<Recorded, 'line' | 'endLine'>
 
-/**
- * Returns the arguments of an operation. Some recorders write them only at its end. If it ended with an error, they are
- * not known then.
- */
+/** An operation's arguments. Some recorders log them only on completion, so they are unknown after an error. */
 export function askedOf({ asked, said, end }: Recorded): Edn {
   return asked.kind === 'nil' && end === 'ok' ? said : asked
 }
@@ -47,7 +44,7 @@ export function askedOf({ asked, said, end }: Recorded): Edn {
 /** An invocation, and its place in the file. */
 export type Begun = { readonly event: Event; readonly at: number }
 
-/** Yields operations in the order in which they end; those that never do come last. Throws Unreadable. */
+/** Yields operations in order of completion, unfinished ones last. Throws `Unreadable`. */
 export function* pair(events: Iterable<Event>, model: ModelName): Generator<Recorded, void> {
   const open = new Map<string, Begun>()
   let at = 0
@@ -60,8 +57,8 @@ export function* pair(events: Iterable<Event>, model: ModelName): Generator<Reco
 }
 
 /**
- * Keeps the open operation of each process. Returns the one that the event ends, or undefined if it begins one.
- * Throws Unreadable if the two contradict each other.
+ * Tracks each process's open operation. Returns the invocation that `event` completes, if any. Throws `Unreadable` on a
+ * mismatch.
  */
 export function follow(open: Map<string, Begun>, event: Event, at: number, model: ModelName): Begun | undefined {
   const { process, type, f, line } = event
@@ -78,7 +75,7 @@ export function follow(open: Map<string, Begun>, event: Event, at: number, model
   if (begun === undefined) throw new Unreadable(line, `process ${process} ends an operation that it did not invoke`)
   if (begun.event.f !== f) throw new Unreadable(line, `process ${process} ends :${f}, but it invoked :${begun.event.f}`)
   const [from, to] = [begun.event.key, event.key].map((key) => (key === undefined ? undefined : printEdn(key)))
-  // Many recorders name the key only at the beginning, and an error may name anything.
+  // Many recorders log the key only at invocation, and an error may name any key.
   if (type === 'ok' && to !== undefined && to !== from) {
     const where = from === undefined ? 'without a key' : `on key ${from}`
     throw new Unreadable(line, `process ${process} ends :${f} on key ${to}, but it invoked that ${where}`)

@@ -1,16 +1,12 @@
 /**
- * Finds anomalies in a history of transactions that read and write registers, if every value of a key is written once.
- * A read tells which write it saw. The order of a key's versions is inferred as far as possible:
+ * Elle's read-write register checker. Values must be unique per key. The version order is inferred from:
  *
- * - The initial state comes first, then what was written by transactions that read it.
- * - What a transaction writes comes after what it read of the same key (writes follow reads).
- * - If each key is known to be linearizable, versions also follow real time.
+ * - The initial state comes first, then the writes of transactions that read it.
+ * - Writes follow reads within a transaction.
+ * - Real time, if keys are known to be linearizable, as under strict serializability.
  *
- * Strictly serializable transactions make each key linearizable. An anomaly that only real time shows rules out no
- * weaker level.
- *
- * Promises: those of append.ts. If the order of a key's versions contradicts itself, only that is reported, and nothing
- * that rests on the order.
+ * An anomaly that needs real time violates no weaker level. The guarantees are those of `append.ts`. A cyclic version
+ * order is reported, and nothing is derived from it.
  * Source: Alvaro and Kingsbury, Elle (VLDB 2020), section 5.2.
  */
 import { type Anomaly, cyclesInRealTime, cyclesOf, distinct, type FoundAnomalies } from './anomalies.ts'
@@ -56,10 +52,7 @@ export function checkRwRegister(recorded: Iterable<Recorded>, options: RwRegiste
   return { anomalies: distinct([...anomalies, ...cycles]), hasDependencies, undecided }
 }
 
-/**
- * Checks a transaction against its own steps: it must see what it wrote, and no change by others between two of its
- * reads.
- */
+/** Internal consistency: a transaction sees its own writes, and its reads are repeatable. */
 function* inside(transaction: Transaction): Generator<Anomaly, void> {
   const { line, steps } = transaction
   if (steps.length < 2) return

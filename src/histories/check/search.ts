@@ -1,18 +1,15 @@
 /**
- * Searches for an order of the operations of one object that agrees with real time and with a model. It is the search
- * of Wing and Gong (1993) with the memoisation of Lowe (2017). A place in the search is a set of operations that were
- * taken, and the state that they lead to. These shortcuts lose no answer:
+ * The linearizability search of Wing and Gong (1993) with Lowe's memoization (2017). A configuration is a set of
+ * linearized operations and the resulting state. Sound pruning:
  *
- * - A read that fits is taken at once. It changes nothing, so if it can come later, it can also come here.
- * - States that no remaining operation distinguishes count as one.
- * - Operations without an answer need not be taken. Those of one class differ only in when they may begin, so the first
- *   of them is always the one to take.
- * - The search does not leave a state that an operation still needs if none can make it again.
- * - A place is given up if a similar one led to no order: it had the same state and the same answered operations, and
- *   no more of the unanswered ones.
+ * - A matching read is linearized at once.
+ * - States that no remaining operation distinguishes are merged.
+ * - Indeterminate operations are optional; of equivalent ones, only the earliest is tried.
+ * - A needed state is never left if nothing can produce it again.
+ * - A configuration is skipped if one that used no more indeterminate operations already failed.
  *
- * Promises: (1) `yes` and `no` are proofs; (2) a search beyond `maxSteps` steps or `maxMemoryBytes` of remembered
- * places ends as `unknown`; (3) a `no` names the operation that no order got beyond.
+ * Guarantees: (1) `yes` and `no` are certain; (2) exceeding `maxSteps` or `maxMemoryBytes` gives `unknown`; (3) a `no`
+ * names the operation that no linearization got past.
  */
 import type { Model } from './model.ts'
 import { createNeeds, namesOf } from './needed-states.ts'
@@ -21,25 +18,19 @@ import { createProgress } from './progress.ts'
 /** An operation. Its times are positions in the common order of all invocations and completions. */
 export type Timed<Call, Answer> = {
   readonly call: Call
-  /**
-   * Undefined if the answer is not known. Then the operation may have taken effect at any time after its invocation, or
-   * never.
-   */
+  /** Undefined if indeterminate: the operation may take effect at any time after its invocation, or never. */
   readonly answer: Answer | undefined
   readonly invoked: number
-  /** Infinity if there is no answer. */
+  /** Infinity if the operation is indeterminate. */
   readonly completed: number
 }
 
 type Answered<Call, Answer> = Timed<Call, Answer> & { readonly answer: Answer }
 
 export type SearchLimits = {
-  /** 10 million when left out. */
+  /** Default 10 million. */
   readonly maxSteps?: number
-  /**
-   * About how much memory the remembered places may take; 512 MiB when left out. A place takes more if many operations
-   * run beside a slow one.
-   */
+  /** Approximate limit of the search's memoization cache. Default 512 MiB. Entries grow with concurrency. */
   readonly maxMemoryBytes?: number
 }
 
@@ -51,19 +42,19 @@ export type SearchResult<Call, Answer> =
 const MAX_STEPS = 10_000_000
 const MEBIBYTE = 1024 * 1024
 const MAX_MEMORY = 512 * MEBIBYTE
-/** The measured memory of a place without its text, and of a list of counts without its numbers. */
+/** Measured overhead of a cache entry without its key, and of an empty counts array. */
 const PLACE_BYTES = 200
 const COUNTS_BYTES = 200
 
-/** The unanswered operations of one class. Each may take effect from its time in `begins` on; these ascend. */
+/** Equivalent indeterminate operations, with their invocation times in ascending order. */
 type Class<Call> = { readonly call: Call; readonly begins: number[] }
 
-/** A place on the search's path: what was taken there, and what can be tried instead. */
+/** A frame of the backtracking search. */
 type PathStep = {
   readonly state: string
-  /** The answered operations that were taken here without a choice. */
+  /** Completed operations linearized here without branching. */
   readonly forced: readonly number[]
-  /** The answered operation that was chosen, or the class of the unanswered one that was. The other one is -1. */
+  /** The chosen completed operation, or -1 if `chosenClass` names an indeterminate one. */
   chosen: number
   chosenClass: number
   /** The next candidate to try from here. */
@@ -71,10 +62,7 @@ type PathStep = {
   readonly candidates: readonly number[]
 }
 
-/**
- * `rankOf` says in which order operations that write are tried: the lowest rank first. Without it, the one that
- * completed first comes first.
- */
+/** `rankOf` orders the writes to try, lowest first. The default is completion order. */
 export function searchOrder<Call, Answer>(
   operations: readonly Timed<Call, Answer>[],
   model: Model<Call, Answer>,
@@ -110,8 +98,8 @@ export function searchOrder<Call, Answer>(
   }
 
   /**
-   * Takes what needs no choice, and lists the operations to choose from. Returns undefined if all answered ones have a
-   * place.
+   * Linearizes forced operations and lists the candidates. Returns undefined once all completed operations are
+   * linearized.
    */
   const arrive = (): PathStep | undefined => {
     const forced: number[] = []
@@ -148,7 +136,7 @@ export function searchOrder<Call, Answer>(
     ;({ state } = place)
   }
 
-  /** Takes the next candidate of a place, and returns whether that was possible. */
+  /** Tries to linearize the frame's current candidate. */
   const choose = (place: PathStep, limit: number): boolean => {
     const id = place.candidates[place.candidate]
     if (id !== undefined) {
@@ -173,7 +161,7 @@ export function searchOrder<Call, Answer>(
     return true
   }
 
-  /** Takes the next possible candidate of a place. Returns false if there is none left. */
+  /** Advances to the frame's next feasible candidate. Returns false if there is none. */
   const advance = (place: PathStep): boolean => {
     const limit = progress.limit()
     while (place.candidate < place.candidates.length + classes.length) {
@@ -226,8 +214,8 @@ function classesOf<Call, Answer>(
 }
 
 /**
- * Remembers the places that led to no order, and how many operations of each class had been taken there. Counts are
- * dropped if others for the same place are lower, because those rule out more.
+ * Caches failed configurations with the number of indeterminate operations used per class. Lower counts subsume higher
+ * ones.
  */
 function createMemory(): {
   readonly bytes: number

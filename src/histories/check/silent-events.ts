@@ -1,7 +1,6 @@
 /**
- * Finds the operations that say nothing about a register or a text: those that certainly never took place, and reads
- * without an answer. Converted histories leave them out, because the readers of other checkers mistake some of them for
- * something else.
+ * Finds operations that constrain nothing: failed ones and reads without a result. Conversion drops them, because other
+ * checkers misread some.
  */
 import { type Dialect, isMismatch } from './dialects.ts'
 import type { ModelName } from './answers.ts'

@@ -1,16 +1,16 @@
 /**
- * Reduces a history that no order explains to few operations that no order explains, whatever the others did. It
- * ignores the answers of ever smaller groups of operations, and goes on without them if the rest is still wrong.
+ * Shrinks a non-linearizable history to a small witness, delta-debugging style, by making ever smaller groups of
+ * operations indeterminate.
  */
 import type { Model } from './model.ts'
 import type { Timed } from './search.ts'
 
-/** How many operations all tries together may look at. Then the smallest result so far is taken. */
+/** Total budget of operations examined while shrinking. */
 const MOST_LOOKS = 3_000_000
 
 /**
- * Returns the operations sorted by invocation, with the writes that they saw. `at` is the operation that no order got
- * beyond. `isWrong` says whether it is certain that no order explains the given operations.
+ * Returns the witness with the writes it observed, sorted by invocation. `at` is where the search got stuck. `isWrong`
+ * says whether operations are certainly non-linearizable.
  */
 export function smallest<Call, Answer, One extends Timed<Call, Answer>>(
   operations: readonly One[],
@@ -45,7 +45,7 @@ function changes<Call, Answer>({ call, answer }: Timed<Call, Answer>, model: Mod
   return model.makes(call) !== undefined && (answer === undefined || !model.isPure(call, answer))
 }
 
-/** Returns the operation without its answer, or nothing if it reads: a read without an answer says nothing. */
+/** Makes a write indeterminate, and drops a read. */
 function unanswered<Call, Answer>(
   one: Timed<Call, Answer>,
   model: Model<Call, Answer>,

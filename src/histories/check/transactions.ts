@@ -1,6 +1,6 @@
 /**
- * Reads recorded transactions: which versions each wrote and saw. A version's value tells which transaction wrote it,
- * because each value may be written to a key only once.
+ * Parses transactions into the versions that they wrote and read. Values are unique per key, so each identifies its
+ * writer.
  */
 import { type Edn, nameOf, printEdn } from './edn.ts'
 import type { Recorded } from './recorded.ts'
@@ -21,7 +21,7 @@ export type Transaction = {
   readonly at: number
   readonly line: number
   readonly end: Recorded['end']
-  /** A transaction without an answer has only its writes, because it is not known what it read. */
+  /** An indeterminate transaction has only writes, because its reads are unknown. */
   readonly steps: readonly Step[]
   /** The positions of its events in the file. */
   readonly invoked: number
@@ -30,17 +30,14 @@ export type Transaction = {
 
 export type Transactions = {
   readonly all: readonly Transaction[]
-  /**
-   * The reason why a part could not be judged: a value was written to a key twice, so that a read does not tell which
-   * write it saw. All steps on such keys are left out, and the rest is judged.
-   */
+  /** Set if a value was written to a key twice, which makes reads ambiguous. Such keys are skipped. */
   readonly undecided: string | undefined
 }
 
 export type Notation = {
   /** The name of writes: `append` or `w`. */
   readonly write: string
-  /** Returns the versions that a read answered, or undefined if the answer is malformed. */
+  /** The versions in a read's result, or undefined if it is malformed. */
   readonly seen: (value: Edn) => readonly Edn[] | undefined
   /** An example of a read for error messages, such as `[:r KEY LIST]`. */
   readonly read: string
@@ -120,11 +117,11 @@ function versionOf(key: Key, edn: Edn): Version {
 export type Touch = {
   /** The versions that the transaction read before it wrote. Undefined if it did not read then. */
   readonly seen: readonly Version[] | undefined
-  /** Its last write. */
+  /** The transaction's last write of the key. */
   readonly written: Version | undefined
 }
 
-/** Returns for each key what the transaction first read and last wrote, which is all that others can notice. */
+/** Per key, the transaction's external read and write: what it first read and last wrote. */
 export function touchesOf({ steps }: Transaction): ReadonlyMap<Key, Touch> {
   const touches = new Map<Key, Touch>()
   for (const step of steps) {

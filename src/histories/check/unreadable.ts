@@ -1,7 +1,4 @@
-/**
- * The error of a history that cannot be read, with its line. Readers of histories are generators that draw from each
- * other, so that no file is in memory as a whole. They throw this error, and `reading` turns it into a failure.
- */
+/** A parse error in a history. The streaming readers throw it, and `reading` converts it to a `Result`. */
 import type { Result } from '../../base/index.ts'
 import { err, failure, ok } from '../../base/index.ts'
 

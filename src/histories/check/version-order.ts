@@ -2,7 +2,7 @@
 import type { Anomaly, AnomalyName } from './anomalies.ts'
 import { type Key, touchesOf, type Transaction, type Version } from './transactions.ts'
 
-/** The versions that come next after each version. A key stands for its initial state. */
+/** Each version's immediate successors. A `Key` represents the initial state. */
 export type VersionOrder = ReadonlyMap<Version | Key, ReadonlySet<Version>>
 
 /** The first and the last version of a key that a transaction saw or wrote. Undefined stands for the initial state. */
@@ -10,7 +10,7 @@ type Visit = { readonly by: Transaction; readonly first: Version | undefined; re
 
 type Known = { readonly next: Map<Version | Key, Set<Version>>; readonly visits: Map<Key, Visit[]> }
 
-/** If `timed` is given, real time orders versions too, and a contradiction to that is reported by this name. */
+/** With `timed`, real time also orders versions, and contradictions are reported under that name. */
 export function orderVersions(
   all: readonly Transaction[],
   timed?: 'cyclic-versions' | 'cyclic-versions-realtime',
@@ -27,7 +27,7 @@ export function orderVersions(
       let isOrder = true
       for (const { last, visit } of inRealTime(list)) {
         if (visit.first !== undefined) link(next, last, visit.first)
-        // For strict serializability, the graph of transactions shows this as a cycle, which tells more.
+        // Under strict serializability this shows up as a transaction cycle, which is more informative.
         else if (isOrder && timed === 'cyclic-versions') {
           isOrder = false
           problems.push(emptied(last, visit))
@@ -41,10 +41,7 @@ export function orderVersions(
   return { order: next, problems }
 }
 
-/**
- * Lists the transactions that dealt with each key. If one of them read a version and wrote another one, that comes
- * next.
- */
+/** Collects each key's transactions, and orders a version read before the version written (writes follow reads). */
 function follow(all: readonly Transaction[]): Known {
   const next = new Map<Version | Key, Set<Version>>()
   const visits = new Map<Key, Visit[]>()
@@ -70,9 +67,8 @@ function link(next: Map<Version | Key, Set<Version>>, earlier: Version, later: V
 }
 
 /**
- * Yields each version that a transaction left behind, with each visit by a transaction that began after that had ended.
- * Pairs are left out if a third transaction ran between the two, because they follow from the others. `visits` must be
- * sorted by invocation.
+ * Yields the transitive reduction of real-time order: each final version with the visits that started afterwards.
+ * `visits` must be sorted by invocation.
  */
 function* inRealTime(visits: readonly Visit[]): Generator<{ readonly last: Version; readonly visit: Visit }, void> {
   const ends = visits.filter(({ by }) => by.end === 'ok').sort((a, b) => a.by.completed - b.by.completed)
@@ -97,7 +93,7 @@ function emptied({ key, value, writer }: Version, { by }: Visit): Anomaly {
   }
 }
 
-/** Whether the order of a key's versions is free of circles. If it is not, adds one to `problems`. */
+/** Whether a key's version order is acyclic. Otherwise adds a cycle to `problems`. */
 function acyclic(
   key: Key,
   versions: ReadonlySet<Version>,
@@ -129,8 +125,8 @@ function acyclic(
 }
 
 /**
- * Returns the lines that prove a circle in real time. For each two neighbours in it these are a transaction that was
- * done with the first version, and one that began later and came upon the second.
+ * Witness lines for a real-time cycle: per edge, a transaction that finished with one version and a later one that saw
+ * the next.
  */
 function linesInTime(circle: readonly Version[], visits: readonly Visit[]): readonly number[] {
   return circle.flatMap((version, i) => {
@@ -143,10 +139,7 @@ function linesInTime(circle: readonly Version[], visits: readonly Visit[]): read
   })
 }
 
-/**
- * Returns a circle among versions that each come after another one of them. Going back from any of them must end in
- * one.
- */
+/** Finds a cycle by walking predecessors, which every stuck version has. */
 function circleIn(
   stuck: ReadonlySet<Version>,
   next: ReadonlyMap<Version | Key, ReadonlySet<Version>>,
@@ -174,8 +167,8 @@ function firstOf(
 }
 
 /**
- * A transaction that found a key empty and wrote it came before all others that wrote it. If there are two such
- * transactions, one of them has lost its update, which is reported anyway.
+ * A transaction that read a key as empty and wrote it precedes all other writers. Two such are a lost update, reported
+ * elsewhere.
  */
 function open(visits: readonly Visit[], versions: ReadonlySet<Version>, next: Map<Version | Key, Set<Version>>): void {
   const openers = new Set(

@@ -1,7 +1,6 @@
 /**
- * Judges recorded watches. `write` and `delete` of a key answer the revision at which they took effect, or nil if there
- * was nothing to delete. `watch` asks for everything from a revision on, or for all changes of its `:key`. `next`
- * answers what came then, in one piece: `[[REVISION KEY VALUE] …]`, with nil for what was deleted.
+ * Checks recorded watches. `write` and `delete` return their revision, or nil for a no-op delete. `watch` starts at a
+ * revision, on all keys or its `:key`. `next` returns a batch `[[REVISION KEY VALUE] …]`, with nil for a delete.
  */
 import { strictText, utf8 } from '../../base/index.ts'
 import type { WatchEvent } from '../../client/index.ts'
@@ -11,12 +10,12 @@ import { type Judged, wholeNumber } from './coordination.ts'
 import { askedOf, type CallLines, type Recorded } from './recorded.ts'
 import { Unreadable } from './unreadable.ts'
 
-/** `key` is what the watch asked for; undefined if it asked for everything. */
+/** `key` is the watched key, or undefined for all keys. */
 type Segment = WatchSegment & { readonly key: string | undefined }
 
 /**
- * Checks that all watches tell the same changes, in order and without a gap, and every acknowledged write. Throws
- * Unreadable.
+ * Checks that all watches deliver the same events, in order, without gaps, including every acknowledged write. Throws
+ * `Unreadable`.
  */
 export function judgeRecordedWatches(recorded: Iterable<Recorded>): Judged {
   const acknowledged: AcknowledgedWrite[] = []
@@ -64,8 +63,8 @@ export function judgeRecordedWatches(recorded: Iterable<Recorded>): Judged {
 }
 
 /**
- * A watch of one key tells nothing of others, so it is compared only with what happened to that key. Some recorders
- * name a prefix as the key: a watch that told of other keys is judged like one of everything.
+ * Compares a single-key watch only with that key's events. One that delivered other keys (a prefix watch) counts as
+ * watching all keys.
  */
 function judgeByKey(
   segments: readonly Segment[],

@@ -1,16 +1,12 @@
 /**
- * Judges registers whose writes have different values, without a search. An operation that reads a value, or replaces
- * it by a compare-and-set, tells which write it saw.
+ * The zone test: checks the linearizability of a register with unique values in O(n log n), without a search.
  *
- * In any order, all operations on a value stand together with those on the values that compare-and-sets made of it:
- * they are a block. The zone of a block reaches from its first completion to its last invocation. It is a forward zone
- * if the completion comes before the invocation, and otherwise a backward zone. The history has an order if and only if
- * each block has one, no two forward zones overlap, and no backward zone lies within a forward one. This takes O(n log
- * n).
+ * A block is the operations on one value and on its compare-and-set successors. Its zone spans its first completion and
+ * last invocation, and is forward if the completion comes first, else backward. The history is linearizable iff each
+ * block is, no two forward zones overlap, and no backward zone is inside a forward one.
  *
- * Values that are written more than once are set aside. Each operation on them is a block of its own, which must not
- * lie within another one. Compare-and-sets that failed are checked one by one. In such a history an error is still
- * certain, but only a search can say that there is none. The zones tell it what to try first.
+ * Each operation on a repeated value forms its own block, and failed compare-and-sets are checked singly. A violation
+ * is then still certain, but a pass needs the search, which the zones guide.
  * Source: Gibbons and Korach, Testing shared memories (SIAM J. Comput. 1997), section 4.
  */
 import { type Cluster, type Clusters, clustersOf, type ValueOperation, Wrong } from './clusters.ts'
@@ -19,15 +15,12 @@ import { proofOf } from './proof.ts'
 
 export type Zoned =
   | { readonly verdict: 'yes' }
-  /** No order explains the witness, whatever else happened. */
+  /** The witness is non-linearizable regardless of the other operations. */
   | { readonly verdict: 'no'; readonly witness: readonly ValueOperation[] }
   /** Only a search can decide. It should first try the writing operations with the lowest ranks. */
   | { readonly verdict: 'open'; readonly rankOf: ReadonlyMap<ValueOperation, number> }
 
-/**
- * The operations on `head` and on the values that compare-and-sets made of it. Without `head`, it is one operation on a
- * value that is set aside.
- */
+/** The operations on `head` and its compare-and-set successors. Without `head`, one operation on a repeated value. */
 type Block = {
   readonly head: Cluster | undefined
   /** The operation that completed first; undefined if the block begins with the initial value. */
@@ -61,7 +54,7 @@ function blocksOf({ byValue, loose }: Clusters): readonly Block[] {
     if (block.last !== undefined) blocks.push(block)
   }
   for (const cluster of byValue.values()) {
-    // Each of these values replaced another one of them, so none of them can have been the first.
+    // These values replace each other in a cycle, so none can be first.
     if (cluster.isReal && !cluster.isSetAside && cluster.hasPrevious && !seen.has(cluster))
       throw new Wrong(writersFrom(cluster))
   }
@@ -71,8 +64,8 @@ function blocksOf({ byValue, loose }: Clusters): readonly Block[] {
 }
 
 /**
- * A block has only one order: the write, its reads, the compare-and-set that replaced the value, the reads of the new
- * one, and so on. Throws Wrong if real time contradicts it.
+ * A block has one possible order: write, reads, compare-and-set, reads, and so on. Throws `Wrong` if real time
+ * contradicts it.
  */
 function blockFrom(head: Cluster, seen: Set<Cluster>): Block {
   const firstCompletion = head.writer === undefined ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY

@@ -1,56 +1,52 @@
 /**
- * Judges what clients saw of available spaces, without knowing how those work. A copy must have what it acknowledged,
- * and once all copies are equal, each must have what any of them acknowledged. Such a write must show, unless another
- * one that can have seen it has replaced or removed it. What a write has certainly seen and replaced must never show
- * again where that write is.
+ * Black-box checker for available (CRDT) spaces. A replica must have the writes it acknowledged, and after convergence
+ * all acknowledged writes. A write must be visible unless a possibly later one replaced it, and a replaced value must
+ * never reappear.
  */
 
 /** The name of one value, one counter, or one element of a set. */
 export type CellName = string
 
 export type Effect =
-  /**
-   * Replaces the values that its copy has. The values of a register are unique in a run, those of an element are all
-   * the same.
-   */
+  /** Replaces the replica's values. Register values are unique in a run; a set element's are all equal. */
   | { readonly type: 'put'; readonly value: string }
   | { readonly type: 'add'; readonly amount: number }
   | { readonly type: 'remove' }
 
-/** A part of a cluster that was cut into several, from the cut until it healed. */
+/** One side of one network partition. */
 export type Part = { readonly cut: number; readonly part: number }
 
 type Asked = {
   readonly cell: CellName
-  /** The name of the client that asked. Messages use it. */
+  /** The client's name, for messages. */
   readonly by: string
-  /** The copy that answered, for as long as its disk has lost nothing. Undefined if it is not known. */
+  /** The responding replica, if known. Its identity changes when its disk loses data. */
   readonly copy: string | undefined
   /** Positions in the common order of all beginnings and ends. */
   readonly invoked: number
-  /** Infinity if there was no answer: a write may then take effect at any time, or never. */
+  /** Infinity if there was no response: a write may then take effect at any time, or never. */
   readonly completed: number
 }
 
 export type Wrote = Asked & {
   readonly effect: Effect
-  /** The part in which it began and ended. Undefined if the cluster was whole at some time between. */
+  /**
+   * The side of the partition that contained the whole write. Undefined if the network was healed at any point during
+   * it.
+   */
   readonly part: Part | undefined
-  /** True if it was acknowledged, and the disk on which it was has lost nothing since. */
+  /** True if the write was acknowledged and its replica's disk has lost nothing since. */
   readonly isOwed: boolean
-  /** The position from which all copies are known to have it. Undefined if there is none. */
+  /** The history position from which all replicas are known to have the write, if any. */
   readonly everywhereFrom?: number | undefined
 }
 
 export type Saw = Asked & {
-  /** True if the answering copy had to have everything that was acknowledged before. */
+  /** True if the responding replica must have all previously acknowledged writes. */
   readonly hasAll: boolean
-  /**
-   * True if no disk has lost anything since all copies were last equal. Then the answering copy had everything that all
-   * copies had at that moment, even if it is new.
-   */
+  /** True if no disk has lost data since replicas last converged, so even a new replica must have that state. */
   readonly hasCommon?: boolean
-  /** True if all copies were equal when this was read, and nobody was writing. */
+  /** True if replicas had converged and writes had stopped at the time of the read. */
   readonly isFinal: boolean
   /** The values, or the sum of a counter. */
   readonly shown: readonly string[] | number
@@ -94,7 +90,7 @@ function judgeValues(read: Saw, shown: readonly string[], history: CellHistory):
   return problems
 }
 
-/** Each addition counts once, or not at all if it may be missing or was deleted. */
+/** Bounds a counter: each increment counts once, or not at all if it may be missing or deleted. */
 function judgeSum(read: Saw, shown: number, { writes }: CellHistory): readonly string[] {
   const begun = writes.filter(({ invoked }) => invoked < read.completed)
   const deletions = begun.filter(({ effect }) => effect.type === 'remove')
@@ -102,7 +98,7 @@ function judgeSum(read: Saw, shown: number, { writes }: CellHistory): readonly s
   for (const addition of begun) {
     if (addition.effect.type !== 'add') continue
     const { amount } = addition.effect
-    // A deletion also deletes additions to the same life of the counter that its copy had not seen.
+    // A delete also removes concurrent increments to the same generation of the counter.
     const isSafe = deletions.every((deletion) => isBefore(deletion, addition))
     const isGone = deletions.some((deletion) => isThere(deletion, read) && isBefore(addition, deletion))
     if (isGone) continue
@@ -114,7 +110,7 @@ function judgeSum(read: Saw, shown: number, { writes }: CellHistory): readonly s
   return [`counter: ${describe(read)}, and it is from ${least} to ${most}`]
 }
 
-/** Whether the copy that answered the read certainly has the write. */
+/** Whether the replica that served the read certainly has the write. */
 function isThere(write: Wrote, read: Saw): boolean {
   if (write.completed > read.invoked) return false
   if (read.hasCommon === true && isEverywhere(write, read)) return true
@@ -124,12 +120,12 @@ function isThere(write: Wrote, read: Saw): boolean {
 const isEverywhere = ({ everywhereFrom = Number.POSITIVE_INFINITY }: Wrote, { invoked }: Saw): boolean =>
   everywhereFrom <= invoked
 
-/** Whether the copy that took the second write certainly had the first one. */
+/** Whether the replica that accepted the second write certainly had the first. */
 function isBefore(first: Wrote, second: Wrote): boolean {
   return first.copy !== undefined && first.copy === second.copy && first.completed < second.invoked
 }
 
-/** Whether the value of `put` is gone wherever `other` is, if `other` has seen it. */
+/** Whether `other` would overwrite the value of `put` if it had observed it. */
 function replaces(other: Wrote, put: Wrote): boolean {
   if (other === put || put.effect.type !== 'put') return false
   return other.effect.type === 'remove' || (other.effect.type === 'put' && other.effect.value !== put.effect.value)
@@ -141,9 +137,7 @@ function maySee(later: Wrote, earlier: Wrote): boolean {
   return !areApart && later.completed > earlier.invoked
 }
 
-/**
- * Returns whether `other` has certainly seen the value of `put`, because its copy had accepted or shown that before.
- */
+/** Whether `other` certainly observed `put`, because its replica had accepted or returned that value earlier. */
 function hasReplaced(other: Wrote, put: Wrote, { writes, reads }: CellHistory): boolean {
   if (!replaces(other, put) || other.copy === undefined || put.effect.type !== 'put') return false
   if (isBefore(put, other)) return true

@@ -1,4 +1,4 @@
-/** Judges convergence: once nothing is written any more, all replicas must have the same contents. */
+/** Checks convergence: once writes stop, all replicas must have the same contents. */
 
 import type { Evidence } from './evidence.ts'
 
@@ -39,7 +39,7 @@ export function judgeConvergence(replicas: readonly Replica[]): readonly Evidenc
 /** How much of a long value a message shows. */
 const MOST_CHARACTERS = 100
 
-/** Says how two replicas differ in the first key that they do not have alike; empty if there is none. */
+/** Describes the first key on which two replicas differ; empty if there is none. */
 function firstDifference(one: Replica, other: Replica): string {
   const [ours, theirs] = [one.contents.split('\n'), other.contents.split('\n')]
   const at = ours.findIndex((line, i) => line !== theirs[i])

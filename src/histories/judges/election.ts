@@ -1,7 +1,4 @@
-/**
- * Judges elections: each term has one leader. A term is any number of a leadership, such as the revision of the
- * leader's key.
- */
+/** Checks election safety: at most one leader per term. A term may be any number, such as the leader key's revision. */
 import type { Evidence } from './evidence.ts'
 
 export type Leadership = { readonly term: number; readonly leader: string }

@@ -1,4 +1,4 @@
-/** The answer of every judge: the mistakes in words for people, and the few items that prove them. */
+/** A checker's result: a description of each violation, with a small witness. */
 
 /** `problem` begins with the name of the check that found it: `lock-order: …`. */
 export type Evidence<Item> = { readonly problem: string; readonly witness: readonly Item[] }

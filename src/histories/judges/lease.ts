@@ -1,9 +1,9 @@
 /**
- * Judges leases by what their holders and watchers of all keys were told. A lease must not end early, and must not
- * exist for ever. Its keys vanish with it, all in one revision, and no others.
+ * Checks leases against what holders and watchers observed. A lease must expire neither early nor never, and exactly
+ * its keys are deleted with it, in one revision.
  *
- * Promises: (1) a lease that ended although its holder could still rely on it, even by the fastest clock that is
- * allowed, is found; (2) so is a key that was attached to a lease that had ended.
+ * Guarantees: (1) an expiry before the holder's deadline is found, allowing for the fastest permitted clock; (2) so is
+ * a key attached to an expired lease.
  */
 import { strictText } from '../../base/index.ts'
 import type { WatchEvent } from '../../client/index.ts'
@@ -14,24 +14,21 @@ export type LeaseHold = {
   readonly lease: string
   readonly holder: string
   readonly ttlMs: number
-  /**
-   * The time until which the holder may rely on the lease. It counts from when the holder sent the last request that
-   * was confirmed.
-   */
+  /** The holder's deadline, counted from when it sent its last acknowledged grant or keep-alive. */
   readonly validUntilMs: number
-  /** True if the holder asked to end the lease, which may then end at any time. */
+  /** True if the holder requested a revoke, so the lease may disappear at any time. */
   readonly isRevoked: boolean
 }
 
-/** The changes at one revision, and when the first watcher was told them. */
+/** The events of one revision, and when the first watcher received them. */
 export type LeaseRevision = { readonly events: readonly WatchEvent[]; readonly atMs: number }
 
-/** Times that are compared have been rounded, which may add up to this much. */
+/** Tolerance for rounded timestamps. */
 const ROUNDING_MS = 2
 
 /**
- * Reports a lease that ended too early. By `atMs` it had ended, as `what` shows. `fastestClock` says how many
- * milliseconds a server's clock may count while one passes.
+ * Reports a lease that expired early; `what` is the evidence that it was gone by `atMs`. `fastestClock` is the maximum
+ * rate of a server's clock.
  */
 export function judgeLeaseEnd<One extends LeaseHold>(
   hold: One,
@@ -40,7 +37,7 @@ export function judgeLeaseEnd<One extends LeaseHold>(
   fastestClock: number,
 ): readonly Evidence<One>[] {
   const { lease, holder, ttlMs, validUntilMs, isRevoked } = hold
-  // The server that ends the lease counts from a moment that is not before the holder's request.
+  // The server starts the TTL no earlier than the holder's request.
   const leastMs = validUntilMs - ttlMs + ttlMs / fastestClock - ROUNDING_MS
   if (isRevoked || atMs >= leastMs) return []
   const early = `${(leastMs - atMs).toFixed(0)} ms early: ${what} at ${atMs.toFixed(0)} ms`
@@ -48,9 +45,8 @@ export function judgeLeaseEnd<One extends LeaseHold>(
 }
 
 /**
- * Checks that the keys of each lease vanish with it, in runs in which nothing else deletes keys. `told` must have every
- * revision from 2 on. `kept` names the keys whose lease exists at the end of the run. `ends` says when the keys of each
- * lease were seen to vanish.
+ * Checks that each lease's keys are deleted with it, in runs without other deletes. `told` must have every revision
+ * from 2 on. `kept` lists keys whose lease outlives the run. `ends` has each lease's observed expiry.
  */
 export function judgeLeaseKeys(
   told: ReadonlyMap<number, LeaseRevision>,

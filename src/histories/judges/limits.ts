@@ -1,7 +1,6 @@
 /**
- * Judges a rate limit over several of its windows, from what the callers saw. In no window may more calls be let
- * through than the limit, and none may be refused while there was room. Which window counted a call is only known if
- * the call began and ended in it, so other calls count as possible in each window that they touch.
+ * Checks a rate limiter: no window admits more than the limit, and no call is denied below it. A call that spans
+ * windows may count in any of them.
  */
 export type LimitKind = 'fixed' | 'sliding' | 'bucket'
 
@@ -10,7 +9,7 @@ export type LimitedCall = {
   /** When the call began and ended, by a clock that all callers share. */
   readonly beganMs: number
   readonly endedMs: number
-  /** Undefined if there was no answer. */
+  /** Undefined if the outcome is unknown. */
   readonly allowed: boolean | undefined
 }
 
@@ -29,7 +28,7 @@ function judgeWindows({ kind, limit, windowMs }: Limit, calls: readonly LimitedC
     if (windowOf(call.endedMs) !== window) continue
     if (call.allowed === true) allowed.set(window, (allowed.get(window) ?? 0) + 1)
     if (call.allowed !== false) continue
-    // A part of the window before counts as well if the window slides.
+    // A sliding window also covers part of the previous one.
     const firstMs = (kind === 'sliding' ? window - 1 : window) * windowMs
     const possible = countBetween(calls, firstMs, call.endedMs)
     if (possible < limit)
@@ -44,7 +43,7 @@ function judgeWindows({ kind, limit, windowMs }: Limit, calls: readonly LimitedC
   return problems
 }
 
-/** Callers agree on the time only as exactly as answers of the servers take to arrive. */
+/** Tolerance, as a fraction of the window: callers' clocks agree only to within the response latency. */
 const INEXACT = 0.1
 
 /** No period as long as a window has more calls than the limit, wherever it begins. */
@@ -59,9 +58,7 @@ function judgeStretches({ limit, windowMs }: Limit, calls: readonly LimitedCall[
   return []
 }
 
-/**
- * Judges a bucket. In any period it allows at most as many calls as it holds, and as many as are refilled meanwhile.
- */
+/** Checks a token bucket: in any period it admits at most its capacity plus the refill. */
 function judgeBucket({ kind, limit, windowMs }: Limit, calls: readonly LimitedCall[]): readonly string[] {
   const problems: string[] = []
   const allowed = calls.filter((call) => call.allowed === true).sort((a, b) => a.endedMs - b.endedMs)
@@ -71,7 +68,7 @@ function judgeBucket({ kind, limit, windowMs }: Limit, calls: readonly LimitedCa
       if (call.beganMs < beganMs) continue
       count++
       const most = limit + ((call.endedMs - beganMs) * limit) / windowMs
-      // The last part of a token may be there at the end.
+      // Allows for rounding of fractional tokens.
       if (count > most + 1e-6) {
         problems.push(`limit-over: ${count} calls were let through in ${call.endedMs - beganMs} ms of ${kind}`)
         break
@@ -87,7 +84,7 @@ function judgeBucket({ kind, limit, windowMs }: Limit, calls: readonly LimitedCa
   return problems
 }
 
-/** How many calls may have been let through between these moments. */
+/** An upper bound on the calls admitted in this interval. */
 const countBetween = (calls: readonly LimitedCall[], fromMs: number, toMs: number): number =>
   calls.filter((call) => call.allowed !== false && call.endedMs >= fromMs && call.beganMs <= toMs).length
 

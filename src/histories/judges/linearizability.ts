@@ -1,7 +1,4 @@
-/**
- * Checks whether some order of all operations of a run agrees with real time and with a sequential key-value store. It
- * translates the lab's own histories for check/order.ts, which decides.
- */
+/** Checks a key-value history for linearizability, by translating it for `check/order.ts`. */
 import { ABSENT, type RegisterAnswer, type RegisterCall } from '../check/model.ts'
 import { type OrderedObjects, orderObjects, orderRegister } from '../check/order.ts'
 import type { SearchLimits, Timed } from '../check/search.ts'
@@ -11,10 +8,7 @@ export type CheckOptions = SearchLimits
 
 type Translated = Timed<RegisterCall, RegisterAnswer> & { readonly operation: Operation }
 
-/**
- * A `no` comes with few operations on one key that no order explains, whatever the others did. They are sorted by
- * invocation.
- */
+/** A `no` has a small non-linearizable witness on one key, sorted by invocation. */
 export function checkLinearizable(
   operations: readonly Operation[],
   options: CheckOptions = {},

@@ -1,35 +1,28 @@
 /**
- * Judges locks by fencing tokens and revisions, never by clocks. A lock without tokens is judged by whether two holders
- * had it at once.
+ * Checks locks by fencing tokens and revisions, never by clocks. Locks without tokens are checked for mutual exclusion.
  *
- * Promises: (1) two holdings with the same token are found; (2) so is a thing that accepted a lower token after a
- * higher one; (3) so is a write under the lock whose holder was not the first in line at its revision.
- * Source: Kleppmann, "How to do distributed locking" (2016); etcd 3.4 `clientv3/concurrency/mutex.go` for the line.
+ * Guarantees: it finds (1) two acquisitions with one token; (2) a resource that accepted a lower token after a higher
+ * one; (3) a write whose holder was not first in the wait queue at its revision.
+ * Source: Kleppmann, "How to do distributed locking" (2016); etcd 3.4 `clientv3/concurrency/mutex.go` for the queue.
  */
 import type { Evidence } from './evidence.ts'
 
-/** One holding of the lock, as its holder reported it. */
+/** One lock acquisition, as reported by its holder. */
 export type Hold = { readonly holder: string; readonly token: number }
 
-/**
- * A token that was given out or accepted at some moment from `invoked` to `completed`. Both are positions in one common
- * order.
- */
+/** A fencing token issued or accepted between the history positions `invoked` and `completed`. */
 export type Taken = { readonly token: number; readonly invoked: number; readonly completed: number }
 
-/** An interval in which somebody certainly had the lock, as positions in one common order. */
+/** An interval of history positions in which a client certainly held the lock. */
 export type Holding = { readonly holder: string; readonly from: number; readonly to: number }
 
-/**
- * A change of a key in the line of those that hold the lock or wait for it. The put that creates a key takes a place in
- * the line, and its deletion gives the place up.
- */
+/** A change to the lock's wait queue: creating a key joins the queue, deleting it leaves. */
 export type LineChange = { readonly revision: number; readonly key: string; readonly isThere: boolean }
 
 /** A write under the lock, with its holder's token. */
 export type FencedWrite = { readonly revision: number; readonly token: number }
 
-/** Checks that no two holdings have the same token, even if they are the same holder's. */
+/** Checks that fencing tokens are unique, even for the same holder. */
 export function judgeTokens<One extends Hold>(holds: readonly One[]): readonly Evidence<One>[] {
   const found: Evidence<One>[] = []
   const holdOf = new Map<number, One>()
@@ -46,10 +39,7 @@ export function judgeTokens<One extends Hold>(holds: readonly One[]): readonly E
   return found
 }
 
-/**
- * Checks that a thing never accepted a lower token after a higher one. `tokens` are in the order in which it accepted
- * them.
- */
+/** Checks that a resource never accepted a lower token after a higher one. `tokens` are in order of acceptance. */
 export function judgeOrder(what: string, tokens: readonly number[]): readonly Evidence<Taken>[] {
   return judgeTaken(
     (token, newest) => `lock-order: ${what} took token ${token} after ${newest}`,
@@ -57,10 +47,7 @@ export function judgeOrder(what: string, tokens: readonly number[]): readonly Ev
   )
 }
 
-/**
- * Checks that no token was taken after a higher one had been. Those that overlap may have been taken in any order.
- * `say` returns the text of a problem.
- */
+/** Checks that tokens never decrease in real time; concurrent ones may have any order. `say` formats a violation. */
 export function judgeTaken<One extends Taken>(
   say: (token: number, newest: number) => string,
   taken: readonly One[],
@@ -78,7 +65,7 @@ export function judgeTaken<One extends Taken>(
   return found
 }
 
-/** Checks that no two holdings of a lock without tokens overlap. */
+/** Checks mutual exclusion for a lock without tokens. */
 export function judgeHoldings<One extends Holding>(holdings: readonly One[]): readonly Evidence<One>[] {
   const found: Evidence<One>[] = []
   let last: One | undefined
@@ -91,18 +78,15 @@ export function judgeHoldings<One extends Holding>(holdings: readonly One[]): re
 }
 
 /**
- * Checks that each write under the lock came from the holder that was first in line when its transaction began. The
- * same transaction may release the lock. `line` and `writes` must be sorted by revision.
+ * Checks that each fenced write came from the head of the wait queue. Its transaction may also release the lock. `line`
+ * and `writes` must be sorted by revision.
  */
 export function judgeTurns<One extends FencedWrite>(
   line: readonly LineChange[],
   writes: readonly One[],
 ): readonly Evidence<One>[] {
   const found: Evidence<One>[] = []
-  /**
-   * For each key in the line the revision that created it, which is its holder's token. A map keeps its entries in the
-   * order in which they were added, so the first one is first in line.
-   */
+  /** The wait queue in insertion order: each key's create revision, which is its fencing token. */
   const places = new Map<string, number>()
   let at = 0
   for (const write of writes) {

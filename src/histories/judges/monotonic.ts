@@ -1,11 +1,8 @@
-/**
- * Checks that reads are monotonic: a client that has seen a state never sees an older one, whichever server it asks.
- * Each client is judged by its own calls, in their order.
- */
+/** Checks monotonic reads: a client never sees an older state than it has seen before, on any server. */
 import type { Operation } from '../history.ts'
 import type { Evidence } from './evidence.ts'
 
-/** Returns an empty list if all is right. Each client must have asked one thing at a time. */
+/** Returns the violations. Each client's operations must be sequential. */
 export function checkMonotonicReads(operations: readonly Operation[]): readonly Evidence<Operation>[] {
   const found: Evidence<Operation>[] = []
   const newest = new Map<string, Seen>()
@@ -33,7 +30,7 @@ export function checkMonotonicReads(operations: readonly Operation[]): readonly 
 
 type Seen = { readonly revision: number; readonly by: Operation }
 
-/** Notes what was seen. If something newer was seen before, returns that instead. */
+/** Records an observation. Returns the earlier one if that was newer. */
 function see(newest: Map<string, Seen>, where: string, now: Seen): Seen | undefined {
   const before = newest.get(where)
   if (before !== undefined && now.revision < before.revision) return before

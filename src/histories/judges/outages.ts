@@ -1,34 +1,25 @@
 /**
- * Judges what a system tells of its own outages, by the writes that its clients saw acknowledged. Clients must have
- * tried all the time, on every server that lived. So if none of them was answered for a while, nothing could be
- * written then.
+ * Checks the outages that a system reports against the writes it acknowledged. Clients must retry continuously on every
+ * live server, so that a gap in acknowledgements is a real outage.
  */
 
 export type Interval = { readonly fromMs: number; readonly toMs: number }
 
 export type OutagesToJudge = {
-  /**
-   * When writes were acknowledged, in order. The first and the last one are the beginning and the end of what
-   * is judged.
-   */
+  /** Times of acknowledged writes, ascending. The first and last delimit the checked period. */
   readonly acknowledgedMs: readonly number[]
-  /**
-   * Moments at which none of the servers lived that clients tried. If nobody was answered then, that may be the reason.
-   */
+  /** Times at which all servers that clients used were down, so a gap need not be an outage. */
   readonly unseenMs: readonly number[]
   readonly told: readonly Interval[]
-  /** Shorter times without an answer are no outage. */
+  /** The shortest gap that counts as an outage. */
   readonly leastMs: number
-  /**
-   * A time without an answer may be this much shorter or longer than `leastMs`, and still count as either, because
-   * clients do not ask each millisecond.
-   */
+  /** Gaps within this margin of `leastMs` may count either way, because clients sample coarsely. */
   readonly marginMs: number
-  /** How far the beginning and the end of an outage may be from the truth. */
+  /** The allowed error of an outage's reported start and end. */
   readonly toleranceMs: number
 }
 
-/** Returns what is wrong, in words for people. */
+/** Returns a description of each violation. */
 export function judgeOutages({
   acknowledgedMs,
   unseenMs,
@@ -49,7 +40,7 @@ export function judgeOutages({
     )
   const isRight = (one: Interval, other: Interval): boolean =>
     Math.abs(one.fromMs - other.fromMs) <= toleranceMs && Math.abs(one.toMs - other.toMs) <= toleranceMs
-  /** If writes went through only for a moment, two outages may be told as one. */
+  /** Two outages separated by a brief recovery may be reported as one. */
   const joined = perhaps.flatMap((first, i) => {
     const all: Interval[] = [first]
     for (const next of perhaps.slice(i + 1)) {
@@ -62,7 +53,7 @@ export function judgeOutages({
   const isTrue = (one: Interval, silence: Interval): boolean =>
     isRight(one, silence) ||
     joined.some((whole) => whole.fromMs <= silence.fromMs && whole.toMs >= silence.toMs && isRight(one, whole))
-  /** While no client could reach a server, others may have taken writes for any part of the time. */
+  /** While clients could reach no server, other servers may have been available. */
   const isUnseen = (one: Interval): boolean =>
     perhaps.some(
       (silence) =>

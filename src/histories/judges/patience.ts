@@ -1,22 +1,22 @@
 /**
- * Judges how long clients waited for single calls while the cluster kept its leader. A client that knows all servers
- * must not wait for one that is cut off from the leader, because another one would answer.
+ * Checks request latency while the cluster has a stable leader: a client must fail over from a server that is
+ * partitioned from the leader.
  */
 import type { Evidence } from './evidence.ts'
 
-/** One call of a client, whether it was answered or refused. Times are in milliseconds by one true clock. */
+/** One client request, successful or not. Times are in milliseconds of true time. */
 export type Wait = {
   readonly client: string
   readonly what: string
   readonly fromMs: number
   readonly untilMs: number
-  /** One leader had a majority from the beginning of the call to its end. */
+  /** True if one leader had a quorum throughout the request. */
   readonly isLed: boolean
   /** The code of the error if the call failed. */
   readonly refusal?: string
 }
 
-/** No call of a client that knows all servers takes longer. */
+/** The latency limit for a client that knows all servers. */
 const LONGEST_MS = 2_000
 
 export function judgePatience(waits: readonly Wait[]): readonly Evidence<Wait>[] {

@@ -1,11 +1,11 @@
 /**
- * Checks etcd's promise about revisions by what clients saw: each write that took effect has a revision of its own, a
- * value is always seen under the revision that wrote it, and revisions follow real time.
+ * Checks etcd's revision guarantees: each effective write has a unique revision, a value is always read with that
+ * revision, and revisions respect real time.
  */
 import type { Operation } from '../history.ts'
 import type { Evidence } from './evidence.ts'
 
-/** Returns an empty list if all is right, and otherwise the operations that contradict each other. */
+/** Returns the violations, each with the conflicting operations. */
 export function judgeRevisions(operations: readonly Operation[]): readonly Evidence<Operation>[] {
   const found: Evidence<Operation>[] = []
   const writerOf = new Map<number, { readonly written: string; readonly by: Operation }>()
@@ -42,10 +42,7 @@ export function judgeRevisions(operations: readonly Operation[]): readonly Evide
 
 type Highest = { readonly revision: number; readonly seenBy: Operation | undefined }
 
-/**
- * Checks that revisions follow real time: the revision of an answer is at least that of every answer that came before
- * the question.
- */
+/** Checks that a response's revision is at least that of every response that preceded its request. */
 function backwards(operations: readonly Operation[]): readonly Evidence<Operation>[] {
   const found: Evidence<Operation>[] = []
   const events: { readonly at: number; readonly operation: Operation; readonly ends: boolean }[] = []

@@ -1,13 +1,10 @@
 /**
- * Judges what watchers were told by what etcd promises of watches:
+ * Checks etcd's watch guarantees, across all watchers and acknowledged writes:
  *
- * - Ordered and unique: revisions ascend, and none is told twice.
- * - Reliable: no change that a watch covers is left out, and so no acknowledged write.
- * - Atomic: the changes of one revision come in one batch, and are the same for everybody.
- * - Previous values are right, a filter lets through what it should, and it is safe to go on from a bookmark.
- *
- * Promises: (1) an empty answer means that no two watchers, and no watcher and no acknowledged write, contradict each
- * other.
+ * - Ordered and unique: revisions ascend without duplicates.
+ * - Reliable: no event in the watched range is skipped.
+ * - Atomic: a revision's events arrive in one batch, the same for every watcher.
+ * - Previous values and filters are correct, and resuming from a bookmark is safe.
  */
 import { strictText } from '../../base/index.ts'
 import type { WatchEvent } from '../../client/index.ts'
@@ -19,37 +16,34 @@ import type { Evidence } from './evidence.ts'
  */
 export type AcknowledgedWrite = { readonly revision: number; readonly changes: ReadonlyMap<string, string | undefined> }
 
-/**
- * A part of a watch without a gap, even if its client had to connect again: everything from the revision `from` to the
- * last event.
- */
+/** A gapless stretch of a watch, possibly across reconnects: all events from revision `from` on. */
 export type WatchSegment = {
   readonly watcher: string
   readonly from: number
   readonly events: WatchEvent[]
   /** The last revision of each batch. */
   readonly batchEnds: Set<number>
-  /** The type of events that a watch with a filter asked for; all if left out. */
+  /** The event type that the watch filters for. Default: all. */
   readonly only?: WatchEvent['type']
-  /** Progress notifications. Each promises that the first `after` events are all there is up to `revision`. */
+  /** Progress notifications. Each asserts that the first `after` events are complete up to `revision`. */
   readonly bookmarks?: readonly { readonly revision: number; readonly after: number }[]
 }
 
-/** Everything that watchers of the same keys were told, with other known facts about the run. */
+/** The events delivered to watchers of the same keys, and other facts about the run. */
 export type Watched = {
   readonly segments: readonly WatchSegment[]
   readonly acknowledged: readonly AcknowledgedWrite[]
-  /** The newest revision for which somebody asked for a compaction, or 0. Up to it, previous values may be missing. */
+  /** The highest revision requested for compaction, or 0. Previous values may be missing up to it. */
   readonly compactAsked: number
-  /** True if every revision of the store changes a key that is watched. Then watchers must be told each revision. */
+  /** True if every revision changes a watched key, so watchers must receive each one. */
   readonly isEverything: boolean
 }
 
-/** An event or a write that proves a mistake of a watch. */
+/** An event or write in the witness of a watch violation. */
 export type WatchWitness = WatchEvent | AcknowledgedWrite
 type WatchEvidence = Evidence<WatchWitness>
 
-/** Returns what is wrong with what was told. */
+/** Returns the violations of the watch guarantees. */
 export function judgeWatches({
   segments,
   acknowledged,
@@ -57,7 +51,7 @@ export function judgeWatches({
   isEverything,
 }: Watched): readonly WatchEvidence[] {
   const found: WatchEvidence[] = []
-  /** The changes at each revision, as one of the watchers was told them. */
+  /** Each revision's events, as delivered to one of the watchers. */
   const truth = new Map<number, readonly string[]>()
   const events = new Map<number, readonly WatchEvent[]>()
   const unfiltered = segments.filter(({ only }) => only === undefined)
@@ -80,7 +74,7 @@ export function judgeWatches({
           witness: [...(events.get(revision) ?? []), ...of],
         })
       truth.set(revision, shown)
-      // Events with previous values are kept, because those that are told after a compaction may lack them.
+      // Prefer events with previous values, which those delivered after a compaction may lack.
       if ((events.get(revision) ?? []).every(({ prevKv }) => prevKv === undefined)) events.set(revision, of)
       found.push(...judgePrevious(segment.watcher, revision, of, events, revision <= compactAsked))
     }
@@ -122,8 +116,8 @@ function show({ type, kv }: WatchEvent): string {
 }
 
 /**
- * Checks a watch with a filter. It must be told exactly those changes that pass the filter. If no watch without a
- * filter covered a revision, only the type of the event is checked.
+ * Checks that a filtered watch delivers exactly the matching events. Where no unfiltered watch covers a revision, only
+ * the type is checked.
  */
 function judgeFilter(
   { watcher, from, only, events: told }: WatchSegment,
@@ -152,7 +146,7 @@ function judgeFilter(
   ]
 }
 
-/** Checks that a client that goes on from a bookmark misses nothing, and is told nothing again. */
+/** Checks that resuming from a bookmark neither skips nor repeats events. */
 function judgeBookmarks(
   { watcher, from, only, events, bookmarks = [] }: WatchSegment,
   all: ReadonlyMap<number, readonly WatchEvent[]>,
@@ -177,8 +171,8 @@ function judgeBookmarks(
 }
 
 /**
- * Groups events by revision, in the order in which they came. A revision that comes again, or in two pieces, makes a
- * second group, which the caller finds out of order.
+ * Groups consecutive events by revision. A repeated revision forms a second group, which the caller reports as out of
+ * order.
  */
 function byRevision(events: readonly WatchEvent[]): [revision: number, events: WatchEvent[]][] {
   const groups: [number, WatchEvent[]][] = []
@@ -226,7 +220,7 @@ function revisionsOf({ events }: WatchSegment): ReadonlySet<number> {
   return new Set(events.map(({ kv }) => kv.modRevision))
 }
 
-/** Checks that each watcher was told every revision that it covered and that another one was told. */
+/** Checks that no watcher skipped a revision in its range that another watcher received. */
 function judgeGaps(
   segments: readonly WatchSegment[],
   truth: ReadonlyMap<number, readonly string[]>,

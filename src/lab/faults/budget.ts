@@ -1,25 +1,21 @@
 /**
- * Limits how many members may lose what was on their disks. In every configuration that some server still uses, and in
- * both halves of a joint one, only a minority of the voters may have lost something. Then every quorum of the others
- * still has each committed entry on some disk, as long as the members that have lost something do not vote.
+ * The data-loss budget: only a minority of voters may lose disk contents, in every configuration in use and both halves
+ * of a joint one. Committed entries then survive, provided that the damaged members do not vote.
  *
- * A member that has lost something counts as lost for ever. Only its removal or replacement makes room for the next
- * loss. A learner that has lost something counts as a voter, because it may become one soon.
+ * A member counts as lost until it is removed or replaced. A damaged learner counts as a voter, since it may be
+ * promoted.
  */
 import type { MemberId } from '../../base/index.ts'
 import type { Config } from '../../raft/index.ts'
 
 export interface Budget {
-  /** Returns whether this member may lose something. If so, it counts as lost from then on. */
+  /** Reserves a loss for this member. Returns false if the budget does not allow it. */
   take(member: MemberId): boolean
-  /** Called if the member has lost nothing after all. */
+  /** Releases the reservation if the member lost nothing after all. */
   giveBack(member: MemberId): void
 }
 
-/**
- * `configs` returns the configurations that servers use at the moment. `isAway` says whether a member is too far from
- * the others to agree on anything.
- */
+/** `configs` returns the Raft configurations in use. `isAway`: the member is too distant to take part in a quorum. */
 export function createBudget(
   configs: () => Iterable<Config>,
   isAway: (member: MemberId) => boolean = () => false,
@@ -30,8 +26,7 @@ export function createBudget(
       if (lost.has(member) || isAway(member)) return false
       const isLost = (id: MemberId): boolean => id === member || lost.has(id) || isAway(id)
       for (const { voters, votersOutgoing, learners } of configs()) {
-        // A learner may get the vote of a healthy member a moment later, because its leader cannot know yet what it has
-        // lost.
+        // A damaged learner may be promoted before the leader knows of its loss.
         const joining = learners.filter(isLost)
         for (const half of [voters, votersOutgoing]) {
           const voting = half.length === 0 ? [] : [...half, ...joining]
@@ -45,5 +40,5 @@ export function createBudget(
   }
 }
 
-/** Allows every loss, for runs that show what happens if a cluster loses more than it can bear. */
+/** Allows any loss, for runs that deliberately exceed the cluster's fault tolerance. */
 export const NO_BUDGET: Budget = { take: () => true, giveBack() {} }

@@ -1,7 +1,6 @@
 /**
- * Faults of clients. Servers must bear whatever a client sends, and other clients must not notice it. A session's
- * number stands for one request of one client. A client that repeats the request must get the first answer. A client
- * that uses the number for another request must not disturb the client to which the session belongs.
+ * Faults of misbehaving clients, which must not affect other clients. A replayed session sequence number must get the
+ * original response, and reusing one for another request must not disturb the session's owner.
  */
 import { SkeinError, text, utf8 } from '../../base/index.ts'
 import { connectClient } from '../../client/index.ts'
@@ -16,13 +15,10 @@ import { impairBetween, type KindOf, members, repeat, resolve, type FaultContext
 
 type Kinds = 'cut-client' | 'slow-reader' | 'repeated-requests' | 'stolen-sessions' | 'nonsense'
 
-/** Clients are drawn by a number below this one. If there are fewer, the numbers begin again at the first client. */
+/** Client indexes are drawn below this, and wrap around if there are fewer clients. */
 const MOST_CLIENTS = 8
 const EVERY_MS = numberFrom(1, 3_600_000)
-/**
- * No client uses this key otherwise. It is among the keys that are watched, because a client that watches all of them
- * must be told every revision.
- */
+/** Written only by the session thief. It is in the watched range, because watchers must receive every revision. */
 const THIEFS_KEY = 'k-thief'
 
 export const CLIENT_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {
@@ -97,16 +93,11 @@ export const CLIENT_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindO
   },
 }
 
-/**
- * The first bytes of what a server understands: connections of members, HTTP/2 and HTTP/1. The last one has no such
- * beginning.
- */
+/** The prefaces of the peer protocol, HTTP/2 and HTTP/1, and an empty one. */
 const OPENINGS = ['\0skein\r\n', 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'GET /', ''] as const
 const MOST_NONSENSE_BYTES = 2_000
 
-/**
- * Opens a connection that begins like one that the server knows, goes on with random bytes, and is closed or left open.
- */
+/** Sends a valid preface and random bytes, then closes the connection or leaves it open. */
 function speakNonsense(simulation: Simulation, address: string, draws: Draws, item: number): void {
   const { world } = simulation.process(STRANGER)
   const opening = utf8(OPENINGS[draws.integer(item, OPENINGS.length)] as string)
@@ -121,9 +112,8 @@ function speakNonsense(simulation: Simulation, address: string, draws: Draws, it
 }
 
 /**
- * Calls `act` every `everyMs`. It gets the newest put or transaction that servers have sent each other, and a client
- * that uses the same session. The client's requests have the same number as that write, or one that is higher by
- * `ahead`.
+ * Every `everyMs`, calls `act` with the latest replicated put or transaction, and a client that reuses its session and
+ * its sequence number plus `ahead`.
  */
 function withSessions(
   stage: FaultContext,
@@ -133,7 +123,7 @@ function withSessions(
 ): (() => void) | undefined {
   const { simulation } = stage
   const servers = members(stage)
-  // A single server sends nothing to others that could be overheard.
+  // A single server has no replication traffic to observe.
   if (servers.length === 0) return undefined
   let newest: Command | undefined
   const listening = servers.map(({ messages }) =>

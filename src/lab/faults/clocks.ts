@@ -1,7 +1,6 @@
 /**
- * Faults of the clocks of single servers. A monotonic clock may run too fast or too slow, leap forward or stand still,
- * but it never goes back, because every operating system promises that. A wall clock may show anything, because no
- * guarantee depends on it.
+ * Clock faults. A monotonic clock may drift, jump forward or freeze, but never goes back. A wall clock may show
+ * anything, since no guarantee depends on it.
  */
 import type { FaultParams } from './fault.ts'
 import { numberFrom, TARGET, TARGETS } from './fields.ts'
@@ -25,7 +24,7 @@ export const CLOCK_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf
     weight: 0.5,
     lasts: 0,
     fields: { targets: TARGETS, byMs: numberFrom(0, MOST_MS) },
-    // All clocks often leap together, so that several servers want to lead at the same moment.
+    // Clocks often jump together, to provoke simultaneous elections.
     draw: (chance) => ({
       targets: chance.fraction() < 0.6 ? chance.order() : [chance.target()],
       byMs: chance.fraction() ** 2 * 20_000,

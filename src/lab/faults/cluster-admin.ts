@@ -1,15 +1,12 @@
-/**
- * Asks clusters for changes of their membership, as an operator does with the command. The questions come from a
- * process of their own that never fails.
- */
+/** Sends membership changes to a cluster, like an operator's CLI, from a process that never fails. */
 import { SkeinError } from '../../base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
 import type { Setting } from './setting.ts'
 
 export interface ClusterAdmin {
   /**
-   * Resolves with what the cluster at these endpoints answers, or with the error if it refuses. Rejects with any error
-   * that is no SkeinError. The endpoints are given with each call because a simulation may hold several clusters.
+   * Resolves with the response or the `SkeinError`; other errors reject. Endpoints are per call, since a simulation may
+   * have several clusters.
    */
   ask<T>(endpoints: readonly string[], call: (client: Client) => Promise<T>): Promise<T | SkeinError>
   close(): void
@@ -17,7 +14,7 @@ export interface ClusterAdmin {
 
 const CALL_MS = 2_000
 
-/** Connects to a cluster only when that cluster is asked for the first time. */
+/** Connects to each cluster lazily. */
 export function createClusterAdmin(process: string, { simulation }: Pick<Setting, 'simulation'>): ClusterAdmin {
   const clients = new Map<string, Client>()
   const clientOf = (endpoints: readonly string[]): Client => {

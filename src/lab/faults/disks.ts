@@ -1,7 +1,4 @@
-/**
- * Faults of disks. Lost, torn and reordered writes are not among them: every crash causes those, if the writes were not
- * synced.
- */
+/** Disk faults. Lost, torn and reordered writes are not listed: every crash causes them for unsynced data. */
 import type { DiskEffect, DiskOperation } from '../sim/disk-effects.ts'
 import type { FaultParams, Target } from './fault.ts'
 import { FLAG, integerFrom, maybe, numberFrom, TARGET, TARGETS } from './fields.ts'
@@ -33,7 +30,7 @@ function failing(...operations: readonly DiskOperation[]): KindOf<'read-errors' 
   }
 }
 
-/** The share of the full disks whose file system copies on write. */
+/** The fraction of full-disk faults that simulate a copy-on-write file system. */
 const COPYING = 0.3
 const CHANCE = numberFrom(1e-6, 1)
 

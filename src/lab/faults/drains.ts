@@ -1,7 +1,4 @@
-/**
- * A fault in which an operator moves all copies of spaces away from a server for a while, as people do before they work
- * on its machine.
- */
+/** The drain fault: an operator temporarily moves all replicas off a server, as before maintenance. */
 import type { FaultParams } from './fault.ts'
 import { TARGET } from './fields.ts'
 import { type KindOf, toOne } from './kind.ts'

@@ -1,23 +1,20 @@
 /**
- * Describes what goes wrong in a run, and when. A plan is a list of faults. Each fault has a kind, parameters and, if
- * it lasts, an end. A plan is JSON, and a run needs nothing else beside its seed and its scenario. So plans can be
- * drawn, recorded, edited and given.
+ * Fault plans: JSON lists of faults, each with a kind, parameters, a start and an optional end. A plan, a seed and a
+ * scenario determine a run.
  *
- * Taking one fault out changes only that fault's consequences. Whatever is drawn while a fault lasts is keyed by what
- * it happens to, and the end of a fault undoes only that fault.
+ * Removing a fault changes only its own consequences: random draws are keyed by their subject, and each fault is undone
+ * separately.
  */
 
 import type { Moment } from '../moments.ts'
 
 /**
- * A server: by its position in the cluster, the one that leads when the fault comes (`leader`), or the one that has
- * reached the moment for which the fault waited (`there`). If the fault waited for none, `there` means the leader.
+ * A server: by index, the current `leader`, or the one that fired the fault's trigger (`there`; the leader if there is
+ * no trigger).
  */
 export type Target = number | 'leader' | 'there'
 
-/**
- * `readdress` moves the new member to another machine. `remove` removes it and adds it again, as a member that votes.
- */
+/** `readdress` moves the new member to another machine. `remove` removes it and re-adds it as a voter. */
 export type NewcomerChange = 'promote' | 'readdress' | 'remove' | 'replace'
 
 type Damage = {
@@ -30,221 +27,167 @@ type Damage = {
 /** The parameters of each kind. */
 export interface FaultParams {
   /**
-   * Ends the processes. Unless `keepWrites` is true, the machines lose power as well. With `silent` the others hear
-   * nothing. The end of the fault starts the servers.
+   * Kills the processes, and restarts them when the fault ends. Also a power loss unless `keepWrites`. With `silent`,
+   * peers are not notified.
    */
   readonly crash: { readonly targets: readonly Target[]; readonly keepWrites: boolean; readonly silent: boolean }
   /**
-   * Ends the process, starts it again, and ends it once more after each time in `afterMs`, mostly while it recovers.
-   * With `keepWrites` the machine keeps its power in the first crash, but not in the others. The end of the fault
-   * starts it for good.
+   * Crashes and restarts the server again after each of `afterMs`, usually during recovery. `keepWrites` applies only
+   * to the first crash.
    */
   readonly 'crash-in-recovery': {
     readonly target: Target
     readonly keepWrites: boolean
     readonly afterMs: readonly number[]
   }
-  /** Stops the server gracefully. The end of the fault starts it. */
+  /** Stops the server gracefully, and restarts it when the fault ends. */
   readonly stop: { readonly target: Target }
-  /** Pauses the processes (SIGSTOP), while their operating systems go on. The end of the fault lets them run again. */
+  /** Pauses the processes (SIGSTOP) until the fault ends. Their kernels keep running. */
   readonly pause: { readonly targets: readonly Target[] }
   /** Makes each turn of the process take this long. */
   readonly 'slow-processor': { readonly target: Target; readonly turnMs: number }
-  /**
-   * Starts the server again with other settings than the others have. The end of the fault does the same with its old
-   * ones.
-   */
+  /** Restarts the server with different settings, and again with the old ones when the fault ends. */
   readonly reconfigure: {
     readonly target: Target
-    /** The election timeout is multiplied by this. */
+    /** A multiplier for the election timeout. */
     readonly electionTimeout: number
     readonly keepEntries: number
     readonly segmentBytes: number
   }
-  /**
-   * The servers are down for a while, and start at other addresses, with a list that says where all servers are then.
-   * Only the plans of the scenario `moved` have this fault.
-   */
+  /** Restarts the servers at new addresses, with an updated peer list. Used only by the `moved` scenario. */
   readonly move: { readonly targets: readonly Target[]; readonly downMs: number }
-  /** Cuts the targets off from all other servers. What is sent waits (`hold`), or the connections break (`reset`). */
+  /** Partitions the targets from all other servers. Traffic is held (`hold`) or connections are reset (`reset`). */
   readonly isolate: {
     readonly targets: readonly Target[]
     readonly direction: 'both' | 'in' | 'out'
     readonly mode: 'hold' | 'reset'
   }
   /**
-   * Cuts the leader off from all other servers, but not from clients, while its clocks and timers stand still. So it
-   * goes on believing that it leads, even when another server does.
+   * Partitions the leader from its peers, but not from clients, and freezes its clocks, so it becomes a stale leader.
    */
   readonly 'unaware-leader': { readonly mode: 'hold' | 'reset' }
-  /** Cuts the leader off from the others, whose clocks leap at the same moment. So all of them want to lead at once. */
+  /** Partitions the leader and advances the followers' clocks, so that all campaign at once. */
   readonly rivals: { readonly byMs: number }
-  /** Two servers do not hear each other, or, with `out`, only `other` does not hear `one`. All others hear both. */
+  /** Partitions two servers from each other only. With `out`, only traffic from `one` to `other` is blocked. */
   readonly 'cut-pair': {
     readonly one: Target
     readonly other: number
     readonly direction: 'both' | 'out'
     readonly mode: 'hold' | 'reset'
   }
-  /**
-   * The servers stand in a ring, and each hears only its nearest neighbours. So each of them hears a majority, and each
-   * another one.
-   */
+  /** Jepsen's majorities ring: each server reaches only its neighbours, so each sees a different majority. */
   readonly ring: { readonly order: readonly number[]; readonly mode: 'hold' | 'reset' }
-  /** Two sides do not hear each other, and one server hears both. */
+  /** Jepsen's bridge: two partitioned sides, and one server that reaches both. */
   readonly bridge: { readonly bridge: Target; readonly side: readonly Target[]; readonly mode: 'hold' | 'reset' }
-  /**
-   * Everything to and from a server, also from clients, takes `addedMs` longer. A random time with a long tail and the
-   * mean `tailMs` is added to that.
-   */
+  /** Adds `addedMs` of latency, plus long-tailed jitter with mean `tailMs`, to all of a server's links. */
   readonly 'slow-links': { readonly target: Target; readonly addedMs: number; readonly tailMs: number }
-  /** Does the same as `slow-links`, but between two servers only, and until all faults end. */
+  /** Like `slow-links` between two servers only. Lasts until all faults are healed. */
   readonly 'slow-pair': {
     readonly one: Target
     readonly other: number
     readonly addedMs: number
     readonly tailMs: number
   }
-  /**
-   * A server and the client that belongs to it are on another planet. Everything between them and all others takes this
-   * much longer.
-   */
+  /** Adds interplanetary latency between a server with its local client and all other processes. */
   readonly 'far-away': { readonly target: Target; readonly addedMs: number }
-  /** Each link to and from a server carries no more than this. What is sent faster waits in line, also heartbeats. */
+  /** Limits the bandwidth of each of a server's links. Excess traffic queues, heartbeats included. */
   readonly 'narrow-links': { readonly target: Target; readonly bytesPerMs: number }
-  /** Nothing passes to and from a server, also from clients. At the end of the fault everything arrives at once. */
+  /** Holds all of a server's traffic, and delivers it at once when the fault ends. */
   readonly stall: { readonly target: Target }
-  /**
-   * A share in [0, 1] of the pieces to and from a server, also from clients, arrives only in part. Then the connection
-   * breaks.
-   */
+  /** With this probability, truncates a chunk to or from the server and resets its connection. */
   readonly 'broken-frames': { readonly target: Target; readonly chance: number }
-  /** A share of the pieces between a server and other members arrives with one bit changed. */
+  /** With this probability, flips one bit in a chunk between the server and a peer. */
   readonly 'changed-bytes': { readonly target: Target; readonly chance: number }
-  /**
-   * This often, an earlier piece between a server and another member arrives once more, maybe on another connection.
-   */
+  /** With this probability, replays an earlier chunk between the server and a peer, possibly on another connection. */
   readonly 'replayed-bytes': { readonly target: Target; readonly chance: number }
-  /** A share in [0, 1] of the Raft messages between all members is lost. */
+  /** Drops each Raft message with this probability. */
   readonly 'lost-messages': { readonly chance: number }
-  /** A share of the Raft messages between all members arrives twice. */
+  /** Duplicates each Raft message with this probability. */
   readonly 'repeated-messages': { readonly chance: number }
-  /**
-   * A share of the Raft messages between all members arrives up to `latestMs` later, behind others that were sent after
-   * them.
-   */
+  /** With this probability, delays a Raft message by up to `latestMs`, reordering it. */
   readonly 'late-messages': { readonly chance: number; readonly latestMs: number }
-  /**
-   * A server says what is not true, in the right form. No plan is drawn with this fault, because Raft does not bear it.
-   */
+  /** A Byzantine server. Never in a generated plan, because Raft does not tolerate one. */
   readonly liar: { readonly target: Target; readonly lie: 'votes-for-all' | 'keeps-nothing' }
-  /** Breaks the connections between a server and the other members. */
+  /** Resets the server's peer connections. */
   readonly 'reset-connections': { readonly target: Target }
-  /** Breaks the connections between a server and clients. So answers are lost, and writes are sent again. */
+  /** Resets the server's client connections, so responses are lost and writes retried. */
   readonly 'reset-clients': { readonly target: Target }
   /**
-   * Cuts a client off from all servers. `holder` is the client that holds the scenario's lock. If nobody holds it, the
-   * client `otherwise` is cut off.
+   * Partitions a client from all servers. `holder` is the scenario's lock holder, or client `otherwise` if there is
+   * none.
    */
   readonly 'cut-client': { readonly client: number | 'holder'; readonly otherwise: number }
-  /** A client reads what has arrived only at these intervals, and nothing in between. */
+  /** A client reads its sockets only at this interval. */
   readonly 'slow-reader': { readonly client: number; readonly everyMs: number }
-  /** A client sends the newest write under a session once more, with the same session and number, to any server. */
+  /** Replays the latest write, with the same session and sequence number, to any server. */
   readonly 'repeated-requests': { readonly everyMs: number }
-  /**
-   * A client writes something else under the newest session of another client, with the same number or one that is
-   * higher by `ahead`.
-   */
+  /** Sends a different write under another client's session, with its sequence number plus `ahead`. */
   readonly 'stolen-sessions': { readonly everyMs: number; readonly ahead: number }
-  /** A stranger connects, begins as members or clients do, and goes on with random bytes. */
+  /** An unknown client sends a valid protocol preface followed by random bytes. */
   readonly nonsense: { readonly target: Target; readonly everyMs: number }
-  /** Both clocks run at this rate. 1 is the right one. */
+  /** The wall and monotonic clocks run at this rate; 1 is correct. */
   readonly 'clock-drift': { readonly target: Target; readonly rate: number }
-  /**
-   * Both clocks jump forward, and all timers that were due in this time fire at once. So all followers want to lead at
-   * the same moment.
-   */
+  /** The wall and monotonic clocks jump forward, firing all due timers at once, election timeouts included. */
   readonly 'clock-leap': { readonly targets: readonly Target[]; readonly byMs: number }
-  /** Both clocks stand still, and with them all timers, while the server goes on answering. */
+  /** The server's clocks and timers freeze while it keeps serving requests. */
   readonly 'clock-freeze': { readonly target: Target }
   /** The wall clock jumps, forward or back, and stays there. */
   readonly 'wall-jump': { readonly target: Target; readonly byMs: number }
   /** The wall clock shows another time, until the fault ends. */
   readonly 'wall-offset': { readonly target: Target; readonly byMs: number }
   readonly 'wall-freeze': { readonly target: Target }
-  /** The wall clock jumps there and back, again and again. */
+  /** The wall clock flips repeatedly between the true time and an offset. */
   readonly 'wall-strobe': { readonly target: Target; readonly byMs: number; readonly everyMs: number }
   readonly 'slow-disk': { readonly target: Target; readonly factor: number }
-  /** Operations on the disk end only when the fault does. */
+  /** Disk operations hang until the fault ends. */
   readonly 'stalled-disk': { readonly target: Target }
-  /** A share in (0, 1] of the operations that read, or write, or sync, fails with an I/O error. */
+  /** Each read, write or sync respectively fails with an I/O error with this probability. */
   readonly 'read-errors': { readonly target: Target; readonly chance: number }
   readonly 'write-errors': { readonly target: Target; readonly chance: number }
   readonly 'sync-errors': { readonly target: Target; readonly chance: number }
-  /**
-   * A share in (0, 1] of the reads shows one wrong bit. If the server reads again, the disk may give the right one.
-   */
+  /** With this probability a read returns a flipped bit. The error is transient. */
   readonly 'wrong-reads': { readonly target: Target; readonly chance: number }
   /** The operating system returns fewer bytes than it is asked for. */
   readonly 'short-reads': { readonly target: Target }
   /**
-   * Syncs report success and store nothing. After a loss of power, everything is as it was when the fault began. No
-   * server can notice that, so only certain scenarios have this fault.
+   * fsync succeeds but persists nothing, so a power loss reverts to the fault's start. Servers cannot detect it, so
+   * only specific scenarios use it.
    */
   readonly 'lying-syncs': { readonly targets: readonly Target[] }
   /**
-   * The end of the fault cuts the power, and puts back what was on the disks when it began, as an old image does. No
-   * server can notice that, so only certain scenarios have this fault.
+   * When the fault ends, cuts power and restores the disk image from its start. Servers cannot detect it, so only
+   * specific scenarios use it.
    */
   readonly 'old-image': { readonly targets: readonly Target[] }
-  /**
-   * Cuts the power, and takes everything that was on the disk. After this and every other fault that takes what was on
-   * a disk, an operator replaces the server.
-   */
+  /** Cuts power and wipes the disk. After any data-loss fault, the simulated operator replaces the server. */
   readonly 'lost-disk': { readonly target: Target }
-  /**
-   * Changes this many bits in the server's files. With `restarts` the server loses power as well, and must read them.
-   */
+  /** Flips `count` bits in the server's files. `restarts` also cuts power, so the files are read again. */
   readonly 'flipped-bits': Damage
-  /**
-   * This many earlier writes have gone to a wrong place. They are missing in their own, and have replaced something
-   * else.
-   */
+  /** `count` earlier writes landed at the wrong offset, overwriting other data. */
   readonly 'misdirected-writes': Damage
   /**
-   * Cuts the power, and takes all files of the log, of the storage engine, or of both. What is left shows that the
-   * server has promised something.
+   * Cuts power and deletes the files of the WAL, the storage engine or both. The remaining files show that the server
+   * had state.
    */
   readonly 'missing-files': { readonly target: Target; readonly part: 'log' | 'engine' | 'both' | 'newest' }
-  /**
-   * A new server joins. It asks by itself, and votes once it has caught up, or it is added as a learner that stays one.
-   */
+  /** Adds a server, which either joins by itself and is promoted once caught up, or stays a learner. */
   readonly 'add-member': { readonly isLearner: boolean }
-  /**
-   * A member is added, and the operator changes it before its server starts for the first time, by one command after
-   * the other. Then the server starts where the last of them has put it.
-   */
+  /** Adds a member and applies `changes` to it in order, before its server first starts. */
   readonly 'change-newcomer': {
     readonly first: 'add' | 'learner' | 'replace'
     readonly changes: readonly NewcomerChange[]
     readonly startsAfterMs: number
     readonly target: Target
   }
-  /** Gives a vote to the learner that was added first. */
+  /** Promotes the oldest learner to voter. */
   readonly 'promote-learner': Readonly<Record<string, never>>
-  /** A new server on another machine takes the place of this one. */
+  /** Replaces the member with a new server on another machine. */
   readonly 'replace-member': { readonly target: Target }
-  /** Removes a member, unless too few would stay, with all that is down or lost. */
+  /** Removes a member, unless that would endanger the quorum. */
   readonly 'remove-member': { readonly target: Target }
-  /**
-   * Moves all copies of spaces away from the server. Only the scenario `spaces` draws this fault, because others have
-   * no spaces.
-   */
+  /** Moves all replicas off the server. Only the `spaces` scenario uses it. */
   readonly drain: { readonly target: Target }
-  /**
-   * Only this many more bytes fit on the disk. With `copiesOnWrite` its file system also needs space for a write within
-   * a file.
-   */
+  /** Leaves `spareBytes` free on the disk. With `copiesOnWrite`, overwrites also need space. */
   readonly 'full-disk': {
     readonly targets: readonly Target[]
     readonly spareBytes: number
@@ -256,7 +199,7 @@ export type FaultKind = keyof FaultParams
 
 export type Aim = {
   readonly moment: Moment
-  /** The simulated time between the moment and the fault. */
+  /** Simulated delay between the trigger and the fault. */
   readonly afterMs: number
 }
 
@@ -264,9 +207,9 @@ export type FaultOf<Kind extends FaultKind> = {
   readonly kind: Kind
   /** Simulated milliseconds from the beginning of the run. */
   readonly atMs: number
-  /** When the fault ends. If left out, it lasts until all faults end. Faults that only happen ignore it. */
+  /** When the fault is healed. Default: when all faults are. Instantaneous faults ignore it. */
   readonly untilMs?: number
-  /** If given, the fault waits from `atMs` on until some server reaches this moment, and comes `afterMs` later. */
+  /** A trigger: from `atMs` on, the fault waits for a server to reach this point, and is injected `afterMs` later. */
   readonly when?: Aim
   readonly params: FaultParams[Kind]
 }
@@ -276,12 +219,9 @@ export type Fault = { readonly [Kind in FaultKind]: FaultOf<Kind> }[FaultKind]
 /** The faults are sorted by `atMs`. The order in the list decides between equal times. */
 export type FaultPlan = readonly Fault[]
 
-/**
- * A fault that came, in the form in which a plan can have it again: at the time at which it came, even if it had waited
- * for a moment.
- */
+/** An injected fault with its actual time instead of a trigger, so it can be replayed in a plan. */
 export type FaultThatCame = Fault & {
-  /** The processes that the fault was done to. */
+  /** The affected processes. */
   readonly on: readonly string[]
 }
 

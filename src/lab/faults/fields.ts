@@ -1,4 +1,4 @@
-/** Checks the parameters of faults. If a person writes a plan by hand, mistakes in it are reported before the run. */
+/** Validates fault parameters, so that errors in a hand-written plan are reported before the run. */
 
 export interface Field {
   /** Completes the sentence "must be …". */
@@ -52,7 +52,7 @@ export function either(one: Field, other: Field): Field {
   return { is: `${one.is}, or ${other.is}`, accepts: (value) => one.accepts(value) || other.accepts(value) }
 }
 
-/** Also accepts that the parameter is left out, as in plans from before there was one. */
+/** Makes a parameter optional, for plans that predate it. */
 export function maybe(field: Field): Field {
   return { is: field.is, accepts: (value) => value === undefined || field.accepts(value) }
 }

@@ -1,7 +1,4 @@
-/**
- * Defines what a kind of fault consists of: how its parameters are drawn, what it does to a cluster, and how that is
- * undone.
- */
+/** The interface of a fault kind: how its parameters are drawn, and how it is injected and healed. */
 import { type Draws, drawsOf, type Seed } from '../sim/draws.ts'
 import type { SimServer } from '../cluster.ts'
 import type { LinkEffect } from '../sim/link.ts'
@@ -16,36 +13,33 @@ import type { Setting } from './setting.ts'
 
 /** The parts of a run that a fault can change. */
 export type FaultContext = Setting & {
-  /** The server that has reached the moment for which the fault waited. */
+  /** The server that fired the fault's trigger. */
   readonly there?: string
-  /** Decides whether one more member may lose what is on its disk. */
+  /** Limits how many members may lose data. */
   readonly budget: Budget
   readonly repairer: Repairer
   readonly operator: Operator
 }
 
 export interface KindOf<Kind extends FaultKind> {
-  /** How often this kind is drawn, compared with others. A kind of weight 0 is in no drawn plan. */
+  /** Relative frequency in generated plans; 0 for never. */
   readonly weight: number
   /**
-   * How long the fault lasts, as a multiple of the mean time between two faults. 0 is for a fault that has no end
-   * because it only happens, and infinity for one that lasts until all faults end.
+   * Duration, as a multiple of the mean gap between faults: 0 if instantaneous, Infinity if it lasts until all are
+   * healed.
    */
   readonly lasts: number
   /** Says which values each parameter may have. */
   readonly fields: Fields<FaultParams[Kind]>
   draw(chance: Chance): FaultParams[Kind]
-  /**
-   * Begins the fault, and returns a function that undoes it. Returns undefined if there was nothing to do it to. Then
-   * the fault does not count.
-   */
+  /** Injects the fault and returns a function that heals it, or undefined if there was no target. */
   begin(stage: FaultContext, params: FaultParams[Kind]): (() => void) | undefined
 }
 
-/** Returned by faults that have no end, because there is nothing to undo. */
+/** The heal function of instantaneous faults. */
 export const DONE = (): void => {}
 
-/** Returns the server that the target means, or undefined if there is none, for example because nobody leads. */
+/** Resolves a target to a server. Undefined if there is none, for example without a leader. */
 export function resolve({ cluster, there, onTarget }: FaultContext, target: Target): SimServer | undefined {
   const isThere = target === 'there' && there !== undefined
   const server = isThere
@@ -57,19 +51,16 @@ export function resolve({ cluster, there, onTarget }: FaultContext, target: Targ
   return server
 }
 
-/** Returns the servers that these targets mean, each of them once. */
+/** Resolves targets to distinct servers. */
 export function resolveAll(stage: FaultContext, targets: readonly Target[]): readonly SimServer[] {
   const found = targets.map((target) => resolve(stage, target)).filter((server) => server !== undefined)
   return [...new Set(found)]
 }
 
-/** A server of Skein. Faults can be done to other processes as well. */
+/** A Skein server, as opposed to a user's process. */
 type Member = SimServer & { readonly messages: SimMessages }
 
-/**
- * Returns the servers that talk with each other as members. A single server has nobody to talk with, so the list is
- * empty then.
- */
+/** The servers with peer traffic; empty for a single server. */
 export function members({ cluster }: FaultContext): readonly Member[] {
   const found = cluster.servers.filter((server): server is Member => server.messages !== undefined)
   return found.length < 2 ? [] : found
@@ -92,7 +83,7 @@ export function impairBetween(
   other: string,
   effect: LinkEffect,
 ): () => void {
-  // A link needs both processes, also if this case leaves out what the client does.
+  // A link needs both processes, even if this test case omits the client's operations.
   for (const name of [one, other]) simulation.process(name)
   return undoAll([simulation.link(one, other).impair(effect), simulation.link(other, one).impair(effect)])
 }
@@ -111,32 +102,25 @@ export function repeat(simulation: Simulation, everyMs: number, act: () => void)
   }
 }
 
-/** Returns one function that calls all the given ones. */
 export function undoAll(undos: readonly (() => void)[]): () => void {
   return () => {
     for (const undo of undos) undo()
   }
 }
 
-/** In this share of the runs most faults hit the same server. */
+/** The fraction of runs in which most faults hit the same server. */
 const UNLUCKY = 0.2
 
-/**
- * Draws the parameters of one fault, one after the other. The draws are keyed by the fault's kind and number, so that
- * other faults do not change them.
- */
+/** Draws one fault's parameters. Draws are keyed by the fault's kind and number, so other faults do not affect them. */
 export class Chance {
   readonly servers: number
   readonly #isAimed: boolean
-  /**
-   * In some runs most faults hit this server: while it recovers from one, and again afterwards. Undefined in the other
-   * runs.
-   */
+  /** The server that most faults hit in this run, if any, so that faults also land during its recovery. */
   readonly #unlucky: number | undefined
   readonly #draws: Draws
   #item = 0
 
-  /** `isAimed` is true if the fault waits until some server reaches a moment. Then it mostly hits that server. */
+  /** `isAimed`: the fault has a trigger, and usually hits the server that fires it. */
   constructor(seed: Seed, kind: FaultKind, number: number, servers: number, isAimed: boolean) {
     this.servers = servers
     this.#isAimed = isAimed
@@ -167,10 +151,7 @@ export class Chance {
     return u < (this.#isAimed ? 0.8 : 0.4) ? 'leader' : server
   }
 
-  /**
-   * Mostly returns one server, and now and then a minority, a majority, or all of them. If all servers lose power
-   * together, what none of them had made durable is lost.
-   */
+  /** Usually one server, sometimes several or all. A cluster-wide power loss exposes data that no server had synced. */
   targets(): readonly Target[] {
     const first = this.target()
     const u = this.fraction()
@@ -199,7 +180,7 @@ export class Chance {
     return places
   }
 
-  /** Draws what happens to connections that a partition cuts: they wait (`hold`) or break (`reset`). */
+  /** Draws whether a partition holds traffic or resets connections. */
   mode(): 'hold' | 'reset' {
     return this.fraction() < 0.7 ? 'hold' : 'reset'
   }

@@ -1,10 +1,8 @@
 /**
- * Faults that take what was on a disk. Most of these can be noticed: by the server itself when it reads, or by its
- * peers, which know its instance id. They occur only if the budget has room for another loss. When they end, an
- * operator gives the place of the server to a new member.
+ * Data-loss faults. Most are detected, by the server on read or by peers from its instance id. They are limited by the
+ * loss budget, and an operator replaces the server afterwards.
  *
- * Two of these faults cannot be noticed by any server. They are there to show that the checks notice what follows from
- * them.
+ * Two are undetectable, and exist to show that the checkers catch their consequences.
  */
 import type { SimServer } from '../cluster.ts'
 import type { FaultParams } from './fault.ts'
@@ -29,8 +27,7 @@ export const LOSS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<
       if (server?.member === undefined || server.removed || id === undefined || !stage.budget.take(id)) return undefined
       server.member.loseDisk()
       return () => {
-        // If the server's place had been given away before, it may have joined as a new member by now. Then it needs no
-        // replacement.
+        // An already replaced server may have rejoined as a new member, and needs no replacement.
         if (server.member?.id === id) stage.repairer.replace(server)
       }
     },
@@ -69,7 +66,7 @@ export const LOSS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<
   }),
 }
 
-/** Defines a fault that only plans for certain scenarios have, because no server can tell what it has lost. */
+/** Defines an undetectable data-loss fault, which only specific scenarios use. */
 function unnoticed(happen: (server: SimServer) => () => void): KindOf<'lying-syncs' | 'old-image'> {
   return {
     weight: 0,
@@ -119,8 +116,7 @@ function begin(
     server.start()
   }
   return () => {
-    // The server may have written over the damage, or deleted the file, before it ever read it. Then it has lost
-    // nothing.
+    // Nothing was lost if the server overwrote or deleted the damaged data before reading it.
     if (server.member?.refused === undefined && !disk.isDamaged) stage.budget.giveBack(id)
     else stage.repairer.replace(server)
   }

@@ -1,7 +1,4 @@
-/**
- * Changes of the membership that are asked for while faults occur. They are no failures themselves, but mistakes show
- * most often during them. `operator.ts` asks the cluster to make them.
- */
+/** Membership changes, injected like faults because bugs often show during them. `operator.ts` performs them. */
 import type { SimServer } from '../cluster.ts'
 import type { FaultParams, NewcomerChange, Target } from './fault.ts'
 import { FLAG, listOf, numberFrom, oneOf, TARGET } from './fields.ts'
@@ -10,10 +7,7 @@ import type { Operator } from './operator.ts'
 
 type Kinds = 'add-member' | 'change-newcomer' | 'promote-learner' | 'replace-member' | 'remove-member'
 
-/**
- * Changes can also be aimed at servers that join during the run, up to this number. Fewer may have joined when the
- * change comes.
- */
+/** How many servers that join mid-run can be targets. Fewer may have joined. */
 const JOINED = 3
 const NEWCOMER_CHANGES: readonly NewcomerChange[] = ['promote', 'readdress', 'remove', 'replace']
 

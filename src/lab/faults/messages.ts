@@ -1,7 +1,6 @@
 /**
- * Faults of whole Raft messages, as in a network that loses, repeats and reorders them, and servers that lie. Raft
- * bears lost, repeated and late messages, but it is not made to bear liars. So no drawn plan has a liar, and a run that
- * is given one is expected to break a guarantee.
+ * Raft message faults: loss, duplication, reordering and Byzantine servers. Raft does not tolerate the last, so it is
+ * never generated, and a run with one is expected to fail.
  */
 import type { RaftMessage } from '../../raft/index.ts'
 import type { Listener, MessageEffect } from '../messages.ts'

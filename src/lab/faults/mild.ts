@@ -1,6 +1,5 @@
 /**
- * Varies scenarios that tell the same story with every seed. Mild faults take no server away and destroy nothing, so
- * the story still happens. They change the order in which servers hear of its steps, and write them down.
+ * Adds mild faults to scripted scenarios. They take no server down and destroy no data, but vary the order of events.
  */
 import type { Workload } from '../scenario.ts'
 import type { FaultPlan } from './fault.ts'
@@ -17,10 +16,10 @@ const WEIGHTS = {
   'reset-clients': 1,
 } as const
 const GAPS_MS = [200, 800] as const
-/** So many seeds in a row tell the story alone, and as many get mild faults. Tests and mutants use the first ones. */
+/** Seeds alternate in blocks of this size between no mild faults and some. Tests and mutants use the first block. */
 const IN_A_ROW = 5
 
-/** Returns the faults of the story in the order of their times, for half of the seeds with mild ones between them. */
+/** The scripted faults, plus mild ones for half of the seeds, sorted by time. */
 export function withMildFaults(story: FaultPlan, seed: number, { servers, durationMs }: Workload): FaultPlan {
   const isPlain = seed % (2 * IN_A_ROW) < IN_A_ROW
   const options = { seed, servers, fromMs: 0, untilMs: durationMs, weights: WEIGHTS, gapsMs: GAPS_MS }

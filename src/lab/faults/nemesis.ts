@@ -1,7 +1,4 @@
-/**
- * Carries out a plan: begins each fault at its time, ends it at its end, and at the end of all faults undoes what is
- * left.
- */
+/** The nemesis (fault injector): injects and heals each fault of a plan on schedule. */
 import type { Aim, Fault, FaultCounts, FaultPlan, FaultThatCame } from './fault.ts'
 import { type Budget, createBudget } from './budget.ts'
 import { type FaultContext, undoAll } from './kind.ts'
@@ -12,37 +9,25 @@ import { createRepairer } from './repairer.ts'
 import { MEMBER_MOMENTS } from '../moments.ts'
 
 export interface Nemesis {
-  /** How many faults of each kind have come and found something to be done to. */
+  /** The number of injected faults by kind. Faults without a target are not counted. */
   readonly injected: FaultCounts
-  /** Each fault by itself, in the order in which they came. */
+  /** The injected faults, in order. */
   readonly came: readonly FaultThatCame[]
-  /** Ends all faults for good, and starts every server that is down. */
+  /** Heals all faults permanently and restarts every server that is down. */
   mend(): void
-  /**
-   * Begins these faults at once, whatever their times are, and goes on until the returned function is called. They are
-   * not counted. It may be called only after `mend`.
-   */
+  /** Injects these faults now, uncounted, until the returned function is called. Only valid after `mend`. */
   inflict(faults: FaultPlan): () => void
-  /** How many changes of the membership were made because the plan asked for them. */
+  /** Counts of the membership changes that the plan caused. */
   readonly changes: Readonly<Changes>
-  /**
-   * Resolves when all changes of the membership are over, and all servers that lost their data are replaced. The result
-   * says what did not succeed, in sentences for people. It may be called only after `mend`.
-   */
+  /** Resolves with any problems once all membership changes and replacements are complete. Only valid after `mend`. */
   repaired(): Promise<readonly string[]>
 }
 
-/**
- * How long a fault waits for its moment, in simulated milliseconds. Changes of the membership are rarer than other
- * moments, so faults wait longer for those.
- */
+/** How long a fault waits for its trigger. Membership triggers are rarer, so they get longer. */
 const PATIENCE_MS = 400
 const PATIENCE_FOR_MEMBERS_MS = 1_500
 
-/**
- * Must be called before the run begins. `budget` limits which members may lose their data. If left out, it allows as
- * much as the cluster can bear.
- */
+/** Call it before the run starts. `budget` limits data loss, by default to what the cluster tolerates. */
 export function startNemesis(
   setting: Setting,
   plan: FaultPlan,
@@ -76,7 +61,7 @@ export function startNemesis(
       if (standing.delete(undo)) undo()
     })
   }
-  /** Waits for the fault's moment. If that does not come in time, the fault begins without it. */
+  /** Waits for the fault's trigger, and injects the fault anyway on timeout. */
   const waitForMoment = (fault: Fault, { moment, afterMs }: Aim): void => {
     const { simulation, cluster } = stage
     let isWaiting = true

@@ -1,6 +1,6 @@
 /**
- * Faults of the links between a server and everybody else, clients included: they are slow, narrow, blocked or broken.
- * A stream keeps its order, so one late piece holds up all that follow it on its connection.
+ * Faults on all of a server's links: latency, bandwidth limits, stalls and resets. Streams are ordered, so delays cause
+ * head-of-line blocking.
  */
 import type { SimServer } from '../cluster.ts'
 import type { LinkEffect } from '../sim/link.ts'

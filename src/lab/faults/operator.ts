@@ -1,8 +1,6 @@
 /**
- * An operator who changes the membership as a plan says: starts servers that ask to join, adds learners and promotes
- * them, replaces members, and removes them. The operator does not wait for one change before asking for the next. If
- * the cluster refuses a change, the operator accepts that. If the outcome is unknown, the change may still happen late,
- * or never.
+ * A simulated operator that performs a plan's membership changes, concurrently. Rejections are tolerated, and a change
+ * with unknown outcome may take effect late or never.
  */
 import { memberId } from '../../base/index.ts'
 import type { SimServer } from '../cluster.ts'
@@ -13,15 +11,10 @@ import type { HowAdded, Newcomer, Orders } from './orders.ts'
 import { addressOf, announce, ask, changeNewcomer, differences } from './orders.ts'
 import type { Setting } from './setting.ts'
 
-/**
- * At most `MOST_JOINS` servers join in a run, and no server joins if that many servers (`MOST_SERVERS`) have not been
- * removed yet.
- */
+/** The limit on joins per run. `MOST_SERVERS` limits the cluster's size. */
 const MOST_JOINS = 8
 const MOST_SERVERS = 8
-/**
- * After all faults have ended, the list of members is read up to this many times, until it is as the operator was told.
- */
+/** How often the member list is polled after healing, until it matches the acknowledged changes. */
 const MOST_READS = 50
 const READ_EVERY_MS = 200
 
@@ -30,32 +23,23 @@ const MACHINES: readonly string[] = Array.from({ length: MOST_JOINS }, (_, i) =>
 /** The addresses of all servers that may join. Clients know them from the start. */
 export const JOINED_ADDRESSES: readonly string[] = MACHINES.map(addressOf)
 
-/**
- * How many changes of each kind were made. `joined` counts the servers that were started to join, and the others what
- * the cluster has confirmed.
- */
+/** Counts of changes: `joined` counts servers started, the others changes that the cluster acknowledged. */
 export type Changes = { joined: number; learners: number; promoted: number; replaced: number; removed: number }
 
-/**
- * Each change begins at once. The function returns the name of the server that it is about, or undefined if there is
- * nothing to change.
- */
+/** Each method starts a change and returns the affected server's name, or undefined if there is nothing to do. */
 export interface Operator {
-  /** Starts a server that asks to join by itself, and gets a vote once it has caught up. */
+  /** Starts a server that joins by itself and is promoted once caught up. */
   join(): string | undefined
   addLearner(): string | undefined
   promote(): string | undefined
   replace(server: SimServer): string | undefined
   remove(server: SimServer): string | undefined
-  /** Moves the copies of spaces away from the server, until the returned function is called. */
+  /** Drains the server's replicas until the returned function is called. */
   drain(server: SimServer): () => void
   /** Adds a member, and changes it again before its server starts for the first time. */
   changeNewcomer(how: FaultParams['change-newcomer'], replaced: SimServer | undefined): string | undefined
   readonly changes: Readonly<Changes>
-  /**
-   * Resolves when the outcome of every change is known, or certain to stay unknown. The result says where the cluster
-   * does not keep to what it has confirmed.
-   */
+  /** Waits for all changes, then reports where the member list contradicts acknowledged ones. */
   finished(): Promise<readonly string[]>
 }
 
@@ -138,8 +122,8 @@ export function createOperator(
     },
     remove(server) {
       const id = server.member?.id
-      // If one of three members has just gone down and another one is removed, one of two is left, which is no
-      // majority. A leader may not know that yet, so the budget decides.
+      // Removing a healthy member while another has just failed can lose the quorum. The leader may not know yet, so
+      // ask the budget.
       if (id === undefined || server.removed || !budget.take(memberId(id))) return undefined
       const work = async (): Promise<void> => {
         const answer = await ask(orders, async (asked) => asked.memberRemove(id), server.member?.endpoints)
@@ -182,7 +166,7 @@ export function createOperator(
     async finished() {
       while (open.size > 0) await Promise.all(open)
       let problems = await differences(orders)
-      // The server that answers may not know of all changes yet.
+      // The responding server may be stale.
       for (let asked = 1; problems.length > 0 && asked < MOST_READS; asked++) {
         await setting.simulation.sleep(READ_EVERY_MS)
         problems = await differences(orders)

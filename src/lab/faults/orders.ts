@@ -1,7 +1,4 @@
-/**
- * Asks a cluster for changes of its members, and remembers what it has confirmed. In the end the list of members must
- * agree with that.
- */
+/** Requests membership changes and records the acknowledged ones, for comparison with the final member list. */
 import { type MemberId, memberId, SkeinError } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { ClusterAdmin } from './cluster-admin.ts'
@@ -44,8 +41,7 @@ export async function ask<T>(
 /** Adds a member whose server will start later, and returns its id. */
 export async function announce(orders: Orders, name: string, how: HowAdded): Promise<bigint | 'refused' | 'unknown'> {
   const answer = await ask(orders, async (asked) => asked.memberAdd({ peerUrls: [urlOf(name)], ...how }))
-  // If the outcome is unknown, a member may have this address already. So the machine is used again only after a
-  // refusal.
+  // After an unknown outcome a member may have this address, so reuse it only after a rejection.
   if (answer === 'refused') orders.free.unshift(name)
   return typeof answer === 'string' ? answer : (answer.member?.id ?? 'unknown')
 }
@@ -74,7 +70,7 @@ export async function changeNewcomer(
   if (other === undefined) return newcomer
   if (what === 'replace') {
     const successor = await announce(orders, other, { replaces: memberId(id) })
-    // If the outcome is unknown, the place may be promised to the other machine. Then a server here cannot join.
+    // After an unknown outcome the other machine may be the designated replacement, and this one cannot join.
     if (typeof successor === 'string') return successor === 'refused' ? newcomer : undefined
     return { id: successor, name: other }
   }

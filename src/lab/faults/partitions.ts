@@ -1,7 +1,6 @@
 /**
- * Partitions between servers, in the shapes that have broken real systems (Alquraan et al., OSDI 2018; the names of the
- * ring and the bridge are Jepsen's). A partition can be complete, stop one direction only, or be partial, so that
- * servers disagree about who is up. Clients still reach all servers.
+ * Network partitions between servers: complete, one-way and partial (Alquraan et al., OSDI 2018; ring and bridge are
+ * Jepsen's). Clients still reach all servers.
  */
 import type { SimServer } from '../cluster.ts'
 import type { FaultParams } from './fault.ts'
@@ -81,8 +80,7 @@ export const PARTITION_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Ki
     draw: (chance) => ({ order: chance.order(), mode: chance.mode() }),
     begin(stage, { order, mode }) {
       const servers = resolveAll(stage, order)
-      // Each server hears a majority, itself included. In the ring, half of the others that it hears stand before it,
-      // rounded down.
+      // Each server hears a majority including itself; half of the others, rounded down, precede it in the ring.
       const heard = Math.floor(servers.length / 2)
       const before = Math.floor(heard / 2)
       return cutLinks(stage, mode, (from, to) => {
@@ -119,8 +117,8 @@ export const PARTITION_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Ki
 }
 
 /**
- * Cuts the links for which `isCut` returns true. Returns how to undo that, or undefined if there was nothing to cut.
- * With `reset`, the connections on these links break as well.
+ * Blocks the links selected by `isCut`; `reset` also resets their connections. Returns the undo function, or undefined
+ * if none matched.
  */
 function cutLinks(
   { simulation, cluster: { servers } }: FaultContext,

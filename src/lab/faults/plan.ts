@@ -1,7 +1,6 @@
 /**
- * Draws a plan from a seed. Each seed leaves out some kinds of fault and draws a weight for each of the others, so that
- * runs differ in character and not only in detail (swarm testing: Groce et al., ISSTA 2012). Each kind has its own
- * sequence of draws.
+ * Generates a fault plan from a seed by swarm testing (Groce et al., ISSTA 2012): each seed omits some kinds and
+ * weights the rest. Each kind has its own random stream.
  */
 import { err, failure, ok, type Result } from '../../base/index.ts'
 import { drawsOf, type Seed } from '../sim/draws.ts'
@@ -19,52 +18,43 @@ export type PlanOptions = {
   readonly fromMs: number
   /** No fault comes at this time or later. */
   readonly untilMs: number
-  /** Kinds that never come. */
+  /** Fault kinds to exclude. */
   readonly without?: ReadonlySet<FaultKind>
-  /**
-   * If given, only these kinds come, and the numbers say how often compared with each other. `without` has no effect
-   * then.
-   */
+  /** Restricts the plan to these kinds, with relative weights. Overrides `without`. */
   readonly weights?: Readonly<Partial<Record<FaultKind, number>>>
-  /** The share of all kinds that come, in (0, 1]. Drawn if left out. */
+  /** The fraction of kinds to enable, in (0, 1]. Random by default. */
   readonly share?: number
-  /** The share of the faults that wait for a moment, in [0, 1]. None do if left out. */
+  /** The fraction of faults that wait for a trigger. Default 0. */
   readonly aimed?: number
-  /**
-   * The moments for which faults wait. One that is listed twice is drawn twice as often. If left out, `write` is drawn
-   * most often, and all others equally.
-   */
+  /** The triggers to draw from; duplicates weigh more. By default `write` is the most frequent. */
   readonly moments?: readonly Moment[]
   /** The mean time between two faults is drawn from this range. */
   readonly gapsMs?: readonly [number, number]
-  /**
-   * The mean time between two changes of the membership is drawn from this range. They come in addition to the other
-   * faults. If left out, there are none.
-   */
+  /** The range of the mean time between membership changes, which are added to the faults. Default: no changes. */
   readonly changesMs?: readonly [number, number]
 }
 
-/** Each seed keeps a share of the kinds between these two. */
+/** Each seed enables between `FEWEST_KEPT` and `MOST_KEPT` of the fault kinds. */
 const FEWEST_KEPT = 0.3
 const MOST_KEPT = 0.7
 const GAPS_MS = [150, 1_650] as const
-/** The longest time between a moment and the fault that waited for it. */
+/** The maximum delay between a trigger and its fault. */
 const MOST_AFTER_MS = 4
 const AIM = { moment: oneOf(...MOMENTS), afterMs: numberFrom(0, 60_000) } as const
 const USUAL_MOMENTS: readonly Moment[] = [
   ...(['write', 'write', 'write', 'write', 'campaign', 'leads'] as const),
   ...(['conflict', 'gives-state', 'takes-state', 'joint'] as const),
 ]
-/** Faults that end or silence a server between one step of a membership change and the next. */
+/** Faults that interrupt a server between the steps of a membership change. */
 const INTERRUPTIONS: readonly FaultKind[] = ['crash', 'crash-in-recovery', 'stop', 'pause', 'isolate']
 const STEPS: readonly Moment[] = ['regroups', 'regrouped', 'regrouped', 'joint']
-/** Changes of the membership wait for a moment less often than other faults do: the share is multiplied by this. */
+/** Scales `aimed` down for membership changes. */
 const CHANGES_AIMED = 0.4
-/** Each seed keeps this share of the kinds that change the membership. It is large because there are few of them. */
+/** The fraction of membership change kinds enabled per seed. It is high because there are few. */
 const CHANGES_KEPT = 0.85
 const CHANGES = FAULT_KINDS.filter((kind) => kind in MEMBER_KINDS)
 const OTHERS = FAULT_KINDS.filter((kind) => !(kind in MEMBER_KINDS))
-/** A plan with more faults was not drawn by this lab. */
+/** A sanity limit on parsed plans; generated ones are smaller. */
 const MOST_FAULTS = 10_000
 
 export function drawPlan(options: PlanOptions): FaultPlan {
@@ -74,9 +64,8 @@ export function drawPlan(options: PlanOptions): FaultPlan {
   const weightOf = weights === undefined ? usual : given
   const faults = drawKinds(options, OTHERS, weightOf, gapsMs)
   if (changesMs !== undefined) {
-    // Changes of the membership are drawn apart, so that all other faults are the same with and without them. They do
-    // not wait for the given moments, because some of those, such as a joint configuration, come only with such a
-    // change.
+    // Membership changes are drawn separately, so they do not affect other faults. They ignore the given triggers, some
+    // of which only such a change fires.
     const { moments: _, ...rest } = options
     const drawn = { ...rest, aimed: aimed * CHANGES_AIMED, share: CHANGES_KEPT }
     faults.push(...drawKinds(drawn, CHANGES, usual, changesMs))
@@ -122,7 +111,7 @@ function drawKinds(
 }
 
 function faultOf(kind: FaultKind, atMs: number, lastsMs: number, params: object, when: Aim | undefined): Fault {
-  // A fault that only happens has no end, and one that lasts for good ends with all faults.
+  // Instantaneous and permanent faults have no `untilMs`.
   const { lasts } = KINDS[kind]
   const untilMs = lasts === 0 || lasts === Number.POSITIVE_INFINITY ? {} : { untilMs: atMs + lastsMs }
   // The cast is safe because the table pairs each kind with its parameters.
@@ -136,10 +125,7 @@ export function changesMembers(plan: FaultPlan): boolean {
   return plan.some(({ kind }) => kind in MEMBER_KINDS)
 }
 
-/**
- * Draws whether the fault waits for a moment, and how long it comes after that. The time is short, because most moments
- * last only for a write to a disk or a round trip.
- */
+/** Draws a fault's trigger and delay. The delay is short: most trigger windows last one disk write or round trip. */
 function aimOf(
   kind: FaultKind,
   seed: Seed,
@@ -152,7 +138,7 @@ function aimOf(
   return { moment, afterMs: Number((draws.fraction(2) ** 2 * MOST_AFTER_MS).toFixed(3)) }
 }
 
-/** Checks a plan that was written down. Fails with `invalid-request`, which says what is wrong with which fault. */
+/** Validates a plan read from JSON. Fails with `invalid-request`, naming the bad fault. */
 export function parsePlan(json: unknown): Result<FaultPlan> {
   const refuse = (why: string): Result<FaultPlan> => err(failure('invalid-request', `no plan of faults: ${why}`))
   if (!Array.isArray(json)) return refuse('it is not a list')

@@ -39,8 +39,7 @@ export const PROCESS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Kind
         const { simulation } = stage
         let isOver = false
         const again = (at: number): void => {
-          // Only the first crash can leave the power on. So the second one may take writes that the server could still
-          // read after the first.
+          // Only the first crash may keep unsynced writes, so the second can lose data that recovery has already read.
           server.crash({ keepWrites: keepWrites && at === 0, silent: false })
           const nextMs = afterMs[at]
           if (nextMs === undefined) return
@@ -125,7 +124,7 @@ export const PROCESS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Kind
     draw: (chance) => ({ targets: chance.targets(), downMs: chance.fraction() ** 2 * 1_000 }),
     begin(stage, { targets, downMs }) {
       const { simulation } = stage
-      // A server that has not started yet has no directory that says who it is.
+      // A server that has not started yet has no identity on disk.
       const servers = resolveAll(stage, targets).filter(({ running, removed }) => running !== undefined && !removed)
       if (servers.length === 0) return undefined
       for (const server of servers) server.crash({ keepWrites: true, silent: false })

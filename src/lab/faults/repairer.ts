@@ -1,6 +1,5 @@
 /**
- * An operator who replaces each member that has lost its disk by a new one on the same machine. The operator tells the
- * cluster, and then starts the server on an empty disk, as `skein member replace` says.
+ * A simulated operator that replaces members after disk loss, on the same machine, following `skein member replace`.
  */
 import { SkeinError } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -11,25 +10,21 @@ import { createClusterAdmin } from './cluster-admin.ts'
 import type { Setting } from './setting.ts'
 
 export interface Repairer {
-  /** Begins at once, and goes on until the new member has a vote, or until the place belongs to somebody else. */
+  /** Starts the replacement, and retries until the new member is a voter or another server has taken over. */
   replace(server: SimServer): void
-  /** Resolves when nothing is left to do. The result says what could not be done, in sentences for people. */
+  /** Resolves with any problems once all replacements are complete. */
   finished(): Promise<readonly string[]>
 }
 
 const PAUSE_MS = 100
-/**
- * If a member was to take a place and has not started after this time, it never will: the operator who asked for it has
- * not heard the answer.
- */
+/** A replacement member that has not started by then is abandoned: its operator never got the response. */
 const ABANDONED_MS = 5_000
 /** How long repairs may take after the end of all faults. */
 const PATIENCE_MS = 60_000
 
 /**
- * `isRenewed` is true once the server has started on an empty disk. `promisedMs` is the time at which its place was
- * found to be promised to another member. `lost` has the members of which the cluster has not heard yet that their disk
- * is gone. It would wait for their copies of available spaces for ever.
+ * `isRenewed`: the server has restarted on an empty disk. `promisedMs`: when another pending replacement was first
+ * seen. `lost`: disk losses not yet reported to the cluster, which would wait forever for those members' CRDT replicas.
  */
 type State = { isRenewed: boolean; promisedMs: number | undefined; readonly lost: Set<bigint> }
 
@@ -51,11 +46,10 @@ export function createRepairer(setting: Pick<Setting, 'simulation'>): Repairer {
       if (!(told instanceof SkeinError) || told.code === 'member-not-found') state.lost.delete(id)
     }
     const url = `http://${server.address}`
-    // A member that leaves needs no place any more, and its successor may have its address.
+    // Ignore leaving members, whose address a successor may already use.
     const here = members.filter(({ peerUrls, leaves }) => peerUrls.includes(url) && leaves !== true)
     if (server.removed) {
-      // The server was removed before it had its place. If a member is still listed there, no server will ever start
-      // for it, so it must go as well.
+      // The server was removed mid-replacement. Remove any member still listed at its address, which would never start.
       const [left] = here
       if (left !== undefined) await ask(async (asked) => asked.memberRemove(left.id))
       return left === undefined
@@ -65,20 +59,18 @@ export function createRepairer(setting: Pick<Setting, 'simulation'>): Repairer {
       const own = here.find(({ id }) => id === server.running?.memberId)
       return own !== undefined && !own.isLearner && own.joining !== true && own.name !== ''
     }
-    // A member without a name has not started yet. It is the successor, unless it is the lost member itself, which may
-    // never have told its name.
+    // An unnamed member has not started yet. It is the successor, unless it is the lost member itself.
     if (here.some(({ name, id }) => name === '' && id !== server.member?.id)) {
       state.isRenewed = true
       server.member?.renew()
       return false
     }
-    // The successor may have lost its disk as well. It is removed first, because the place still belongs to the old
-    // member.
+    // The successor may have lost its disk too. Remove it before replacing the old member again.
     const [old] = here
     const successor = here.find(({ joining }) => joining === true) ?? abandoned(members, old, state)
     if (successor !== undefined) await ask(async (asked) => asked.memberRemove(successor.id))
     else if (old !== undefined) await ask(async (asked) => asked.memberAdd({ peerUrls: [url], replaces: old.id }))
-    // If the old member is gone, somebody else has removed or replaced it.
+    // Done if another operator has removed or replaced the old member.
     return old === undefined
   }
 

@@ -10,10 +10,10 @@ export type Setting = {
     Partial<Pick<SimCluster, 'configs' | 'moments' | 'join' | 'endpoints'>>
   /** The names of the clients' processes. */
   readonly clients: readonly string[]
-  /** Returns the client that holds what all clients contend for, if the scenario has such a thing. */
+  /** Returns the current lock holder, if the scenario has a lock. */
   readonly holder?: () => string | undefined
   /** Called with the name of a server that has just been started to join. */
   readonly onJoin?: (server: string) => void
-  /** Called with the name of each process that a fault is done to. */
+  /** Called with the name of each process that a fault hits. */
   readonly onTarget?: (process: string) => void
 }

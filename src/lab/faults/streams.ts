@@ -1,8 +1,6 @@
 /**
- * Faults of the byte streams of a server. Connections break in the middle of a frame, bytes are changed, and earlier
- * bytes arrive again. Members must detect this, because every byte between them has a proof or a checksum. Clients
- * without TLS have no such protection, and no server can tell a changed value from the one that was meant. So bytes are
- * changed only between members.
+ * Byte stream faults: truncation, bit flips and replays. Peer traffic is authenticated or checksummed, so members must
+ * detect them. Client traffic without TLS is not, so only peer bytes are altered.
  */
 import { recognisePeer } from '../../links/index.ts'
 import { recogniseSums } from '../../wire/index.ts'
@@ -13,7 +11,7 @@ import { impairBetween, type KindOf, members, resolve, type FaultContext, toOne,
 
 type Kinds = 'broken-frames' | 'changed-bytes' | 'replayed-bytes'
 
-/** How many pieces between two servers are remembered, to be replayed later. */
+/** How many chunks per server pair are kept for replay. */
 const MOST_REMEMBERED = 16
 
 export const STREAM_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {
@@ -55,7 +53,7 @@ function betweenMembers(stage: FaultContext, target: Target, create: () => Tampe
   return isMember ? onLines(stage, target, names, create) : undefined
 }
 
-/** Delivers only the beginning of a piece, and then breaks the connection. */
+/** Truncates a chunk and resets the connection. */
 function breaking(chance: number): Tamper {
   return (piece, _opening, draws) => {
     if (piece.length < 2 || draws(0) >= chance) return undefined
@@ -66,7 +64,7 @@ function breaking(chance: number): Tamper {
 const isOfMembers = (opening: Uint8Array): boolean =>
   recognisePeer(opening) === 'yes' || recogniseSums(opening) === 'yes'
 
-/** Flips one bit of a piece. */
+/** Flips one bit of a chunk. */
 function changing(chance: number): Tamper {
   return (piece, opening, draws) => {
     if (piece.length === 0 || !isOfMembers(opening) || draws(0) >= chance) return undefined
@@ -77,10 +75,7 @@ function changing(chance: number): Tamper {
   }
 }
 
-/**
- * Delivers an earlier piece once more, in front of the next one. It may be from another connection between the two
- * servers, and from either direction.
- */
+/** Replays an earlier chunk before the next one, from any connection or direction between the two servers. */
 function replaying(chance: number): Tamper {
   const remembered: Uint8Array[] = []
   return (piece, opening, draws) => {

@@ -1,13 +1,11 @@
 /**
- * Decodes the calls on one connection between a client and a server. Two protocol machines listen: one takes the
- * client's bytes as a server would, and the other takes the server's bytes as a client would. The second one makes the
- * same calls in the same order, so that its streams have the same numbers. What the two would send themselves is
- * dropped.
+ * Passively decodes the gRPC calls on one connection, with a shadow server and a shadow client. The shadow client
+ * repeats the calls so that stream ids match. Their output is discarded.
  */
 import { createGrpcClient, createGrpcServer, GRPC_STATUS, type GrpcLimits } from '../../http/index.ts'
 import { nameOf, type Said, wordsOfAnswer, wordsOfRequest } from './words.ts'
 
-/** These limits are so large that the listeners refuse nothing that client and server have accepted. */
+/** High enough that the decoders accept everything that the real endpoints did. */
 const LIMITS: GrpcLimits = {
   maxMessageBytes: 2 ** 30,
   maxConcurrentCalls: 100_000,
@@ -17,7 +15,7 @@ const LIMITS: GrpcLimits = {
   maxOutputBytes: 2 ** 30,
 }
 
-/** Each function takes the next bytes of one side, and returns what is complete with them. */
+/** Each function consumes one side's bytes and returns the messages that they complete. */
 export type CallTap = {
   readonly fromClient: (bytes: Uint8Array) => readonly Said[]
   readonly fromServer: (bytes: Uint8Array) => readonly Said[]

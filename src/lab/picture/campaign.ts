@@ -1,4 +1,4 @@
-/** A whole campaign as data for one page, which may have many thousands of runs. So runs are stored as columns. */
+/** The data of a simulation campaign's report page. Runs are stored as columns, since there may be many thousands. */
 import type { WholeRun } from './whole.ts'
 
 export type ShownFailure = {
@@ -7,11 +7,11 @@ export type ShownFailure = {
   /** The check that found the first problem. */
   readonly check: string
   readonly problems: readonly string[]
-  /** Runs it again. */
+  /** The command that replays the run. */
   readonly replay: string
-  /** The page with every message of the run, beside this one. */
+  /** The path of the run's full diagram, relative to this page. */
   readonly page?: string
-  /** Only some failures of each kind have it, because a run has to be repeated for its picture. */
+  /** Present only for some failures of each kind, because it requires a rerun. */
   readonly whole?: WholeRun
 }
 
@@ -23,7 +23,7 @@ export type ShownScenario = {
   readonly answered: readonly number[]
   readonly elections: readonly number[]
   readonly seconds: readonly number[]
-  /** Pairs of a position in `kinds`, and how many faults of this kind came. */
+  /** Pairs of an index into `kinds` and the number of faults of that kind. */
   readonly faults: readonly (readonly number[])[]
   /** The positions of the runs that have failed. */
   readonly failed: readonly number[]
@@ -34,12 +34,12 @@ export type CampaignPicture = {
   readonly failed: number
   readonly wallSeconds: number
   readonly build: string
-  /** Runs any seed again, and keeps it. `SCENARIO` and `SEED` stand for those of the run. */
+  /** A command template that reruns and saves any seed, with the placeholders `SCENARIO` and `SEED`. */
   readonly again: string
   readonly kinds: readonly string[]
   readonly scenarios: readonly ShownScenario[]
   /** How many runs failed each check. */
   readonly checks: readonly (readonly [check: string, failed: number])[]
-  /** The failures that are shown, which may be fewer than `failed`. Failures of the same check stand together. */
+  /** The failures shown, grouped by check. May be fewer than `failed`. */
   readonly failures: readonly ShownFailure[]
 }

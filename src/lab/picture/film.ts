@@ -1,4 +1,4 @@
-/** Records a run while it takes place, and makes a picture of it afterwards. */
+/** Records a simulation run and builds the viewer's data from it. */
 import type { Told } from '../../health/index.ts'
 import type { Operation } from '../../histories/index.ts'
 import type { Mishap, Onlooker } from '../sim/onlooker.ts'
@@ -11,7 +11,7 @@ import { TOPICS } from './words.ts'
 
 export interface Film {
   readonly onlooker: Onlooker
-  /** Makes the picture. Must be called after the run. */
+  /** Builds the viewer's data. Call it after the run. */
   develop(recorded: Pick<Reproducer, 'build' | 'scenario' | 'given'>, run: ScenarioRun): Picture
 }
 

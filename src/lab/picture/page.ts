@@ -1,13 +1,13 @@
-/** Writes a picture, or a campaign, as one HTML file. The page loads nothing, and its content security policy forbids it to. */
+/** Renders a run or campaign as one self-contained HTML file, whose CSP forbids loading anything. */
 import type { CampaignPicture } from './campaign.ts'
 import type { Picture } from './picture.ts'
 
-/** `viewer` is what the folder `viewer/` was built to. */
+/** `viewer` is the build output of `viewer/`. */
 export function pageOf(
   picture: Picture | CampaignPicture,
   viewer: { readonly script: string; readonly style: string },
 ): string {
-  // A `<` in the data could end the element that holds it. The script contains nothing that could end its own.
+  // Escape `<`, which could close the script element. The viewer's own script needs no escaping.
   const data = JSON.stringify(picture).replaceAll('<', String.raw`\u003c`)
   return `<!doctype html>
 <html lang="en">

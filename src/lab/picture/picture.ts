@@ -1,8 +1,6 @@
 /**
- * A run in the form in which it is shown: its processes, the messages between them, the states of each server, the
- * faults, and the problems. It is plain data for a page that may show a hundred thousand messages. So long lists are
- * stored as columns, and each text is stored once and referred to by its position. Times are milliseconds from the
- * beginning of the run.
+ * The viewer's data for one run: processes, messages, server states, faults and violations. It is columnar with
+ * interned strings, since a run may have 100,000 messages. Times are milliseconds from the start.
  */
 
 export type ShownOutcome = 'answered' | 'unknown' | 'none'
@@ -13,13 +11,13 @@ export type Picture = {
   readonly build: string
   readonly traceHash: string
   readonly endMs: number
-  /** All faults end at this time. */
+  /** When all faults are healed. */
   readonly mendedMs: number
   readonly problems: readonly {
     readonly text: string
     /** The time at which a check found the problem. Undefined if that was at the end of the run. */
     readonly atMs?: number
-    /** The positions of the operations that show the problem. */
+    /** Indexes of the witness operations. */
     readonly operations: readonly number[]
   }[]
   /** The names of all processes. The servers come first. */
@@ -48,7 +46,7 @@ export type Picture = {
     readonly applied: readonly number[]
     readonly durable: readonly number[]
     readonly last: readonly number[]
-    /** The position of a text that lists `first index/term` for each run of entries of one term. */
+    /** Index into `texts` of the log's term ranges, each as `first index/term`. */
     readonly runs: readonly number[]
   }[]
   readonly roles: readonly string[]
@@ -61,7 +59,7 @@ export type Picture = {
     readonly toMs: number
     readonly lanes: readonly number[]
   }[]
-  /** What the servers themselves tell of the run, in the sentences of the console and in the order of time. */
+  /** The servers' own event history, as the console words it, in chronological order. */
   readonly told: readonly { readonly atMs: number; readonly text: string }[]
   /** The operations of clients, in the order in which they began. */
   readonly operations: readonly {

@@ -1,4 +1,4 @@
-/** Records the state of each server's consensus during a run: its role, and how far its log had come. */
+/** Records each server's Raft state during a run: role, term and log indexes. */
 import type { Entry, Role } from '../../raft/index.ts'
 import type { ReplicaObserver } from '../../replica/index.ts'
 import { wordsOfEntry } from './words.ts'
@@ -11,10 +11,7 @@ export type ServerPicture = {
   readonly commit: number
   readonly applied: number
   readonly durable: number
-  /**
-   * `last` is the last index of the log. `runs` lists `first index/term` for each run of entries of one term, and the
-   * first run may be compacted.
-   */
+  /** `last` is the last log index. `runs` lists the term ranges as `first index/term`; the first may be compacted. */
   readonly last: number
   readonly runs: string
 }
@@ -28,7 +25,7 @@ export interface ServerStates {
   down(server: string): void
 }
 
-/** Only the newest runs of a log are shown, and at most this many. */
+/** How many of a log's latest term ranges are shown. */
 const MOST_RUNS = 12
 
 type Run = { readonly first: number; readonly term: number }

@@ -7,10 +7,7 @@
  */
 import type { Picture } from './picture.ts'
 
-/**
- * The order of events at the same moment: what arrives comes before what is sent because of it. A message that arrives
- * at the moment at which it was sent comes last.
- */
+/** Tie-break for simultaneous events: arrivals precede the sends they cause, and zero-latency arrivals come last. */
 const ORDER = { fault: 0, arrives: 1, sent: 2, arrivesAtOnce: 3 } as const
 
 type LaneEvent = {
@@ -42,7 +39,7 @@ export function* shivizLines(picture: Picture, span: Span): Generator<string, vo
     }
     clock.set(lane, (clock.get(lane) ?? 0) + 1)
     if (message !== undefined && !isArrival) carried.set(message, new Map(clock))
-    // The time comes first, because ShiViz cuts long texts.
+    // The time comes first, because ShiViz truncates long lines.
     yield `${Number(atMs.toFixed(3))} ms ${text.replaceAll(/\s+/g, ' ')}`
     yield `${lanes[lane]} ${JSON.stringify(Object.fromEntries([...clock].map(([other, count]) => [lanes[other], count])))}`
   }

@@ -1,6 +1,6 @@
 /**
- * The whole of a run at a glance: who led and who was down, how clients fared, what was done to the servers, and what
- * they tell of it. A picture has every message and takes megabytes; this takes some kilobytes, so a page can have many.
+ * A run's summary: leaders, downtime, client results, faults and event history. It takes kilobytes instead of
+ * megabytes, so a page can hold many.
  */
 import type { Picture } from './picture.ts'
 
@@ -12,19 +12,19 @@ type StretchOfRun = {
 
 export type WholeRun = {
   readonly endMs: number
-  /** The faults, and the broken promises whose time is known, in the order of time. */
+  /** Faults and timestamped violations, in chronological order. */
   readonly happened: readonly { readonly fromMs: number; readonly toMs: number; readonly text: string }[]
-  /** Sentences of the servers, in the order of time. */
+  /** The servers' event history. */
   readonly told: Picture['told']
   readonly servers: readonly { readonly name: string; readonly stretches: readonly StretchOfRun[] }[]
-  /** Calls of clients by the step in which they ended. All steps are equally long. */
+  /** Client operations per fixed-width time bucket, by completion time. */
   readonly answered: readonly number[]
   readonly unanswered: readonly number[]
   readonly waitMs: readonly number[]
 }
 
 const STEPS = 240
-/** One mistake may break a promise with each call. */
+/** Caps the violations shown: one bug may cause one per operation. */
 const MOST_BROKEN = 30
 const MOST_CHARS = 300
 
@@ -44,7 +44,7 @@ function happenedIn({ faults, problems, operations }: Picture): WholeRun['happen
     const ms = atMs ?? operations[shown.at(-1) ?? -1]?.fromMs
     return ms === undefined ? [] : { fromMs: ms, toMs: ms, text: text.slice(0, MOST_CHARS) }
   })
-  // A draw has sixteen digits, of which nobody reads more than a few.
+  // Truncates random parameters to two decimals.
   const short = faults.map(({ text, fromMs, toMs }) => ({ fromMs, toMs, text: text.replaceAll(/(\.\d\d)\d+/g, '$1') }))
   return [...short, ...broken.slice(0, MOST_BROKEN)].toSorted((one, other) => one.fromMs - other.fromMs)
 }

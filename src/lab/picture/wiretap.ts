@@ -1,6 +1,5 @@
 /**
- * Records the messages between simulated processes, with the times at which each was sent and arrived. It listens
- * through the network doors of their worlds. This changes nothing: the run leaves the same trace.
+ * Records the messages between simulated processes by wrapping their `World.network`. The run's trace is unaffected.
  */
 import { createOnlooker } from '../../links/index.ts'
 import type { Connection, ConnectionHandlers, Network, World } from '../../world/index.ts'
@@ -15,10 +14,7 @@ export type Message = Said & {
   arrivedMs: number | undefined
 }
 
-/**
- * One direction of a connection. `underWay` has the messages that have not arrived yet. `endsAt` is the position of a
- * message's last byte in the stream, which tells when the whole message has arrived.
- */
+/** One direction of a connection. `underWay` has the messages in flight, each with the stream offset of its end. */
 type Way = {
   readonly from: string
   readonly to: string
@@ -37,10 +33,7 @@ export interface Wiretap {
 
 export function createWiretap(nowMs: () => number): Wiretap {
   const messages: Message[] = []
-  /**
-   * Connections that the listening side has accepted and the dialling side has not opened yet, by the dialler's
-   * address.
-   */
+  /** Accepted connections whose dial has not completed yet, by the dialler's address. */
   const opening = new Map<string, { readonly there: Way; readonly back: Way }>()
 
   const sent = (way: Way, bytes: Uint8Array): void => {
@@ -109,7 +102,7 @@ export function createWiretap(nowMs: () => number): Wiretap {
 
 const nameOf = (address: string): string => address.slice(0, address.lastIndexOf(':'))
 
-/** Members talk in frames of their own, and all others in gRPC. The first two bytes tell which it is. */
+/** The first two bytes distinguish the peer protocol from gRPC. */
 function waysBetween(dialler: string, acceptor: string): { readonly there: Way; readonly back: Way } {
   let kind: 'peer' | 'client' | undefined
   const calls = createCallTap()

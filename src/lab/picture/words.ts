@@ -1,4 +1,4 @@
-/** Says in a few words what each message, call and log entry of a run is. */
+/** Short labels for a run's messages, calls and log entries. */
 import { strictText } from '../../base/index.ts'
 import type { RaftMessage } from '../../raft/index.ts'
 import { decodeConfigEntry, type Entry } from '../../raft/index.ts'
@@ -30,7 +30,7 @@ export const TOPICS = ['log', 'vote', 'heartbeat', 'read', 'snapshot', 'call', '
 export type Topic = (typeof TOPICS)[number]
 export type Said = { readonly topic: Topic; readonly text: string }
 
-/** Longer keys and values are cut. */
+/** Longer keys and values are truncated. */
 const LONGEST_TEXT = 40
 const MOST_OPERATIONS = 4
 
@@ -97,7 +97,7 @@ function wordsOfRaft(message: RaftMessage): Said {
   }
 }
 
-/** Shortens the number of a question about reads. Each server counts its questions. */
+/** Shortens a ReadIndex request id, which is a per-server counter. */
 const numberOf = (context: number): number => context % 10_000
 const roundOf = (round: number): string => (round === 0 ? '' : `, reads ${round}`)
 
@@ -184,7 +184,7 @@ function wordsOfCommand(data: Uint8Array): string {
 
 type Words = (bytes: Uint8Array) => string | undefined
 
-/** The calls of which more can be said than their name. */
+/** Formatters for the calls whose arguments are shown. */
 const REQUESTS: ReadonlyMap<string, Words> = new Map<string, Words>([
   [
     '/etcdserverpb.KV/Range',

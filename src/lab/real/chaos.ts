@@ -1,7 +1,4 @@
-/**
- * Runs real processes under faults for a while. A cluster and its clients are started, a plan breaks them, everything
- * is mended, and what the clients saw is judged.
- */
+/** One chaos run: starts a real cluster and clients, injects a fault plan, heals it, and checks the history. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -26,12 +23,12 @@ export type ChaosOptions = {
 }
 
 const START_LIMIT_MS = 30_000
-/** If the run is ended early, it waits at most this long to see whether clients are answered again. */
+/** How long a run that was stopped early waits for the cluster to recover. */
 const RECOVERY_LIMIT_MS = 5_000
 
 /**
- * `stop` mends everything, and what was recorded so far is judged. `done` rejects with a SkeinError if the cluster does
- * not start.
+ * `stop` heals all faults and checks the history so far. `done` rejects with a `SkeinError` if the cluster does not
+ * start.
  */
 export function startChaos(options: ChaosOptions): { readonly stop: () => void; readonly done: Promise<ChaosResult> } {
   const stopping = new AbortController()
@@ -121,10 +118,7 @@ function judge(text: string): ChaosVerdict {
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
-/**
- * Waits until every server takes connections, because only then it can be broken. The cluster may not have a leader
- * yet.
- */
+/** Waits until every server accepts connections, before any fault. There may be no leader yet. */
 async function listening(
   target: TargetName,
   { processes, clientPorts }: Deployment,
@@ -165,12 +159,12 @@ type Breaking = {
   readonly recorder: Recorder
   /** The time until which each client sends nothing. */
   readonly closed: readonly { until: number }[]
-  /** No further fault begins, and those that last are mended. */
+  /** Once true, no more faults are injected and active ones are healed. */
   readonly isEnded: () => boolean
   readonly tell: (line: string) => void
 }
 
-/** Carries out the plan, and mends everything at its end, or when it is asked to stop. */
+/** Executes the plan, and heals everything at its end or when stopped. */
 async function breakThings(
   { deployment, recorder, closed, isEnded, tell }: Breaking,
   plan: readonly PlannedFault[],
@@ -193,7 +187,7 @@ async function breakThings(
   }
   await Promise.all(plan.map(one))
   for (const gate of closed) gate.until = 0
-  // If two faults overlapped, something of them may be left. So everything is mended once more.
+  // Overlapping faults may leave residue, so heal everything again.
   for (const proxy of deployment.clientProxies) proxy.set(undefined)
   for (const [i, process] of deployment.processes.entries()) {
     for (const { proxy } of deployment.member(i)) proxy.set(undefined)
@@ -203,7 +197,7 @@ async function breakThings(
   return happened.sort((a, b) => a.fromMs - b.fromMs)
 }
 
-/** Begins a fault. Returns a function that mends it. */
+/** Injects a fault. Returns a function that heals it. */
 async function inflict(deployment: Deployment, fault: RealFault): Promise<() => Promise<void>> {
   const { processes, clientProxies } = deployment
   switch (fault.type) {

@@ -1,6 +1,6 @@
 /**
- * Draws which faults come when, from the seed and the shape of the cluster, before anything runs. Each seed leaves out
- * some kinds, so that runs differ. All faults end before the run does.
+ * Generates a chaos run's fault plan from the seed and the cluster's shape. Each seed omits some kinds, and all faults
+ * are healed before the run ends.
  */
 import { drawsOf } from '../index.ts'
 import type { Direction } from './proxy.ts'
@@ -26,13 +26,13 @@ export type RealFault =
   | { readonly type: 'member'; readonly server: number; readonly effect: RealLinkEffect }
   /** Breaks the connections between one member and all clients. */
   | { readonly type: 'clients'; readonly server: number; readonly effect: RealLinkEffect }
-  /** Makes one client stand still. */
+  /** Pauses one client. */
   | { readonly type: 'client-pause'; readonly client: number }
 
 export type PlannedFault = { readonly atMs: number; readonly forMs: number; readonly fault: RealFault }
 
 const KINDS = ['kill', 'pause', 'link', 'member', 'clients', 'client-pause'] as const
-/** The last part of a run has no faults. It is this share of the run, but not longer than `MAX_CALM_END_MS`. */
+/** The fault-free tail of a run, as a fraction of its length, capped at `MAX_CALM_END_MS`. */
 const CALM_END = 0.2
 const MAX_CALM_END_MS = 8_000
 const MAX_FAULT_MS = 5_000

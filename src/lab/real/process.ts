@@ -9,24 +9,19 @@ export interface RealProcess {
   kill(): Promise<void>
   pause(): void
   resume(): void
-  /** The end of what the process has written to standard error. */
+  /** The tail of the process's stderr. */
   readonly said: string
   /** Whether the process runs, as far as the operating system has reported. */
   readonly isUp: boolean
-  /** How often the process ended although nobody had killed it. */
+  /** The number of unexpected exits. */
   readonly deaths: number
 }
 
 const KEPT_TEXT = 4_000
-/**
- * A shell with this script ends the server if this process dies, in whatever way: then the shell's standard input ends.
- */
+/** A watchdog shell: its stdin closes when this process dies, and it then kills the server. */
 const GUARD = 'trap "" INT TERM HUP; read -r nothing; kill -KILL "$1"'
 
-/**
- * The server gets a session of its own. So Ctrl-C in a terminal reaches only this process, which then ends the others
- * in order.
- */
+/** The server runs in its own session, so Ctrl-C reaches only this process, which shuts it down. */
 export function createProcess(program: string, args: readonly string[]): RealProcess {
   let child: ChildProcess | undefined
   let guard: ChildProcess | undefined

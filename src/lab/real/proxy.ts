@@ -1,14 +1,13 @@
 /**
- * A TCP proxy on loopback that breaks the connections through it. It changes no bytes, and loses some only by a reset,
- * as TCP does.
+ * A fault-injecting TCP proxy on loopback. Like TCP, it never alters bytes and loses them only on a reset.
  *
- * Promises: (1) an effect counts at once, for open connections and for new ones; (2) what was held back flows when the
- * effect has ended; (3) it holds at most MAX_HELD_BYTES for each connection and direction, and then stops reading.
+ * Guarantees: (1) an effect applies at once to open and new connections; (2) held data flows when the effect is
+ * removed; (3) it buffers at most `MAX_HELD_BYTES` per connection and direction, then applies backpressure.
  */
 import { createServer, connect, type Server, type Socket } from 'node:net'
 
 export type Direction = 'up' | 'down'
-/** `up` leads from the side that dials to the side that listens. A cut without a direction stops both. */
+/** `up` is from the dialler to the listener. A `cut` without a direction blocks both. */
 export type Effect =
   | { readonly type: 'cut'; readonly direction?: Direction }
   | { readonly type: 'delay'; readonly ms: number }
@@ -16,7 +15,7 @@ export type Effect =
 
 export interface Proxy {
   readonly port: number
-  /** Begins an effect in the place of the one before. Undefined lets everything pass again. */
+  /** Replaces the current effect. Undefined removes it. */
   set(effect: Effect | undefined): void
   /** Resets every open connection. */
   reset(): void
@@ -79,10 +78,7 @@ export async function openProxy(target: number, port = 0): Promise<Proxy> {
   }
 }
 
-/**
- * Resets a socket. If its end or some data is still being sent, the socket is destroyed instead, because Node.js would
- * keep its handle for ever.
- */
+/** Resets a socket, or destroys it if data or a FIN is pending, because Node.js would then leak the handle. */
 function resetSocket(socket: Socket): void {
   if (socket.connecting || socket.writableEnded || socket.writableLength > 0) socket.destroy()
   else socket.resetAndDestroy()

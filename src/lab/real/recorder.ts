@@ -1,7 +1,6 @@
 /**
- * Writes down what clients see, while it happens. Each line is a JSON object with the fields of Jepsen's events
- * (process, type, f, key, value) and `time`, in milliseconds since the beginning. If the outcome of an operation is
- * unknown, its client goes on under another process number, as in Jepsen. Only what the chart needs stays in memory.
+ * Streams the history to a file as JSON lines: Jepsen's event fields plus `time` in milliseconds. As in Jepsen, a
+ * client gets a new process number after an unknown outcome. Only chart data stays in memory.
  */
 import { closeSync, openSync, writeSync } from 'node:fs'
 
@@ -13,18 +12,18 @@ export interface Recorder {
   readonly buckets: readonly Bucket[]
   readonly bucketMs: number
   readonly counts: { ok: number; fail: number; info: number }
-  /** True once the history has its greatest length. No operation may begin then. */
+  /** True once the history has `MAX_OPERATIONS`. No further operation may start. */
   readonly isFull: boolean
   nowMs(): number
   invoke(client: number, f: string, key: string, value: unknown): (ending: Ending) => void
   close(): void
 }
 
-/** The history is judged as a whole at the end, so its size is bounded. An event takes about 100 bytes in the file. */
+/** Bounds the history, which is checked as a whole. An event takes about 100 bytes. */
 export const MAX_OPERATIONS = 500_000
 const BUFFERED_LINES = 500
 const BINS = 64
-/** Returns the longest latency that a bin counts. The first bin ends at 0.1 ms, and four bins double it. */
+/** A latency bin's upper bound: 0.1 ms for the first, doubling every four bins. */
 export function msOfBin(bin: number): number {
   return 0.1 * 2 ** (bin / 4)
 }

@@ -1,7 +1,4 @@
-/**
- * Writes the page of one run: an HTML file that loads nothing from elsewhere. It shows latency and answers over time,
- * with the faults marked.
- */
+/** Renders a chaos run's report as self-contained HTML: latency and throughput over time, with the faults marked. */
 import type { HistoryVerdict } from '../../histories/index.ts'
 import { type Bucket, msOfBin, type Recorder } from './recorder.ts'
 import type { TargetName } from './targets.ts'
@@ -19,9 +16,9 @@ export type ChaosResult = ChaosVerdict & {
   readonly refused: number
   readonly unknown: number
   readonly faults: readonly Happened[]
-  /** The time from the end of all faults until a client was answered, or undefined if none was. */
+  /** Time from healing all faults to the first successful operation, if any. */
   readonly recoveredMs: number | undefined
-  /** How often a server ended by itself. */
+  /** The number of unexpected server exits. */
   readonly deaths: number
   readonly history: string
   readonly report: string
@@ -155,7 +152,7 @@ function n(value: number): string {
   return value.toFixed(1)
 }
 
-/** Draws a line with a gap wherever nothing was answered. */
+/** Draws a line, with gaps for buckets without successful operations. */
 function pathOf(buckets: readonly Bucket[], at: (bucket: Bucket, i: number) => readonly [number, number]): string {
   let path = ''
   let isDown = false

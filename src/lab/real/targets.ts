@@ -1,7 +1,6 @@
 /**
- * Starts the cluster that is tested: real processes on loopback, with proxies in front of its servers. Skein's servers
- * are told where to dial each peer (`--dial`), so a single link can be broken. The members of etcd all dial the URL
- * that a member advertises, so there a fault breaks everything that comes to a member.
+ * Deploys the system under test on loopback, behind proxies. Skein's `--dial` gives each link its own proxy. etcd
+ * members all dial the advertised URL, so a fault there hits all of a member's inbound traffic.
  */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

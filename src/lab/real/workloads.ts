@@ -1,12 +1,10 @@
 /**
- * The operations of clients while servers and links fail.
+ * Chaos workloads.
  *
- * Registers: clients read, write values that nobody else writes, and compare and set. Each key is used only for a
- * while, so that the history stays cheap to judge.
+ * Registers: reads, unique writes and compare-and-sets. Keys are rotated to keep the history cheap to check.
  *
- * Lock: clients increment a counter under a naive lock of Redis (SET NX PX, released if still owned). Now and then a
- * client stands still for longer than the lock lives. An increment is recorded as a compare-and-set, because that is
- * what it would be if the lock excluded all others.
+ * Lock: clients increment a counter under a naive Redis lock (SET NX PX), and sometimes pause past its TTL. An
+ * increment is recorded as a compare-and-set, which it would be under mutual exclusion.
  */
 import { SkeinError, text, utf8 } from '../../base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
@@ -22,7 +20,7 @@ export type Doors = {
   readonly ports: readonly number[]
   readonly clients: number
   isOver(): boolean
-  /** Resolves when this client may go on, because a fault can make it wait. */
+  /** Resolves when the client is not paused by a fault. */
   gate(client: number): Promise<void>
 }
 
@@ -30,7 +28,7 @@ const TIMEOUT_MS = 1_500
 const THINK_MS = 20
 const AFTER_FAILURE_MS = 50
 const KEYS = 5
-/** After this many operations a client goes on with other keys. */
+/** A client rotates its keys after this many operations. */
 const KEY_LIFE = 60
 const LOCK_MS = 150
 
@@ -45,7 +43,7 @@ export async function runRegisters(doors: Doors): Promise<void> {
   })
   const endpoints = doors.ports.map((port) => `127.0.0.1:${port}`)
   const clients = Array.from({ length: doors.clients }, (_, i) =>
-    // Every other client knows only one server, so that no other server hides what that one says wrong.
+    // Every other client is pinned to one server, so failover cannot mask that server's wrong responses.
     connectClient(world, {
       endpoints: i % 2 === 0 ? [endpoints[(i / 2) % endpoints.length] as string] : endpoints,
       timeoutMs: TIMEOUT_MS,
@@ -88,7 +86,7 @@ async function registerClient(doors: Doors, client: Client, id: number): Promise
         const swapped = await compareAndSet(client, key, expected ?? null, value)
         if (swapped) seen.set(key, value)
         else seen.delete(key)
-        // A refusal says as much as a read: the key held another value.
+        // A failed comparison is information: the key held another value.
         end({ type: 'ok', value: swapped ? asked : false })
       }
       await pause(draws.integer(n * 4 + 3, 2 * THINK_MS))
@@ -149,16 +147,13 @@ async function lockClient(doors: Doors, redis: Redis, id: number): Promise<void>
       if (got === 'OK') await redis.ask(['EVAL', RELEASE, '1', 'lock', token], TIMEOUT_MS)
       await pause(draws.integer(n + 0x100000, THINK_MS))
     } catch {
-      // The outcome of the operation is recorded already. The lock need not be released, because it ends by itself.
+      // The outcome is already recorded, and the lock will expire.
       await pause(AFTER_FAILURE_MS)
     }
   }
 }
 
-/**
- * If `stalls` is true, the client stands still between reading and writing, like a process that collects garbage,
- * swaps, or is moved to another machine.
- */
+/** With `stalls`, the client pauses between read and write, as in a GC pause or a VM migration. */
 async function increment(doors: Doors, redis: Redis, id: number, key: string, stalls: boolean): Promise<void> {
   const before = await redis.ask(['GET', key], TIMEOUT_MS)
   if (before !== null && typeof before !== 'string') throw new Error('no answer to count from')

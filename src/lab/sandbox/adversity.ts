@@ -1,7 +1,4 @@
-/**
- * Makes the lab's faults happen to processes of a user's own. They crash and start again, are cut off and slowed down,
- * and their clocks and disks misbehave. The plan is drawn from the seed, or given by the user.
- */
+/** Injects the lab's faults into user processes, from a generated or a given plan. */
 import {
   drawPlan,
   FAULT_KINDS,
@@ -23,22 +20,19 @@ import {
 export type Faults = boolean | readonly FaultKind[] | FaultPlan
 
 export interface Adversity {
-  /**
-   * From now on faults may also happen to these machines. The targets in a plan count all machines in the order in
-   * which they were added.
-   */
+  /** Makes these machines fault targets. A plan's indexes refer to the order in which machines were added. */
   readonly expose: (machines: readonly SimServer[], cluster?: SimCluster) => void
-  /** How many faults of each kind have come. */
+  /** The number of injected faults by kind. */
   readonly counts: FaultCounts
-  /** Each fault by itself. If this list is given instead of `true`, exactly these faults come again. */
+  /** The injected faults. Passing this list as `faults` replays them exactly. */
   readonly came: readonly FaultThatCame[]
-  /** Resolves when all faults have ended, or at once if there are none. */
+  /** Resolves when all faults are healed, or at once if there are none. */
   readonly mended: Promise<void>
 }
 
 /** Faults are drawn at this time, for the processes that exist by then. None comes earlier. */
 const FIRST_FAULT_MS = 1_000
-/** All faults end at this time. */
+/** When all faults are healed. */
 const MENDED_MS = 10_000
 
 export function startAdversity(simulation: Simulation, seed: number, faults: Faults): Adversity {
@@ -50,7 +44,7 @@ export function startAdversity(simulation: Simulation, seed: number, faults: Fau
     servers,
     leader: (): SimServer | undefined =>
       servers.find(({ running }) => running?.status().role === 'leader') ?? servers.find(({ up }) => up),
-    // The configurations say how many voters a cluster has. Without them it could lose its majority for ever.
+    // The data-loss budget needs the Raft configurations to keep a quorum intact.
     configs: (): ReturnType<SimCluster['configs']> => clusters.flatMap((one) => [...one.configs()]),
   }
   let nemesis: Nemesis | undefined
@@ -58,8 +52,7 @@ export function startAdversity(simulation: Simulation, seed: number, faults: Fau
     const plan = isPlan(faults) ? faults : drawn(seed, servers.length, faults)
     nemesis = startNemesis({ seed, simulation, cluster, clients: ['scenario'] }, plan)
   }
-  // A given plan starts at the same time as a drawn one if it can. So faults that were drawn in one run, and are given
-  // in another, come between the same events.
+  // Start a given plan at the same time as a generated one, so that replayed faults interleave identically.
   const firstMs = isPlan(faults) ? faults.map(({ atMs }) => atMs) : []
   simulation.at(Math.min(FIRST_FAULT_MS, ...firstMs), begin)
   return {
@@ -88,7 +81,7 @@ function untilMended(fault: FaultThatCame): FaultThatCame {
   return untilMs <= MENDED_MS ? fault : { ...fault, untilMs: MENDED_MS }
 }
 
-/** A mistyped kind would never come, and the test would pass without it. */
+/** A mistyped kind would never be injected, and the test would pass vacuously. */
 function refuseUnknown(faults: Exclude<Faults, false>): void {
   if (faults === true) return
   const kinds: readonly string[] = faults.map((one) => (typeof one === 'object' ? one.kind : one))

@@ -1,6 +1,6 @@
 /**
- * Lists what code inside a simulation may use of Node.js's modules as it is: functions and classes that compute, and do
- * nothing else. Everything else in these modules is simulated or refused, also what later versions of Node.js add.
+ * The allowlist of pure Node.js APIs. Everything else in these modules is simulated or rejected, including future
+ * additions.
  */
 import childProcess from 'node:child_process'
 import cluster from 'node:cluster'
@@ -78,7 +78,7 @@ export const MODULES: readonly Allowed[] = [
   { name: 'dns/promises', module: dns.promises, allows: only() },
   { name: 'fs', module: fs, allows: only('Dirent', 'Stats', 'Dir', '_toUnixTimestamp') },
   { name: 'fs/promises', module: fs.promises, allows: only() },
-  // What tells the kind of the machine is allowed, because a program that asks must get the true answer.
+  // Static platform facts are allowed, because programs need their real values.
   {
     name: 'os',
     module: os,
@@ -123,6 +123,6 @@ export const MODULES: readonly Allowed[] = [
     module: workerThreads,
     allows: (key) => /^(?:get|set)EnvironmentData$|Untransferable$|^MessagePort$|^receiveMessageOnPort$/.test(key),
   },
-  // All other functions of this module compute in other threads.
+  // zlib's asynchronous functions use the thread pool.
   { name: 'zlib', module: zlib, allows: (key) => key === 'crc32' || key.endsWith('Sync') },
 ]

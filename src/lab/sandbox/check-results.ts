@@ -1,12 +1,9 @@
-/**
- * Reads what a check of a simulation returned. It is strict: a result that does not say that all is well counts as a
- * problem.
- */
+/** Interprets the return value of a user's check. Anything that is not clearly a pass is a failure. */
 import { inspect } from 'node:util'
 import { isError } from '../../base/index.ts'
 import { type Problem, sentenceOf } from './failure.ts'
 
-/** The result of a judge with three answers, such as `checkLinearizable` and `checkHistory`. */
+/** A three-valued checker result, as from `checkLinearizable` and `checkHistory`. */
 type Verdict = { readonly verdict: unknown; readonly explanation?: readonly string[] }
 
 /** Runs a check, and awaits what it returns. */
@@ -26,12 +23,12 @@ export type CheckResult =
   | { readonly ok: boolean }
   | Error
 
-/** Does the same as `runCheck`, but between two events, where nothing can be awaited. */
+/** A synchronous `runCheck`, for invariants evaluated between simulation events. */
 export function runCheckAtOnce(check: string, judge: () => unknown, atMs: number): Problem | undefined {
   try {
     const said = judge()
     if (isObjectWith('then', said)) {
-      // Nobody uses this promise. If it were left alone and rejected, the test would end.
+      // Prevents an unhandled rejection from the discarded promise.
       Promise.resolve(said).catch(() => {})
       const why = 'it returned a promise, and is asked between two events, where nothing can be awaited'
       return { check, why: `${why}: let the scenario await, and keep what it learns in a variable` }
@@ -46,7 +43,7 @@ export function runCheckAtOnce(check: string, judge: () => unknown, atMs: number
 function problemIn(said: unknown): string | undefined {
   if (said === undefined || said === true || said === '') return undefined
   if (said === false) return 'does not hold'
-  // The lab's own judges return a list.
+  // The lab's checkers return a list of violations.
   if (Array.isArray(said)) return said.length === 0 ? undefined : said.map(wordsOf).join('\n    ')
   if (isObjectWith('verdict', said)) return problemOfVerdict(said)
   // The lab's own functions return results with `ok`. If a history cannot be read, the result has an error and no

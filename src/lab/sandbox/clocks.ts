@@ -28,11 +28,11 @@ export function replaceClocks(replacer: Replacer, inside: () => Guest | undefine
   put(globalThis, 'Date', SimulatedDate)
   put(RealDate.prototype, 'constructor', SimulatedDate)
   replaceStamps(replacer)
-  // Skein's connections keep the functions that they found first, because of fake timers. A client of Skein inside a
-  // simulation must wait by the simulated clock: `world/node/time` looks here for what to use instead.
+  // Skein captures the original timers to survive fake timers. `world/node/time` reads this override, so a sandboxed
+  // client uses the simulated clock.
   put(globalThis, 'skein.time', globalThis)
 
-  // The function is put on the object itself, where it is found before the method of the object's class.
+  // An own property shadows the prototype's method.
   replace(performance, 'now', (guest) => guest.clock('performance.now()').monotonicMs())
   value(performance, 'timeOrigin', (guest) => {
     const clock = guest.clock('performance.timeOrigin')
@@ -81,8 +81,7 @@ function replaceStamps({ replace, getter }: Replacer): void {
         return real([parts, name, { ...options, lastModified: wallMs(guest, 'new File()') }])
       },
     )
-  // Events are made in many places, also by Node.js itself, so nothing can be done when they are made. Instead an event
-  // gets its time when that is first read.
+  // Node.js also creates events internally, so `timeStamp` is assigned on first read instead of at construction.
   const seenAtMs = new WeakMap<object, number>()
   getter(Event.prototype, 'timeStamp', (guest, _real, event) => {
     const atMs = seenAtMs.get(event) ?? guest.clock('Event.timeStamp').monotonicMs()

@@ -1,7 +1,6 @@
 /**
- * Simulates timers that code sets by functions of Node.js that it took before the simulation began. Many modules have
- * `const sleep = promisify(setTimeout)` at the top, and such a function cannot be replaced any more. But Node.js
- * reports each timer that it makes, and the timer is moved to the simulated clock before it can go off by the real one.
+ * Simulates timers set through references captured before the simulation, such as a top-level `promisify(setTimeout)`.
+ * An async hook moves each such timer to the simulated clock before it fires.
  */
 import { createHook } from 'node:async_hooks'
 import type { Guest } from './guest.ts'
@@ -18,21 +17,18 @@ export type RealTimeout = {
 }
 type RealImmediate = { _onImmediate: (...args: readonly unknown[]) => void; readonly _argv?: readonly unknown[] }
 
-/** The real timer stays where it is, so it gets a delay that does not end before the simulation is over. */
+/** The delay given to the real timer so that it never fires. */
 const NEVER_MS = 2 ** 31 - 1
 
-/**
- * The name of a callback that is left alone. Node.js keeps the date for HTTP headers for all servers of the process,
- * and drops it by the real time.
- */
+/** Callbacks that stay on real time: Node.js's process-wide cache of the HTTP `Date` header. */
 const OF_NODE_ITSELF: ReadonlySet<string> = new Set(['resetCache'])
 
 export interface EarlierTimers {
   /** The prototype of real timers. */
   readonly prototype: object
-  /** Lets a simulated timer act for this real one, until that is set again outside of any simulation. */
+  /** Moves a real timer to the simulated clock, until it is refreshed outside a simulation. */
   readonly move: (timer: RealTimeout) => void
-  /** Clears the simulated timer that acts for this one, if there is any. */
+  /** Clears the simulated stand-in of a real timer, if any. */
   readonly clear: (timer: object) => void
   readonly stop: () => void
 }
@@ -51,7 +47,7 @@ export function moveEarlierTimers(inside: () => Guest | undefined, clock: Presen
     timer.unref()
     moved.add(timer)
     const act = (standIn: SimulatedTimeout): void => {
-      // The program has cleared the timer by a function that it took as well.
+      // The timer was cleared through a captured `clearTimeout`.
       if (timer._onTimeout === null) return void standIn.close()
       if (repeat === null) {
         clear(timer)
@@ -79,8 +75,7 @@ export function moveEarlierTimers(inside: () => Guest | undefined, clock: Presen
     init(_id, type, _trigger, resource) {
       if (type !== 'Timeout' && type !== 'Immediate') return
       const guest = inside()
-      // Skein's own code is refused when it calls the functions that set timers. An error that is thrown here would end
-      // the process.
+      // Strict code is rejected by the timer functions instead: throwing in an async hook would kill the process.
       if (guest === undefined || guest.isStrict) return
       if (type === 'Timeout') move(resource as RealTimeout, (resource as RealTimeout)._idleTimeout)
       else moveImmediate(resource as RealImmediate)
