@@ -155,9 +155,10 @@ function authWords(values: Values): readonly string[] {
   ]
 }
 
-/** etcd's default keeps all history, unlike that of `skein server`. Plain numbers are always decimal here. */
-function retentionOf(values: Values): string {
+/** Without the flag the server compacts at half its quota, as released versions do. Plain numbers are decimal here. */
+function retentionOf(values: Values): string | undefined {
   const flag = 'auto-compaction-retention'
+  if (values.get(flag) === undefined) return undefined
   const text = textOf(values, flag) ?? '0'
   if (/^\+?\d+$/.test(text)) return BigInt(text).toString()
   const retentionMs = goDurationMs(text)

@@ -24,7 +24,10 @@ export const ETCD_OPTIONS: OptionSpecs = {
   'cipher-suites': option('NAME,…', 'cipher suites to allow in TLS 1.2'),
   'quota-backend-bytes': option('N', 'largest size of the database'),
   'auto-compaction-mode': option('MODE', 'periodic or revision'),
-  'auto-compaction-retention': option('N', 'how much history to keep (default 0: all)'),
+  'auto-compaction-retention': option(
+    'N',
+    'how much history to keep; 0 keeps all (default: compact at half the quota)',
+  ),
   'auth-token': option('KIND', 'tokens for logins: simple or jwt,…'),
   'auth-token-ttl': option('N', 'seconds after which an unused login ends'),
   'bcrypt-cost': option('N', 'cost of hashing a password'),

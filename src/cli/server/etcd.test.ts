@@ -83,6 +83,10 @@ test('what would do harm if it were overlooked is refused', () => {
   assert.equal(translate(['--force-new-cluster=false', '--proxy', 'off'], {}).warnings.length, 0)
 })
 
+test('without a retention the server keeps its own default, as in 0.4.0', () => {
+  assert.doesNotMatch(translate(['--auto-compaction-mode=revision'], {}).words.join(' '), /retention/)
+})
+
 test('values have Go’s syntax', () => {
   const cases: [flag: string, word: string | RegExp][] = [
     ['--quota-backend-bytes=0x100000', '--quota-bytes=1048576'],
@@ -95,7 +99,6 @@ test('values have Go’s syntax', () => {
     ['--bcrypt-cost=010', '--bcrypt-cost=8'],
     ['--auto-compaction-retention=010', '--auto-compaction-retention=10'],
     ['--auto-compaction-retention=', '--auto-compaction-retention=0'],
-    ['--auto-compaction-mode=revision', '--auto-compaction-retention=0'],
     ['--auto-compaction-retention=.5h30m', '--auto-compaction-retention=3600000ms'],
     ['--auto-compaction-retention=2000us', '--auto-compaction-retention=2ms'],
     ['--auto-compaction-retention=1d', /must be a time/],
