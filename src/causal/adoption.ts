@@ -1,11 +1,10 @@
 /**
- * Takes over what another copy has by comparing all cells with it. The result and its version vector replace this
- * copy's state in one step, or not at all: a vector without its values, or values without their vector, would bring
- * back what was removed.
+ * Receiving side of full-state anti-entropy: merges a peer's CRDT entries with a snapshot of the local ones. The merged
+ * entries and their version vector replace the local state atomically, since one without the other would resurrect
+ * removed values.
  *
- * The copy goes on serving meanwhile. It compares the other copy with its own state at the beginning of the comparison.
- * Entries that its log got since then are applied to the result once that has replaced the state, and only then writes
- * have to wait.
+ * The replica keeps serving during the merge. Writes pause only while the result is installed and the log entries since
+ * the snapshot are replayed onto it.
  */
 import type { MemberId } from '../base/index.ts'
 import { workSlice } from '../base/index.ts'
@@ -19,10 +18,7 @@ import { recordKey } from './state.ts'
 import { covers, union } from './vectors.ts'
 import type { Writes } from './writes.ts'
 
-/**
- * How long a comparison waits for its next message before it is given up. After that, the next comparison waits longer,
- * because the other copy may be far away.
- */
+/** Idle timeout of a full-state transfer. It doubles after each expiry, as the peer may be on a slow link. */
 const PATIENCE_MS = 10_000
 const LONGEST_PATIENCE_MS = 7_200_000
 const SLICE = { maxMs: 5, maxSteps: 1_000 } as const
@@ -30,12 +26,12 @@ const SLICE = { maxMs: 5, maxSteps: 1_000 } as const
 export interface Adoptions {
   onCells(from: MemberId, message: CellsMessage): void
   onDown(peer: MemberId): void
-  /** Returns whether a comparison with this copy is under way. */
+  /** Whether a full-state transfer from this peer is in progress. */
   isFrom(peer: MemberId): boolean
-  /** The log must keep all entries after this one. */
+  /** The log must retain all entries after this index, to replay them onto the merged state. */
   readonly neededFrom: number
   readonly isReplacing: boolean
-  /** Calls back at once, or as soon as the state is no longer being replaced. */
+  /** Runs `read` at once, or after the merged state has been installed. */
   whenWhole(read: () => void): void
   close(): void
 }
@@ -43,7 +39,7 @@ export interface Adoptions {
 export type AdoptionsContext = {
   readonly state: CopyState
   readonly writes: Pick<Writes, 'pause' | 'resume'>
-  /** Called when a comparison is over. If it has failed, others may be asked again after a while. */
+  /** Called when a full-state merge completes or fails. */
   readonly onEnd: (isAdopted: boolean) => void
 }
 
@@ -79,10 +75,7 @@ export function createAdoptions({ state, writes, onEnd }: AdoptionsContext): Ado
     onEnd(false)
   }
 
-  /**
-   * Gives a comparison up if no further message comes. The other copy may have ended its answer without saying so, for
-   * example because it was asked again.
-   */
+  /** Restarts the idle timeout. The sender may drop a transfer silently, for example on a new sync request. */
   const waitForMore = (): void => {
     patience?.cancel()
     patience = world.clock.setTimer(patienceMs, () => {
@@ -148,7 +141,7 @@ export function createAdoptions({ state, writes, onEnd }: AdoptionsContext): Ado
 
   return {
     onCells(from, message) {
-      // Until the other copy hears this, it assumes that questions from here were sent before its answer arrived.
+      // Until this ack arrives, the sender assumes that our sync requests predate its transfer.
       if (message.sequence === 0) send(from, { type: 'more', stream: message.stream, taken: 0 })
       if (isReplacing) return
       if (message.sequence === 0) {

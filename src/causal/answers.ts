@@ -1,7 +1,7 @@
 /**
- * Gives other copies what they lack: changes from this copy's log, in the log's order, so that nothing arrives before
- * what it replaces; or all cells, if the log lacks a part. If there is nothing to give, the question is kept until
- * there is. So there is one answer under way to each copy, and a slow one is not overrun.
+ * Answers peers' anti-entropy requests: with deltas in log order, which preserves causal order, or with the full state
+ * if the log lacks some. A request is held until there is something to send (long polling), so each peer has at most
+ * one response in flight and a slow peer is not overrun.
  */
 import type { LogIndex, MemberId } from '../base/index.ts'
 import { invariant, logIndex } from '../base/index.ts'
@@ -16,46 +16,44 @@ import { covers, includes } from './vectors.ts'
 
 const ANSWER_BYTES = 262_144
 /**
- * Changes of other servers are passed on once they are this old, or twice as old as the longest round trip. Until then
- * the server that took them has told everybody that it reaches. Without this pause each change would reach most copies
- * from several servers.
+ * Delay before relaying other replicas' changes (at least twice the longest RTT). By then the origin has sent them to
+ * every peer it reaches; without the delay, most replicas would receive duplicates.
  */
 const RELAY_MS = 250
 /**
- * After a comparison this copy has changes of others that its log lacks. Copies that are far away still ask without
- * them for a while, and would have to compare as well, and so on. So these changes wait longer, or six round trips if
- * that is more.
+ * Relay delay after a full-state merge (at least six RTTs). The merged changes are not in the log, so relaying them
+ * early would force distant peers into a cascade of full-state transfers.
  */
 const RELAY_COMPARED_MS = 3_000
-/** The pause before another comparison is tried if the engine had no room for its snapshot. */
+/** Retry delay for a full-state transfer when the engine cannot open another snapshot. */
 const RETRY_MS = 1_000
 
 export interface Answers {
-  /** Answers a copy that has this vector, now or as soon as there is something that it lacks. */
+  /** Handles a sync request: responds as soon as there are changes that the peer's version vector lacks. */
   onAsk(from: MemberId, vector: Vector): void
-  /** Notes that a copy has more than when it asked. */
+  /** Advances the version vector of a peer's pending sync request. */
   onNews(from: MemberId, vector: Vector): void
-  /** Passes new changes on: those of this server's clients at once, others after a pause. */
+  /** Replicates new changes: local writes at once, other replicas' after the relay delay. */
   stored(hasOwn: boolean): void
-  /** Passes on what this copy has taken over in a comparison, after a longer pause. */
+  /** Relays the changes gained in a full-state merge, after `RELAY_COMPARED_MS`. */
   adopted(): void
   onDown(peer: MemberId): void
   onDrain(peer: MemberId): void
-  /** Stops answering a copy that is gone for good, so that the log does not wait for it. */
+  /** Drops a deleted replica, so that it no longer holds back log compaction. */
   forget(peer: MemberId): void
 }
 
 export function createAnswers(state: CopyState, comparisons: Comparisons, roundTrips: RoundTrips): Answers {
   const { options, environment } = state
   const { log, engine, send } = environment
-  /** Copies that have asked and are not answered yet, and what they have. */
+  /** Pending sync requests: each peer's version vector. */
   const waiting = new Map<MemberId, Vector>()
-  /** Copies for whom the log is being read. */
+  /** Peers with a log read in progress. */
   const reading = new Set<MemberId>()
-  /** What this copy had when it last began to pass on the changes of other servers. */
+  /** Version vector of the changes whose relay delay has elapsed. */
   let settled = state.vector
 
-  /** Passes on the changes of other servers that are here now, once they are old enough. */
+  /** Schedules the relay of the changes received so far from other replicas. */
   const relay = (delayMs = Math.max(RELAY_MS, 2 * roundTrips.longestMs)): void => {
     const reached = state.vector
     later(state, 'relay', delayMs, () => {
@@ -75,7 +73,7 @@ export function createAnswers(state: CopyState, comparisons: Comparisons, roundT
     const lacksOwn = (state.vector.get(state.run) ?? 0) > (theirs.get(state.run) ?? 0)
     if (!lacksOwn && covers(theirs, settled)) return
     const isCut = !covers(theirs, state.floor.vector)
-    // The other servers send their newest changes themselves. If these do not arrive in time, the copies compare.
+    // Origins send their latest changes themselves. Transfer the full state only if those do not arrive in time.
     if (isCut && covers(theirs, settled)) return
     if (isCut) return compare(peer)
     const start = state.marks.findLast(({ vector }) => covers(theirs, vector)) ?? state.floor
@@ -101,7 +99,7 @@ export function createAnswers(state: CopyState, comparisons: Comparisons, roundT
       const changes = entries.value.flatMap(changesOf).filter(({ dot }) => !includes(theirs, dot))
       if (changes.length === 0) return readFrom(peer, logIndex(from + entries.value.length))
       reading.delete(peer)
-      // There is no room for the message now. It is made again when there is some.
+      // If the send buffer is full, the request stays pending and is answered on drain.
       if (send(peer, { type: 'changes', changes }) !== 'full') waiting.delete(peer)
       return undefined
     })
@@ -111,7 +109,7 @@ export function createAnswers(state: CopyState, comparisons: Comparisons, roundT
     onAsk(from, vector) {
       waiting.set(from, vector)
       const wasTold = comparisons.end(from)
-      // The other copy may have asked before it heard that the last answer had begun. So the answer begins again.
+      // The request may predate the peer's receipt of the transfer just cancelled, so restart the transfer.
       if (wasTold && !covers(vector, settled)) compare(from)
       else answer(from)
     },
@@ -130,8 +128,7 @@ export function createAnswers(state: CopyState, comparisons: Comparisons, roundT
     onDown(peer) {
       waiting.delete(peer)
       comparisons.onDown(peer)
-      // The lost copy may not have sent its last changes to every copy, and its clients now use other copies. So this
-      // copy passes on at once what it has.
+      // The lost peer's last changes may not have reached every replica, and its clients are failing over: relay now.
       settled = state.vector
       answerAll()
     },

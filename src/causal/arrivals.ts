@@ -1,34 +1,30 @@
 /**
- * Lets a call wait for writes that its client made at another copy. They are on their way here, and a call that does
- * not wait for them shows, replaces and deletes only what was there before.
+ * Read-your-writes across replicas: delays a call until the writes its client made elsewhere have arrived. Otherwise
+ * the call would read, overwrite or delete only older values.
  *
- * Promises: (1) a call waits for half a second at most, and for no more than half of the time that it has left; (2)
- * after that it goes on, because the other copy may be cut off and this one must answer; (3) the number of calls that
- * wait is bounded.
+ * Guarantees: (1) a call waits at most 500 ms, and at most half the time to its deadline; (2) it then proceeds, to stay
+ * available in a partition; (3) the number of waiting calls is bounded.
  */
 import type { Dot } from '../wire/index.ts'
 import type { Timer } from '../world/index.ts'
 import type { CopyState } from './state.ts'
 import { includes } from './vectors.ts'
 
-/** A copy that got a write passes it on after a quarter of a second, if the server that took it is lost. */
+/** Long enough for a third replica to relay a write (250 ms) whose origin is down. */
 const PATIENCE_MS = 500
-/** The largest number of calls that wait. Further ones go on at once. */
+/** Calls beyond this limit proceed without waiting. */
 const MAX_WAITING = 4_096
 
 export interface Arrivals {
-  /**
-   * Calls back once this copy has these writes. If `deadlineMs` comes near before that, calls back with the writes that
-   * are missing.
-   */
+  /** Calls back once this replica has `writes`, or on timeout with the dots still missing. */
   wait(writes: readonly Dot[], deadlineMs: number, done: (lacking: readonly Dot[]) => void): void
-  /** Lets calls go on whose writes have arrived. Call it each time this copy has stored changes. */
+  /** Resumes calls whose writes have arrived. Call after storing changes. */
   stored(): void
   close(): void
 }
 
 type ArrivalWait = {
-  /** The first write that is missing. The others are checked only once it is here. */
+  /** The first missing dot. The rest are checked only once it has arrived. */
   next: Dot
   readonly writes: readonly Dot[]
   readonly done: (lacking: readonly Dot[]) => void

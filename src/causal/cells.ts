@@ -1,28 +1,27 @@
 /**
- * Makes the keys of cells. A cell is what can change by itself: a register, a counter, or one element of a set. The
- * type is part of the key, so a set and a counter of the same name are two values.
+ * Key encoding of CRDT entries. An entry is the unit of merging: a register, a counter, or one element of a set. The
+ * type is part of the key, so a set and a counter of the same name are distinct.
  *
- *   type u8, escaped name, 0x00 0x01, and for a set the element     in no map
+ *   type u8, escaped name, 0x00 0x01, and for a set the element     top level
  *   MAP u8, escaped map, 0x00 0x01, then a key of the first form    in a map
  *
- * A byte 0x00 in a name is stored as 0x00 0xff. With the terminator 0x00 0x01 this keeps the order of names and marks
- * where one ends.
+ * 0x00 in a name is escaped as 0x00 0xff. With the terminator 0x00 0x01, this preserves the order of names.
  */
 import { concatBytes, EMPTY } from '../base/index.ts'
 
 export const TYPES = { register: 1, counter: 2, set: 3 } as const
 export type CellType = keyof typeof TYPES
 
-/** The type and name of a value. `map` is the name of the map that contains it, and is empty if none does. */
+/** Identifies a CRDT value. `map` names the enclosing map, and is empty at the top level. */
 export type ValueName = { readonly type: CellType; readonly name: Uint8Array; readonly map: Uint8Array }
 
-/** The longest key of a cell, with all its parts. The engine's keys have room for a little more. */
+/** Maximum length of a CRDT entry's encoded key, slightly below the engine's key limit. */
 export const MAX_CELL_BYTES = 1_900
 
 const CELL_TYPES = Object.keys(TYPES) as readonly CellType[]
 const MAP = 8
 const TERMINATOR = new Uint8Array([0, 1])
-/** Follows the terminator in the order of keys, so it ends an interval of all keys with that terminator. */
+/** Successor of `TERMINATOR`: the exclusive end of the range of keys with a given name. */
 const AFTER = new Uint8Array([0, 2])
 
 export function cellOf({ type, name, map }: ValueName, element?: Uint8Array): Uint8Array {
@@ -31,7 +30,7 @@ export function cellOf({ type, name, map }: ValueName, element?: Uint8Array): Ui
   return concatBytes(map.length === 0 ? parts : [new Uint8Array([MAP]), escaped(map), TERMINATOR, ...parts])
 }
 
-/** All elements of a set, from the one after `after` on. */
+/** Key range of a set's elements, starting after `after` if given. */
 export function elementsOf(
   place: ValueName,
   after?: Uint8Array,
@@ -42,12 +41,12 @@ export function elementsOf(
 }
 
 /**
- * Says whose cells a watch or a backup wants: those of one name, or of all names that begin with it. If `map` is empty,
- * it wants values that are in no map, and whole maps by their own names.
+ * Selects CRDT entries for a watch or backup, by exact name or name prefix. An empty `map` matches top-level values,
+ * and whole maps by their name.
  */
 export type Wanted = { readonly name: Uint8Array; readonly map: Uint8Array; readonly prefix: boolean }
 
-/** Returns the beginnings that the keys of all wanted cells have. */
+/** Returns the key prefixes of the selected CRDT entries. */
 export function prefixesOf({ name, map, prefix }: Wanted): readonly Uint8Array[] {
   const rest = prefix ? [escaped(name)] : [escaped(name), TERMINATOR]
   const before = map.length === 0 ? [] : [new Uint8Array([MAP]), escaped(map), TERMINATOR]
@@ -55,10 +54,7 @@ export function prefixesOf({ name, map, prefix }: Wanted): readonly Uint8Array[]
   return kinds.map((kind) => concatBytes([...before, new Uint8Array([kind]), ...rest]))
 }
 
-/**
- * Reads a key that `cellOf` has made, or returns undefined if it is none. The element is empty if the type has no
- * elements.
- */
+/** Inverse of `cellOf`; undefined for an invalid key. `element` is empty except for sets. */
 export function placeOfCell(key: Uint8Array): (ValueName & { readonly element: Uint8Array }) | undefined {
   const map = key[0] === MAP ? readName(key, 1) : { name: EMPTY, end: 0 }
   const type = CELL_TYPES.find((one) => TYPES[one] === key[map?.end ?? 0])
@@ -67,7 +63,7 @@ export function placeOfCell(key: Uint8Array): (ValueName & { readonly element: U
   return { type, name: own.name, map: map.name, element: key.subarray(own.end) }
 }
 
-/** Reads the name that begins at `from`, and returns it with the position after its terminator. */
+/** Unescapes the name at offset `from`. `end` is the offset after its terminator. */
 function readName(key: Uint8Array, from: number): { readonly name: Uint8Array; readonly end: number } | undefined {
   const bytes: number[] = []
   for (let at = from; at + 1 < key.length; at++) {

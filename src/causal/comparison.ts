@@ -1,6 +1,6 @@
 /**
- * Sends all cells of one moment, with their version vector, to a copy that lacks more than the log has. The other copy
- * compares them with its own.
+ * Sending side of full-state anti-entropy: streams a snapshot of all CRDT entries, with its version vector, to a peer
+ * that cannot catch up from the log.
  */
 import type { LogIndex, MemberId } from '../base/index.ts'
 import type { EngineCursor, EngineSnapshot } from '../engine/index.ts'
@@ -11,15 +11,15 @@ import type { CopyEnvironment, CopyOptions } from './types.ts'
 
 const MESSAGE_BYTES = 262_144
 /**
- * The number of copies that this one tells its state at the same time. Others are told by copies that compare with this
- * one. If all copies waited for each other, no comparison would ever end.
+ * Limit on engine snapshots for outgoing full-state transfers. Further peers catch up from the replicas served first.
+ * If all replicas waited for each other, no transfer would complete.
  */
 const MOST_SNAPSHOTS = 2
-/** The number of messages that may be on their way at once. */
+/** Flow-control window, in unacknowledged messages. */
 const WINDOW = 4
 /**
- * Copies of version 0.2.0 do not confirm that an answer has begun, and ignore it if they are busy with another one.
- * They may ask again after this time.
+ * Version 0.2.0 does not acknowledge the start of a transfer, and ignores it while busy with another. Its sync requests
+ * are served again after this timeout.
  */
 const UNHEARD_MS = 10_000
 
@@ -31,38 +31,36 @@ type Stream = {
   readonly vector: Vector
   sequence: number
   taken: number
-  /** The message that found no room in the connection and has to be sent again. */
+  /** The message to resend once the send buffer drains. */
   unsent: Extract<CausalMessage, { type: 'cells' }> | undefined
 }
 
 export interface Comparisons {
-  /** Begins to send the state. Returns false if the engine has no room for another snapshot now. */
+  /** Starts a full-state transfer. Returns false if the engine cannot open another snapshot. */
   start(peer: MemberId): boolean
   onMore(peer: MemberId, stream: number, taken: number): void
-  /** Goes on sending. Call it when the connection has room again. */
+  /** Resumes the transfer after the send buffer has drained. */
   onDrain(peer: MemberId): void
-  /** Stops sending to this copy. Returns whether something was being sent. */
+  /** Cancels the transfer to this peer. Returns whether one was in progress. */
   end(peer: MemberId): boolean
   /**
-   * Returns whether the copy asked with this vector before it had heard that an answer to it has begun. It asks again
-   * by itself once it has taken that answer over, so a new answer would only repeat the work.
+   * Whether this sync request predates the peer's receipt of our transfer. The peer asks again after merging, so a
+   * second transfer would be redundant.
    */
   isUnheard(peer: MemberId, vector: Vector): boolean
   onDown(peer: MemberId): void
-  /** The log must keep all entries after this one, because copies that were sent the state need them next. */
+  /** The log must retain all entries after this index: peers that received the full state need them next. */
   readonly neededFrom: number
-  /** Whether the state is being sent to another copy. */
+  /** Whether a full-state transfer is in progress. */
   readonly isBusy: boolean
   close(): void
 }
 
 export function createComparisons(options: CopyOptions, { world, engine, send }: CopyEnvironment): Comparisons {
   const streams = new Map<MemberId, Stream>()
-  /**
-   * For each copy, the last entry of the log that was in the state it was sent. It is kept until the copy asks again.
-   */
+  /** Applied index of the snapshot sent to each peer, kept until that peer's next sync request. */
   const told = new Map<MemberId, LogIndex>()
-  /** For each copy that has not confirmed the beginning of an answer, the last answer to it. */
+  /** Per peer, the latest transfer whose start it has not acknowledged. */
   const unheard = new Map<MemberId, { readonly number: number; readonly vector: Vector; readonly untilMs: number }>()
   let numbers = 0
 

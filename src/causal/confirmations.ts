@@ -1,6 +1,4 @@
-/**
- * Waits until other copies have what this one has written. They say so by asking for more, once it is on their disks.
- */
+/** Waits for peers to acknowledge local writes. A peer's next sync request, sent once they are durable, is the ack. */
 import type { MemberId } from '../base/index.ts'
 import type { Dot, Vector } from '../wire/index.ts'
 import type { Timer } from '../world/index.ts'
@@ -10,19 +8,18 @@ const PATIENCE_MS = 1_000
 
 export interface Confirmations {
   /**
-   * Waits for other copies to have everything that was written here until now, and calls back with their number, this
-   * copy included. It calls back once there are `copies` of them, or if no further copy is connected, or after a
-   * second. `write`: it is enough if they have this one, which is here.
+   * Waits until `copies` replicas, this one included, have `write` (default: all local writes so far), all connected
+   * peers have it, or a second has passed. Calls back with the number of replicas that have it.
    */
   wait(copies: number, done: (copies: number) => void, write?: Dot): void
-  /** Notes that the other copy has everything in this vector on its disk. */
+  /** Records the version vector that a peer has made durable. */
   heard(from: MemberId, vector: Vector): void
   onDown(peer: MemberId): void
   close(): void
 }
 
 type ConfirmationWait = {
-  /** The last write that has to be confirmed. */
+  /** The last dot that needs acknowledging. */
   readonly write: Dot
   readonly copies: number
   readonly done: (copies: number) => void
@@ -32,7 +29,7 @@ type ConfirmationWait = {
 export function createConfirmations(state: CopyState): Confirmations {
   const { run, environment } = state
   const { world, peers } = environment
-  /** What each connected copy has. */
+  /** Version vector of each connected peer. */
   const connected = new Map<MemberId, Vector>()
   const waiting = new Set<ConfirmationWait>()
 

@@ -1,13 +1,12 @@
 /**
- * Takes the writes of devices, which have no copy and no run of their own: this copy gives their writes names.
+ * Applies write batches from offline clients. They have no replica or actor id, so this replica assigns the dots.
  *
- * A device numbers its batches, and sends the next one only after the last one was answered. The space remembers the
- * last batch of each device in a cell of its own, which is written in the same entry of the log as the writes
- * themselves.
+ * A client numbers its batches and has one in flight. Its last batch is recorded in a CRDT entry, in the same log entry
+ * as the writes.
  *
- * Promises: (1) a batch takes effect once, however often and wherever it is sent; (2) a write replaces only what its
- * device had seen; (3) after `behind`, no earlier request with this batch ever takes effect, so the device may send it
- * elsewhere.
+ * Guarantees: (1) a batch takes effect once, however often and to whichever replica it is sent; (2) a write overwrites
+ * only what its client had observed; (3) after `behind`, no earlier request with this batch can take effect, so the
+ * client may send it elsewhere.
  */
 import type { Failure, MemberId, Result } from '../base/index.ts'
 import { concatBytes, err, failure, latin1, ok } from '../base/index.ts'
@@ -22,10 +21,10 @@ import type { CopyState } from './state.ts'
 import { includes } from './vectors.ts'
 import type { Writes } from './writes.ts'
 
-/** The type of the cells that remember devices. No value has it, so watches and backups leave these cells out. */
+/** Key type of offline clients' records. No CRDT type uses it, so watches and backups skip them. */
 const DEVICE = 4
 const YEAR_MS = 366 * 86_400_000
-/** With more refused devices than this, the copy takes no more requests that were made before. */
+/** Limit on fenced offline clients. Beyond it a new incarnation token fences all earlier requests instead. */
 const MOST_REFUSED = 100_000
 
 type Others = {
@@ -42,7 +41,7 @@ export function createDevices(
   const { world, peers } = state.environment
   const newDoor = (): bigint => new DataView(world.random.bytes(8).buffer).getBigUint64(0) | 1n
   let door = newDoor()
-  /** The last attempt of each device that was answered with `behind`. It and earlier ones are never taken. */
+  /** Fencing: each offline client's last attempt answered with `behind`. Attempts up to it are never applied. */
   const refused = new Map<string, number>()
 
   const refuse = (device: string, attempt: number): void => {
@@ -55,7 +54,7 @@ export function createDevices(
   const mayTake = (batch: DeviceBatch): boolean =>
     batch.door === door && batch.attempt > (refused.get(latin1(batch.device)) ?? 0)
 
-  /** Answers what became of the batch, and takes it now if that is allowed. */
+  /** Deduplicates the batch, applies it if allowed, and reports the outcome. */
   const decide = (batch: DeviceBatch, isWhole: boolean, done: (answer: Result<DeviceAnswer>) => void): void => {
     let answer: DeviceAnswer = { type: 'copied' }
     let record: Dot | undefined
@@ -85,8 +84,7 @@ export function createDevices(
     })
   }
   /**
-   * The loss of this disk alone must not lose what the device is about to forget. Whoever has its record has all
-   * its batches.
+   * The client is about to drop the batch, so wait for a second replica. One that has its record has all its batches.
    */
   const confirm = (
     answer: Extract<DeviceAnswer, { readonly type: 'taken' }>,
@@ -103,12 +101,12 @@ export function createDevices(
       const seen = batch.operations.flatMap((one) => one.seen)
       const look = (): void =>
         freshness.within(0, (late) => (late.length === 0 ? decide(batch, true, done) : done(err(uncertain(late)))))
-      // This copy, or one that was lost, may have taken the batch and forgotten it with its disk.
+      // This replica, or a deleted one, may have applied the batch and lost it with its disk.
       if (batch.door !== door) return look()
       return arrivals.wait(seen, deadlineMs, () =>
         decide(batch, false, (answer) => {
           if (!answer.ok || answer.value.type !== 'behind') return done(answer)
-          // Another copy may have taken it. The device must know whether it can begin anew.
+          // A peer may have applied the batch: catch up first, so that the client knows whether it can start over.
           return freshness.within(0, (late) => (late.length === 0 ? decide(batch, true, done) : done(answer)))
         }),
       )
@@ -137,12 +135,12 @@ function recordIn(draft: Draft, device: Uint8Array): (DeviceRecord & { readonly 
 }
 
 /**
- * Without operations, a device only asks whether its last batch is still known. The copy writes nothing for that,
- * because many devices may ask for as long as another copy is away.
+ * An empty batch only asks whether the client's last batch is still known. It writes nothing, because many clients may
+ * poll for as long as a replica is down.
  */
 const isQuestion = ({ operations }: DeviceBatch): boolean => operations.length === 0
 
-/** What the copy knows of a batch that it, or another copy, may have taken. */
+/** Classifies a batch as applied, not applied or a duplicate client id, from the client's stored record. */
 function answerFrom(known: DeviceRecord | undefined, batch: DeviceBatch): DeviceAnswer {
   const { person, number, digest } = batch
   if (known === undefined) return { type: 'behind', known: 0, isWhole: false, lacking: [] }
@@ -160,7 +158,7 @@ function named({ run, results }: DeviceRecord): readonly { readonly name?: Dot; 
   }))
 }
 
-/** Writes what is allowed of the batch, and the record of the device. */
+/** Writes the batch's permitted operations and the offline client's record. */
 function take(
   state: CopyState,
   draft: Draft,

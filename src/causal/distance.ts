@@ -1,7 +1,4 @@
-/**
- * Measures how far the copies are apart, as one of them knows: how many changes each copy lacks, and for how long it
- * has lacked them.
- */
+/** Replication lag as seen from this replica: how many changes each replica lacks, and for how long. */
 import type { MemberId } from '../base/index.ts'
 import type { Change, Vector } from '../wire/index.ts'
 import { newestOf } from './exchange.ts'
@@ -11,19 +8,18 @@ import type { CopyDistance } from './types.ts'
 import { covers, lackingIn, union } from './vectors.ts'
 
 /**
- * The largest number of unfinished answers that are remembered for each copy. If there are more, every second one is
- * forgotten, together with its time.
+ * Limit on remembered peer version vectors that this replica has yet to reach. Beyond it, every second one is dropped.
  */
 const MAX_OWED = 16
 
 export interface Distances {
-  /** Returns what this copy knows at this moment, without asking. It comes first in the list. */
+  /** Returns the last known lag of each replica, this one first, without polling peers. */
   known(): readonly CopyDistance[]
-  /** Asks the other copies, and calls back within a second. This copy comes first in the list. */
+  /** Polls peers and calls back within a second with each replica's lag, this one first. */
   measure(done: (copies: readonly CopyDistance[]) => void): void
-  /** Notes that the other copy has at least the changes in this vector. */
+  /** Records a version vector reported by a peer. */
   heard(from: MemberId, vector: Vector): void
-  /** Notes that the other copy was sent these changes. */
+  /** Records that the peer has these changes, since it sent them. */
   sent(from: MemberId, changes: readonly Change[]): void
   onDown(peer: MemberId): void
 }
@@ -32,7 +28,7 @@ type Heard = {
   readonly vector: Vector
   readonly atMs: number
   readonly isAway: boolean
-  /** What the other copy has and this one lacks, the oldest first, with the time at which this one heard of it. */
+  /** The peer's version vectors that this replica has yet to reach, oldest first, with their arrival times. */
   readonly owed: readonly { readonly vector: Vector; readonly atMs: number }[]
 }
 
@@ -41,14 +37,11 @@ export function createDistances(state: CopyState, freshness: Pick<Freshness, 'su
   const others = new Map<MemberId, Heard>()
   const openedMs = world.clock.monotonicMs()
 
-  /** Returns how long this copy has had the oldest change that is missing in the given vector. */
+  /** Age of the oldest local change that `vector` lacks. */
   const lackedFor = (vector: Vector, nowMs: number): number =>
     nowMs - (state.marks.find((mark) => !covers(vector, mark.vector))?.atMs ?? nowMs)
 
-  /**
-   * Returns the copies that still exist. A deleted copy may have had changes that no other has, and then no copy could
-   * ever catch up with it.
-   */
+  /** Current peers only: a deleted replica may have had changes that no other can ever catch up with. */
   const listed = (): readonly (readonly [MemberId, Heard])[] => {
     const ids = new Set(peers())
     return Array.from(others).filter(([id]) => ids.has(id))
@@ -92,7 +85,7 @@ export function createDistances(state: CopyState, freshness: Pick<Freshness, 'su
     },
     heard(from, vector) {
       const atMs = world.clock.monotonicMs()
-      // If the other copy has begun anew, it lacks what it had before.
+      // Drop vectors that the peer no longer covers: it may have restarted empty.
       const before = (others.get(from)?.owed ?? []).filter((one) => isMissing(one) && covers(vector, one.vector))
       const owed = isMissing({ vector }) ? [...before, { vector, atMs }] : before
       const kept = owed.length > MAX_OWED ? owed.filter((_, place) => place % 2 === 0) : owed

@@ -1,9 +1,8 @@
 /**
- * Ends values whose time is limited. Each copy counts the time that is left by a clock of its own, which stands still
- * while its server does not run, and tells others how much is left. So a value may live longer than was asked, and
- * never shorter.
+ * TTLs of CRDT values. Each replica counts them on its own clock, which pauses while the server is down, and sends
+ * peers the remaining TTL. So a value may expire late, but never early.
  *
- * Beside the cells, a copy stores an index of these values in the order in which they end, and the time of its clock.
+ * The replica persists that clock and an index of values by expiry time.
  */
 import { readU53, writeU53 } from '../base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
@@ -15,16 +14,10 @@ import type { CopyOptions } from './types.ts'
 import { MAX_NUMBER } from './validation.ts'
 import { isSameDot } from './vectors.ts'
 
-/**
- * A copy that got a value from another one ends it later by this time. As a rule, the copy that took the write has
- * removed the value by then, so that there is only one removal.
- */
+/** Added to TTLs received from peers, so that usually only the origin replica issues the removal. */
 const GRACE_MS = 1_000
 
-/**
- * Converts a change that leaves this server: the times at which values end, by the clock here, become the time that is
- * left to them.
- */
+/** Converts the local expiry times in an outgoing message to remaining TTLs. */
 export function leaving(message: CausalMessage, nowMs: number): CausalMessage {
   // Each hop adds GRACE_MS, which must not make the next replica reject a TTL that this one has accepted.
   return moved(message, (endsMs) => Math.min(MAX_NUMBER, Math.max(1, Math.ceil(endsMs - nowMs))))
@@ -56,8 +49,8 @@ function movedChange(change: Change, move: Move): Change {
 export const hasEnd = ({ endsMs }: Held): boolean => endsMs !== undefined
 
 /**
- * Makes a key of the index: the time at which the value ends (8 bytes, big-endian), then the run and the number of its
- * write. The record under it holds the key of the cell.
+ * Key in the expiry index: expiry time, actor id, sequence number (8 bytes each, big-endian). Its value is the CRDT
+ * entry's key.
  */
 function endKey(state: Pick<CopyState, 'options'>, endsMs: number, { run, number }: Dot): Uint8Array {
   const rest = new Uint8Array(24)
@@ -68,7 +61,7 @@ function endKey(state: Pick<CopyState, 'options'>, endsMs: number, { run, number
   return recordKey(state.options, 'end', rest)
 }
 
-/** Updates the index of ends after a change of a cell. Returns whether there was anything to do. */
+/** Updates the expiry index for a modified CRDT entry. Returns whether the entry has or had a TTL. */
 export function followEnds(
   state: Pick<CopyState, 'options'>,
   writer: EngineWriter,
@@ -86,7 +79,7 @@ export function followEnds(
 
 export type End = { readonly endsMs: number; readonly dot: Dot; readonly cell: Uint8Array; readonly key: Uint8Array }
 
-/** Returns the values that end next, the first one first. */
+/** Returns the next values to expire, earliest first. */
 export function nextEnds(state: CopyState, most: number): readonly End[] {
   const { options, environment } = state
   const cursor = environment.engine.scan(recordKey(options, 'end'), options.interval.end)
@@ -101,7 +94,7 @@ export function nextEnds(state: CopyState, most: number): readonly End[] {
   return ends
 }
 
-/** Stores the time of the copy's clock. `isOrdered` says that the index of ends is complete. */
+/** Persists the replica's TTL clock. `isOrdered` marks the expiry index as complete. */
 export function writeTime(state: Pick<CopyState, 'options' | 'nowMs'>, writer: EngineWriter, isOrdered: boolean): void {
   writer.put(recordKey(state.options, 'time'), encodeTime(state.nowMs(), isOrdered))
 }
@@ -113,9 +106,7 @@ export function encodeTime(nowMs: number, isOrdered: boolean): Uint8Array {
   return bytes
 }
 
-/**
- * Returns the time at which the copy's clock goes on after a restart. It is 0 if the copy never had a value that ends.
- */
+/** Returns the time at which the TTL clock resumes after a restart: 0 if no value ever had a TTL. */
 export function readTime(engine: EngineReader, options: CopyOptions): number {
   const bytes = engine.get(recordKey(options, 'time'))
   return bytes === undefined ? 0 : readU53(bytes, 1)

@@ -1,6 +1,6 @@
 /**
- * Gets what a copy lacks. It asks every other copy with its version vector, and asks again once it has the answer on
- * its disk. `answers.ts` answers the questions of others.
+ * Pull-based anti-entropy: sends each peer a sync request with the local version vector, and the next one once the
+ * response is durable. `answers.ts` is the responding side.
  */
 import type { MemberId } from '../base/index.ts'
 import type { Change, Vector } from '../wire/index.ts'
@@ -13,37 +13,35 @@ import { later } from './state.ts'
 import { covers, union } from './vectors.ts'
 import type { Writes } from './writes.ts'
 
-/**
- * A copy that has taken changes tells the others what it has after this time, so that nobody sends it the same again.
- */
+/** After applying changes, send all peers the new version vector within this time, to avoid duplicates. */
 const REFRESH_MS = 100
-/** The pause after a message found no room, or could not be understood. */
+/** Retry delay after a full send buffer or an unusable response. */
 const RETRY_MS = 1_000
 /**
- * How long a deleted copy is remembered. A new copy on the same server may ask before this server's catalogue has it,
- * and must not be taken for the deleted one.
+ * Grace period before dropping a deleted peer. A new replica on the same server may send a sync request before the
+ * local catalogue lists it, and must not be mistaken for the deleted one.
  */
 const FORGET_MS = 15_000
 
 const NOTHING: ReadonlyMap<bigint, number> = new Map()
 
 export interface Exchange {
-  /** Asks copies that are new in the list of the others, and forgets those that have vanished from it. */
+  /** Reconciles with the peer list: sends sync requests to new peers and drops removed ones. */
   look(): void
-  /** Asks all others after a comparison: at once if this copy has taken over the result, and else after a pause. */
+  /** Sends new sync requests after a full-state merge: at once on success, otherwise after a delay. */
   compared(isAdopted: boolean): void
   onAsk(from: MemberId, vector: Vector): void
-  /** Notes that the other copy knows of the answer that has begun, so that it asks again by itself. */
+  /** Records that the peer acknowledged our full-state transfer, so it will send a new sync request itself. */
   onMore(from: MemberId): void
   onChanges(from: MemberId, changes: readonly Change[]): void
   onUp(peer: MemberId): void
   onDown(peer: MemberId): void
-  /** Returns whether every listed copy has said that it has everything in the vector. */
+  /** Whether every listed peer has reported a version vector that covers `vector`. */
   isKnownToAll(vector: Vector): boolean
-  /** Asks all other copies, also unlisted ones that have asked this one. */
+  /** Sends a sync request to every peer, including unlisted ones that have contacted this replica. */
   askAll(): void
   hasAllOf(peer: MemberId): boolean
-  /** Returns whether these copies together have everything that is on the disk here. */
+  /** Whether these peers together have every locally durable write. */
   isHeldBy(peers: readonly MemberId[]): boolean
 }
 
@@ -53,25 +51,25 @@ export type ExchangeContext = {
   readonly answers: Answers
   readonly comparisons: Pick<Comparisons, 'isUnheard'>
   readonly roundTrips: RoundTrips
-  /** Returns whether this copy is taking over the state of the other one. */
+  /** Whether a full-state transfer from this peer is being merged. */
   readonly isAdopting: (from: MemberId) => boolean
 }
 
 export function createExchange(context: ExchangeContext): Exchange {
   const { state, writes, answers, comparisons, roundTrips, isAdopting } = context
   const { world, peers, send } = state.environment
-  /** What each connected copy had when it last said so. */
+  /** Last reported version vector of each connected peer. */
   const known = new Map<MemberId, Vector>()
   const asked = new Set<MemberId>()
-  /** Copies whose question was sent before they had heard that an answer had begun. */
+  /** Peers whose sync request is deferred because it predates their receipt of our full-state transfer. */
   const early = new Set<MemberId>()
-  /** Copies whose answer is being written to the log here. */
+  /** Peers whose deltas are being written to the local log. */
   const taking = new Set<MemberId>()
-  /** Copies that have recently vanished from the list. */
+  /** Peers recently removed from the peer list. */
   const gone = new Set<MemberId>()
 
   const ask = (peer: MemberId): void => {
-    // Another question would make the other copy begin its answer again, and a long answer would never end.
+    // A new request would restart the peer's response, so a long transfer would never complete.
     if (taking.has(peer) || isAdopting(peer)) return
     const outcome = send(peer, { type: 'ask', vector: state.vector })
     if (outcome === 'sent') {
@@ -81,22 +79,16 @@ export function createExchange(context: ExchangeContext): Exchange {
     if (outcome === 'full') later(state, 'ask again', RETRY_MS, askAll)
   }
   const askAll = (): void => {
-    // A copy that has asked may be one that this server's catalogue does not list yet.
+    // A peer that sent a sync request may not be in the local catalogue yet.
     for (const peer of new Set([...peers(), ...known.keys()])) ask(peer)
   }
-  /**
-   * Stops answering copies that were deleted before they had everything. They take nothing any more, and the log must
-   * not wait for them.
-   */
+  /** Drops replicas that were deleted before catching up, so that they do not hold back log compaction. */
   const forgetGone = (): void => {
     const now = new Set(peers())
     for (const peer of gone) if (!now.has(peer)) answers.forget(peer)
     gone.clear()
   }
-  /**
-   * Answers the questions that were put aside, if the copies that asked them have not confirmed the answer that had
-   * begun.
-   */
+  /** Retries the deferred sync requests of peers that still have not acknowledged our transfer. */
   const lookAgain = (): void => {
     for (const peer of Array.from(early)) exchange.onAsk(peer, known.get(peer) ?? NOTHING)
   }
@@ -113,7 +105,7 @@ export function createExchange(context: ExchangeContext): Exchange {
       if (gone.size > 0) later(state, 'forget', FORGET_MS, forgetGone)
       for (const peer of now) {
         if (asked.has(peer)) continue
-        // What is known may be about an earlier copy on the same server.
+        // The recorded version vector may belong to an earlier replica on the same server.
         known.delete(peer)
         ask(peer)
       }
@@ -126,8 +118,7 @@ export function createExchange(context: ExchangeContext): Exchange {
     onAsk(from, vector) {
       const before = known.get(from)
       known.set(from, vector)
-      // The other copy has just begun, perhaps in place of an earlier one, so it knows of no earlier question or
-      // answer.
+      // A new or regressed version vector means a fresh replica, which knows of no earlier request or response.
       const isNew = before === undefined || !covers(vector, before)
       if (!isNew && comparisons.isUnheard(from, vector)) {
         early.add(from)
@@ -189,9 +180,7 @@ export function createExchange(context: ExchangeContext): Exchange {
   return exchange
 }
 
-/**
- * Returns the newest write of each run. A copy that sends a change also has everything that the same run wrote before.
- */
+/** Returns the highest sequence number per actor. The sender of a change also has that actor's earlier writes. */
 export function newestOf(changes: readonly Change[]): Vector {
   const newest = new Map<bigint, number>()
   for (const { dot } of changes) newest.set(dot.run, Math.max(dot.number, newest.get(dot.run) ?? 0))

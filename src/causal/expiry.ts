@@ -1,7 +1,4 @@
-/**
- * Removes values whose time is over, in the same way as a client would. A removal names the values that it ends, so
- * later writes to the cell stay.
- */
+/** Removes expired CRDT values through ordinary writes. A removal names the expired dots, so later writes survive. */
 import { concatBytes, EMPTY, workSlice } from '../base/index.ts'
 import type { Timer } from '../world/index.ts'
 import type { Draft } from './draft.ts'
@@ -10,21 +7,18 @@ import type { CopyState } from './state.ts'
 import { cellInterval, cellPrefixBytes, heldOf, recordKey } from './state.ts'
 import type { Writes } from './writes.ts'
 
-/** The largest number of values that one entry of the log removes. */
+/** Maximum expirations per log entry. */
 const MOST_AT_ONCE = 500
-/**
- * While any value has an end, the copy's clock is stored at least this often, because it goes on from the stored time
- * after a restart.
- */
+/** How often the TTL clock is persisted while any value has a TTL. It resumes from there after a restart. */
 const STORE_MS = 10_000
 const RETRY_MS = 1_000
 const SLICE = { maxMs: 5, maxSteps: 1_000 } as const
 const ZERO: Uint8Array = new Uint8Array(1)
 
 export interface Expiry {
-  /** Looks when the next value ends. Call it after each entry of the log that was stored. */
+  /** Reschedules the expiry timer. Call after storing each log entry. */
   stored(draft: Pick<Draft, 'cells'>): void
-  /** Makes the order of ends anew. Call it after a comparison has replaced the state. */
+  /** Rebuilds the expiry index. Call after a full-state merge. */
   replaced(): void
   close(): void
 }
@@ -45,7 +39,7 @@ export function createExpiry(state: CopyState, writes: Pick<Writes, 'add'>, isRe
     if (state.isClosed || isBusy || isReplacing()) return
     const [first] = nextEnds(state, 1)
     if (first === undefined) timer?.cancel()
-    // A timer may run a fraction of a millisecond early. Without rounding up, the time would never seem to be over.
+    // Round up: a timer may fire a fraction of a millisecond early, and the value would never be seen as expired.
     else again(Math.min(STORE_MS, Math.max(0, Math.ceil(first.endsMs - state.nowMs()))), end)
   }
 
@@ -69,9 +63,7 @@ export function createExpiry(state: CopyState, writes: Pick<Writes, 'add'>, isRe
     })
   }
 
-  /**
-   * Makes the index of ends from all cells, one slice in each turn. A comparison replaces the cells without this index.
-   */
+  /** Rebuilds the expiry index, which a full-state merge drops, in one time slice per turn. */
   const order = (from: Uint8Array): void => {
     if (state.isClosed || isReplacing()) return
     isBusy = true

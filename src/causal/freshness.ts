@@ -1,10 +1,9 @@
 /**
- * Measures how far this copy is behind each other one, by its own clock. It asks another copy what that has, and notes
- * when it asked. Once this copy has all of that, it lacks nothing that the other one had at that time. It asks only
- * while a read needs to know.
+ * Bounded staleness for reads. While a read waits, the replica probes each peer for its version vector. Once it covers
+ * that vector, it has everything the peer had when the probe was sent.
  *
- * Promises: (1) `within` succeeds only if this copy has everything that every other copy had at that time; (2) it needs
- * no clock but this server's; (3) at most one question to each copy is open at once, whatever the number of reads.
+ * Guarantees: (1) `within` succeeds only if this replica has every write that any peer had at the given time; (2) only
+ * the local clock is used; (3) at most one probe per peer is in flight, however many reads wait.
  */
 import type { MemberId } from '../base/index.ts'
 import type { Vector } from '../wire/index.ts'
@@ -12,24 +11,23 @@ import type { Timer } from '../world/index.ts'
 import type { CopyState } from './state.ts'
 import { covers } from './vectors.ts'
 
-/** How long a read waits for the answers of other copies, and for their writes. */
+/** How long a read waits for peers' version vectors and the writes they cover. */
 const PATIENCE_MS = 1_000
 
 export interface Freshness {
   /**
-   * Calls back once this copy has everything that all others had `ms` ago. If that cannot be found out, calls back with
-   * the copies that are the reason: at once if one of them is not connected.
+   * Calls back once this replica has every write that its peers had `ms` ago. Otherwise calls back with the peers that
+   * prevent this, immediately if one is disconnected.
    */
   within(ms: number, done: (late: readonly MemberId[]) => void): void
-  /** Asks all connected copies, and calls back when this copy has everything that they have, or after a second. */
+  /** Probes all connected peers, and calls back once caught up with them or after a second. */
   survey(done: () => void): void
   /**
-   * Returns the latest time at which this copy certainly had everything that the other one had. Returns undefined if
-   * that was never certain since this copy was opened.
+   * Latest time as of which this replica is known to have all of the peer's writes. Undefined if none since it opened.
    */
   lastMs(peer: MemberId): number | undefined
   onHave(from: MemberId, number: number, vector: Vector): void
-  /** Checks which reads can be answered. Call it each time this copy has stored changes. */
+  /** Rechecks waiting reads. Call after storing changes. */
   stored(): void
   onDown(peer: MemberId): void
   onDrain(): void
@@ -38,13 +36,13 @@ export interface Freshness {
 
 type Peer = {
   lastMs: number | undefined
-  /** The question that is not answered yet. */
+  /** The probe in flight. */
   asked: { readonly number: number; readonly atMs: number } | undefined
-  /** An answer that names changes which this copy does not have yet. */
+  /** A probed version vector that this replica does not cover yet. */
   owed: { readonly vector: Vector; readonly atMs: number } | undefined
 }
 
-/** `isPatient` says that the others are waited for even if one of them is not connected. */
+/** `isPatient`: keep waiting for the connected peers even if another is disconnected. */
 type Waiting = {
   readonly isPatient: boolean
   readonly sinceMs: number
@@ -66,14 +64,11 @@ export function createFreshness(state: CopyState): Freshness {
   const lateSince = (sinceMs: number): readonly MemberId[] =>
     peers().filter((id) => (known.get(id)?.lastMs ?? Number.NEGATIVE_INFINITY) < sinceMs)
 
-  /**
-   * Asks a copy. Returns false if it is not connected. If there is no room in the connection, the copy is asked when
-   * there is.
-   */
+  /** Probes a peer; returns false if it is disconnected. With a full send buffer, the probe is retried on drain. */
   const ask = (id: MemberId): boolean => {
     const peer = peerOf(id)
     const atMs = world.clock.monotonicMs()
-    // The other copy drops an answer that finds no room, so after a while it is asked again.
+    // The peer drops its reply if its send buffer is full, so a probe is repeated after a timeout.
     const isAsked = peer.asked !== undefined && atMs < peer.asked.atMs + PATIENCE_MS
     if (isAsked || peer.owed !== undefined) return true
     const number = ++numbers

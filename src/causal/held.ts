@@ -1,13 +1,13 @@
 /**
- * Computes the values of one cell after a change, and after a comparison with another copy. Both ways give the same
- * result for the same writes, which the property test checks.
+ * CRDT semantics of one entry: applying a change (operation-based) and joining two states (state-based). A property
+ * test checks that both give the same result for the same writes.
  */
 import type { Failure } from '../base/index.ts'
 import { failure } from '../base/index.ts'
 import type { Change, Dot, Held, Share, Vector } from '../wire/index.ts'
 import { compareDots, includes, isSameDot } from './vectors.ts'
 
-/** Applies a change that the copy lacks. The copy already has everything that the change's server had seen. */
+/** Applies a new change. Requires causal delivery: the replica has everything the change's origin had observed. */
 export function changed(held: readonly Held[], { dot, replaces, effect }: Change): readonly Held[] {
   const rest = replaces.length === 0 ? held : held.filter((one) => !replaces.some((gone) => isSameDot(gone, one.dot)))
   switch (effect.type) {
@@ -28,10 +28,7 @@ function ending(held: Held, { endsMs }: { readonly endsMs?: number }): Held {
 
 const NO_BYTES = new Uint8Array(0)
 
-/**
- * Returns the cell with one more addition to a counter. If the counter was deleted meanwhile, the addition is deleted
- * with it.
- */
+/** Applies an increment. If its counter generation was deleted concurrently, the increment is dropped. */
 function added(held: readonly Held[], dot: Dot, effect: Extract<Change['effect'], { type: 'add' }>): readonly Held[] {
   const { life, amount } = effect
   if (isSameDot(life, dot)) {
@@ -50,8 +47,8 @@ function added(held: readonly Held[], dot: Dot, effect: Extract<Change['effect']
 export type Side = { readonly held: readonly Held[]; readonly vector: Vector }
 
 /**
- * Returns what a cell holds once one copy has everything that the two have. If one side lacks a value although its
- * vector covers the write, the value was replaced or removed there.
+ * Joins two replicas' states of a CRDT entry. A value that one side lacks, although its version vector covers the dot,
+ * was overwritten or removed there.
  */
 export function joined(a: Side, b: Side): readonly Held[] {
   const kept = a.held.flatMap((one) => {
@@ -66,10 +63,7 @@ export function joined(a: Side, b: Side): readonly Held[] {
   return inOrder([...kept, ...news])
 }
 
-/**
- * Joins what two copies know of one run's additions. Additions of a run arrive everywhere in order, so the later share
- * contains the earlier one.
- */
+/** Joins a counter's per-actor subtotals. An actor's increments arrive in order, so the later subtotal wins. */
 function joinShares(a: readonly Share[], b: readonly Share[]): readonly Share[] {
   const newest = new Map(a.map((share) => [share.run, share]))
   for (const share of b) {
@@ -79,7 +73,7 @@ function joinShares(a: readonly Share[], b: readonly Share[]): readonly Share[] 
   return sharesInOrder(Array.from(newest.values()))
 }
 
-/** Sorts values, so that copies that have the same writes store the same bytes. */
+/** Sorts by dot, so that replicas with the same writes store identical bytes. */
 function inOrder(held: readonly Held[]): readonly Held[] {
   return held.length < 2 ? held : [...held].sort((a, b) => compareDots(a.dot, b.dot))
 }
@@ -88,15 +82,12 @@ function sharesInOrder(shares: readonly Share[]): readonly Share[] {
   return [...shares].sort((a, b) => (a.run < b.run ? -1 : 1))
 }
 
-/**
- * Returns the values with the one to show first: the latest by the clocks of the servers that took them. So every copy
- * shows the same one.
- */
+/** Orders concurrent values by their origin's timestamp, latest first, so that every replica shows the same winner. */
 export function shownFirst(held: readonly Held[]): readonly Held[] {
   return [...held].sort((a, b) => b.timeMs - a.timeMs || compareDots(b.dot, a.dot))
 }
 
-/** The largest and the smallest sum that 64 bits hold. */
+/** The int64 range. */
 const MOST = 2n ** 63n - 1n
 const LEAST = -(2n ** 63n)
 
@@ -108,22 +99,19 @@ const exactSum = (held: readonly Held[]): bigint => {
 }
 
 /**
- * Returns the value of a counter. A copy refuses an addition if the sum would not fit into 64 bits. Copies that were
- * cut off from each other may exceed that together, and then the result is the largest or smallest number that fits.
+ * Returns a counter's value, clamped to int64. Each replica rejects overflow, but concurrent increments on partitioned
+ * replicas can exceed the range together.
  */
 export function sumOf(held: readonly Held[]): bigint {
   const sum = exactSum(held)
   return isCountable(sum) ? sum : sum > 0n ? MOST : LEAST
 }
 
-/**
- * Says why the run may not add this amount to a counter. Returns undefined if it may. An addition that leads away from
- * a limit is always allowed.
- */
+/** Returns a failure if the increment would overflow int64. A total out of range may still move back towards zero. */
 export function refusalOfAddition(held: readonly Held[], run: bigint, amount: bigint): Failure | undefined {
   const sum = exactSum(held)
   const leadsBack = sum !== 0n && sum > 0n !== amount > 0n
-  // The sum of each run's additions is stored in 64 bits as well.
+  // Each actor's subtotal is stored as an int64 too.
   const own = held.flatMap(({ shares }) => shares.filter((share) => share.run === run))
   if ((leadsBack || isCountable(sum + amount)) && own.every((share) => isCountable(share.sum + amount)))
     return undefined

@@ -1,14 +1,14 @@
 /**
- * causal: one copy of an available space. Any copy takes writes at any time, alone if it must, and copies that reach
- * each other end up equal. Begin with `state.ts`, which is all that a copy remembers, and `copy.ts`, which joins its
- * parts.
+ * causal: one CRDT replica of an available (eventually consistent) space, with multi-value registers, counters and
+ * add-wins sets. Every replica accepts writes, even in a partition, and replicas converge by anti-entropy. Start with
+ * `state.ts`, the replica's state, and `copy.ts`, which assembles the replica.
  *
- * Promises: (1) a write is durable here before it is answered or sent; (2) what a write replaces or removes is what its
- * copy had seen, and never follows from a clock; of writes that did not see each other both stay; (3) a removal leaves
- * nothing behind, and nothing that was removed comes back, however long a copy was away, also if its disk was lost or
- * set back; (4) copies that have the same writes hold the same values; (5) a copy never has a version vector without
- * the values that belong to it.
- * Never: refuses a write because others are away; repeats a write; decides anything that needs agreement.
+ * Guarantees: (1) a write is durable locally before it is acknowledged or replicated; (2) a write overwrites or removes
+ * only the values its replica had observed, regardless of clocks, and concurrent writes both survive; (3) a removal
+ * leaves no tombstone, and removed values never reappear, however long a replica was offline and even if its disk was
+ * lost or rolled back; (4) replicas with the same writes hold the same values; (5) a version vector is never stored
+ * without the values it covers.
+ * Never: rejects a write because peers are unreachable; applies a write twice; decides anything that needs consensus.
  * Sources: Bieniusa et al., "An Optimized Conflict-free Replicated Set" (2012); Almeida et al., "Delta State Replicated
  * Data Types" (2018); Preguiça et al., "Dotted Version Vectors" (2010).
  */

@@ -1,21 +1,18 @@
-/**
- * Cuts a copy's log, which keeps only what copies that are slightly behind need. Copies that are further behind compare
- * all cells.
- */
+/** Log compaction for CRDT replicas. The log serves slightly lagging peers; others need a full-state transfer. */
 import { EMPTY } from '../base/index.ts'
 import type { Vector } from '../wire/index.ts'
 import type { CopyState, LogMark } from './state.ts'
 import { encodeFloor, recordKey } from './state.ts'
 import { TERM } from './writes.ts'
 
-/** Entries beyond this size are not kept, however few they are. */
+/** Size limit of the retained log, regardless of `keepEntries`. */
 const MAX_KEPT_BYTES = 67_108_864
-/** The log is cut when at least this part of it can be removed. */
+/** Compact only when at least this fraction of the retention limit can be dropped. */
 const LEAST_PART = 1 / 8
 
 /**
- * Cuts the log if that is worth it. Call it when the engine has more on disk. Entries after `neededFrom` stay.
- * `isKnownToAll` says whether all other copies have everything up to a mark.
+ * Compacts the log if worthwhile, retaining entries after `neededFrom`. Call when the engine's durable index advances.
+ * `isKnownToAll` says whether all peers cover a version vector.
  */
 export function cutLog(state: CopyState, neededFrom: number, isKnownToAll: (vector: Vector) => boolean): void {
   const { options, environment, marks, floor } = state
@@ -29,14 +26,14 @@ export function cutLog(state: CopyState, neededFrom: number, isKnownToAll: (vect
   state.floor = { index, vector }
   state.cutBytes = writtenBytes
   state.marks = marks.filter((mark) => mark.index > index)
-  // If a crash undoes this record, the log is taken to be incomplete, and the copies compare.
+  // If a crash loses this record, the log counts as incomplete and peers fall back to a full-state transfer.
   engine.applyBatch(group, engine.appliedIndex(group), (writer) =>
     writer.put(recordKey(options, 'floor'), encodeFloor(state.floor)),
   )
   log.compact(group, { index, term: TERM, config: EMPTY })
 }
 
-/** Returns the last mark with enough entries behind it, if a cut there removes enough. */
+/** Returns the latest mark outside the retention limits, if compacting up to it frees enough. */
 function dueIn(
   { options: { keepEntries }, lastIndex, floor, writtenBytes, cutBytes }: CopyState,
   able: readonly LogMark[],
@@ -50,8 +47,8 @@ function dueIn(
 }
 
 /**
- * Finds a place to cut among entries that earlier runs of the server have written, which have no marks. A server that
- * restarts often never runs long enough to be cut at marks.
+ * Finds a compaction point for entries from earlier incarnations, which have no marks. Otherwise a server that restarts
+ * often would never compact its log.
  */
 function leftOver(
   { options: { keepEntries }, lastIndex, floor }: CopyState,

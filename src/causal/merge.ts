@@ -1,6 +1,6 @@
 /**
- * Merges the cells of another copy, which come in messages and in the order of their keys, with those of this one. The
- * result is written beside this copy's state, which does not change meanwhile.
+ * Merge-joins a peer's key-ordered stream of CRDT entries with a local snapshot. The result is staged in the engine and
+ * leaves the live state untouched.
  */
 import type { LogIndex, MemberId } from '../base/index.ts'
 import { compareBytes } from '../base/index.ts'
@@ -18,30 +18,30 @@ export type CellsMessage = Extract<CausalMessage, { type: 'cells' }>
 export type Merge = {
   readonly from: MemberId
   readonly stream: number
-  /** The state of this copy at the beginning of the comparison, and the index of the last log entry in it. */
+  /** Local snapshot from the start of the merge, with its version vector and applied index. */
   readonly own: EngineSnapshot
   readonly ownVector: Vector
   readonly index: LogIndex
   readonly cursor: EngineCursor
-  /** The cell of this copy that is compared next. Undefined at the end. */
+  /** The next local CRDT entry to merge; undefined after the last. */
   ownCell: Cell | undefined
   readonly theirs: Vector
   readonly vector: Vector
-  /** The engine keeps the result here until it replaces the state. */
+  /** Stages the merged state until it is installed. */
   readonly restore: EngineRestore
   readonly inbox: CellsMessage[]
-  /** The number of cells of the first message in the inbox that are compared. */
+  /** Number of CRDT entries already merged from the first message in `inbox`. */
   done: number
-  /** How many messages have been compared completely. */
+  /** Number of fully merged messages. */
   taken: number
-  /** `mergeOne` is being called, or will be. */
+  /** Whether the merge loop is running or scheduled. */
   isRunning: boolean
   lastKey: Uint8Array | undefined
-  /** Whether any value ends by itself. */
+  /** Whether any merged value has a TTL. */
   hasEnds: boolean
 }
 
-/** Returns undefined if the engine cannot take the result now. */
+/** Starts a merge. Returns undefined if the engine cannot open a snapshot or a restore. */
 export function beginMerge(
   state: CopyState,
   from: MemberId,
@@ -82,21 +82,21 @@ export function beginMerge(
   return merge
 }
 
-/** Frees what the engine holds for reading. */
+/** Releases the merge's cursor and snapshot. */
 export function endMerge({ cursor, own }: Merge): void {
   cursor.close()
   own.close()
 }
 
 /**
- * Returns the mark from which on others can read this copy's log. The log does not contain what a comparison took over,
- * so only copies that have all of that can read on from it.
+ * Returns the log floor after a merge. Merged changes are not in the log, so only peers that already cover `theirs` can
+ * catch up from it.
  */
 export function floorWith({ floor }: CopyState, theirs: Vector): Mark {
   return { index: floor.index, vector: union(floor.vector, theirs) }
 }
 
-/** Moves to the next own cell. */
+/** Advances the cursor over the local CRDT entries. */
 function step({ options }: CopyState, merge: Merge): void {
   const { cursor } = merge
   merge.ownCell = cursor.next()
@@ -105,9 +105,8 @@ function step({ options }: CopyState, merge: Merge): void {
 }
 
 /**
- * Merges one cell. The result says if there is more to do (`on`), if the next message has to come or the engine needs
- * room before that (`empty`, `full`), if this was the end (`whole`), or if the other copy has sent its cells out of
- * order (`disorder`).
+ * Merges one CRDT entry. Returns `on` (continue), `empty` (wait for the next message), `full` (wait for the engine to
+ * drain), `whole` (done) or `disorder` (the peer's keys are out of order).
  */
 export function mergeOne(state: CopyState, merge: Merge): 'on' | 'empty' | 'full' | 'whole' | 'disorder' {
   const { inbox, ownCell } = merge

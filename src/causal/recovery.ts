@@ -1,7 +1,4 @@
-/**
- * Brings a copy's state in the engine up to the end of its log: after a start, and after a comparison has replaced the
- * state by one that lacks the newest entries.
- */
+/** Replays a CRDT replica's log into the engine, at startup and after a full-state merge. */
 import type { LogIndex, Result } from '../base/index.ts'
 import { EMPTY, invariant, logIndex } from '../base/index.ts'
 import type { LogEntry } from '../log/index.ts'
@@ -16,9 +13,8 @@ import type { CopyEnvironment, CopyOptions } from './types.ts'
 const READ_BYTES = 1_048_576
 
 /**
- * Opens a copy after a start. The copy may have lost a part of its disk. What the engine has is complete in itself,
- * like an earlier state of the copy, and each start draws a new run. So the copy goes on from there, and gets the rest
- * from the others.
+ * Recovers a replica at startup, even after partial data loss: the engine always holds a consistent earlier state, and
+ * each start draws a new actor id, so anti-entropy can supply the rest.
  */
 export function recoverCopy(
   options: CopyOptions,
@@ -55,7 +51,7 @@ export function recoverCopy(
   if (follows) return begin(readFloor(engine, options), recovered.lastIndex)
   if (recovered !== undefined || applied > 0)
     world.diagnostics.log('warn', 'copy-behind', { group, applied, logEnds: recovered?.lastIndex })
-  // The log has nothing that follows the engine's state, so the log begins anew.
+  // The log does not continue from the engine's state, so reset it to the applied index.
   const base = { index: applied, term: TERM, config: EMPTY }
   return log.append([{ group, base }], () => begin({ index: applied, vector: readVector(engine, options) }, applied))
 }
@@ -64,7 +60,6 @@ function drawRun(random: Uint8Array): bigint {
   return new DataView(random.buffer, random.byteOffset).getBigUint64(0)
 }
 
-/** Applies all entries of the log that the engine has not applied yet. */
 export function replay(state: CopyState, done: () => void): void {
   const { options, environment } = state
   const from = logIndex(environment.engine.appliedIndex(options.group) + 1)

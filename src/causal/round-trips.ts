@@ -1,21 +1,21 @@
 /**
- * Measures how long a question to each copy and its answer take, so that the pauses of the exchange are long enough for
- * distant copies. It asks what the other copy has, which copies of every version answer at once.
+ * Measures the round-trip time (RTT) to each peer, to scale anti-entropy delays for distant replicas. It uses the
+ * version vector probe, which every release answers immediately.
  */
 import type { MemberId } from '../base/index.ts'
 import type { CopyEnvironment } from './types.ts'
 
-/** The questions of `freshness.ts` have numbers from 1 on. */
+/** Probe number reserved for RTT measurement; `freshness.ts` numbers its probes from 1. */
 const NUMBER = 0
 const AGAIN_MS = 10_000
 
 export interface RoundTrips {
-  /** Call this often while the copy is connected. It asks only if no answer is awaited and the last one is old. */
+  /** Probes the peer unless a probe is in flight or the last RTT sample is recent. Safe to call often. */
   measure(peer: MemberId): void
-  /** Notes an answer. Returns false if another module has asked the question. */
+  /** Handles a probe reply. Returns false if it is not for an RTT probe. */
   onHave(peer: MemberId, number: number): boolean
   onDown(peer: MemberId): void
-  /** The longest time to a connected copy, or 0 if none is known. */
+  /** The longest RTT to a connected peer, or 0 if none is known. */
   readonly longestMs: number
 }
 

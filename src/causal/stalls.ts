@@ -1,24 +1,24 @@
-/** Tells when a copy has taken no writes for a while because of its disk, and when it takes them again. */
+/** Detects write stalls caused by a replica's disk, and reports their start and end. */
 import type { Clock, Timer } from '../world/index.ts'
 
-/** Writes that wait for less time are usual, and nobody calls that an outage. */
+/** Shorter write delays are normal and not reported as a stall. */
 const STALL_MS = 1_000
 
 export interface Stalls {
-  /** A write waits, or would be refused. */
+  /** Records that a write is waiting or would be rejected. */
   waits(): void
-  /** Writes were stored, or nothing keeps them from it any more. */
+  /** Records that writes completed or are no longer blocked. */
   moved(): void
   close(): void
 }
 
-/** `tell` is called with the monotonic time at which a stall began, and with undefined at its end. */
+/** Calls `tell` with a stall's monotonic start time, and with undefined when it clears. */
 export function createStalls(clock: Clock, tell: (sinceMs: number | undefined) => void): Stalls {
   let sinceMs: number | undefined
   let isTold = false
   let timer: Timer | undefined
 
-  // One timer serves all writes of a second, because setting one for each would slow them down.
+  // One shared timer, because a timer per write would slow writes down.
   const look = (): void => {
     timer = undefined
     if (sinceMs === undefined || isTold) return

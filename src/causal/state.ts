@@ -1,7 +1,6 @@
 /**
- * What a copy remembers between two turns, and how it is stored in the engine: inside the interval of its space, one
- * record with the version vector, one that says from where on the log is complete, and one for each cell that holds
- * anything.
+ * A CRDT replica's in-memory state and its layout in the engine. The space's key range holds the version vector, the
+ * log floor (from where the log is complete) and one record per non-empty CRDT entry.
  */
 import type { LogIndex } from '../base/index.ts'
 import { concatBytes, EMPTY, invariant, logIndex, readU53, writeU53 } from '../base/index.ts'
@@ -11,45 +10,39 @@ import { decodeHeld, decodeVector, encodeVector } from '../wire/index.ts'
 import type { Timer } from '../world/index.ts'
 import type { CopyEnvironment, CopyOptions } from './types.ts'
 
-/** The kinds of records. The intervals of strong spaces begin in the same way, but have none of these kinds. */
+/** Record type bytes. Strong spaces use the same key prefix scheme, but none of these types. */
 const KIND = { vector: 0x20, floor: 0x21, cell: 0x22, time: 0x23, end: 0x24 } as const
 
-/** What the copy had when an entry of its log was applied. */
+/** A log index and the replica's version vector after applying it. */
 export type Mark = { readonly index: LogIndex; readonly vector: Vector }
-/**
- * `atMs` is when this run of the server applied the entry, and `writtenBytes` the size of all entries that it had
- * written by then.
- */
+/** `atMs`: when this incarnation applied the entry. `writtenBytes`: the log bytes it had written by then. */
 export type LogMark = Mark & { readonly writtenBytes: number; readonly atMs: number }
 
 export type CopyState = {
   readonly options: CopyOptions
   readonly environment: CopyEnvironment
-  /**
-   * The id of this run of the server. It is drawn at each start, so that two writes never have the same name, even if
-   * the disk was set back.
-   */
+  /** Actor id. Drawn at each start, so that dots stay unique even if the disk was rolled back. */
   readonly run: bigint
-  /** The copy's own clock, by which values end. It stands still while the server does not run. */
+  /** The replica's TTL clock, which pauses while the server is down. */
   readonly nowMs: () => number
   vector: Vector
-  /** The last entry of the log whose writing has begun. */
+  /** Index of the last log entry submitted for writing. */
   lastIndex: LogIndex
-  /** The log has every change after this mark, and may lack changes before it. */
+  /** The log has every change after this mark, and may lack earlier ones. */
   floor: Mark
-  /** Marks after the floor, the oldest first. */
+  /** Marks after `floor`, oldest first. */
   marks: LogMark[]
   writtenBytes: number
-  /** What `writtenBytes` was at the floor. It is 0 if an earlier run has written that entry. */
+  /** `writtenBytes` at the floor; 0 if an earlier incarnation wrote that entry. */
   cutBytes: number
-  /** What is done after a pause, by its name. */
+  /** Pending timers by name. */
   readonly timers: Map<Delayed, Timer>
   isClosed: boolean
 }
 
 type Delayed = 'forget' | 'relay' | 'refresh' | 'ask again' | 'answer again' | 'look again'
 
-/** Runs something after a pause. Does nothing if something with this name waits already. */
+/** Sets a named timer, unless one with that name is pending. */
 export function later(state: CopyState, name: Delayed, delayMs: number, run: () => void): void {
   if (state.timers.has(name)) return
   const timer = state.environment.world.clock.setTimer(delayMs, () => {
@@ -67,12 +60,12 @@ export function recordKey(
   return concatBytes([interval.start, new Uint8Array([KIND[kind]]), rest])
 }
 
-/** Returns the interval of all cells. */
+/** Engine key range of all CRDT entries. */
 export function cellInterval(options: CopyOptions): { readonly start: Uint8Array; readonly end: Uint8Array } {
   return { start: recordKey(options, 'cell'), end: recordKey(options, 'time') }
 }
 
-/** Returns the number of bytes that stand before a cell's own key. */
+/** Length of the engine key prefix before a CRDT entry's key. */
 export function cellPrefixBytes({ interval }: CopyOptions): number {
   return interval.start.length + 1
 }
@@ -88,7 +81,7 @@ export function heldOf(bytes: Uint8Array): readonly Held[] {
   return held.value
 }
 
-/** Reads everything that the copy has, as it is in the engine. */
+/** Reads the stored version vector. */
 export function readVector(engine: EngineReader, options: Pick<CopyOptions, 'interval'>): Vector {
   const bytes = engine.get(recordKey(options, 'vector'))
   return bytes === undefined ? new Map() : vectorOf(bytes)
@@ -100,7 +93,7 @@ function vectorOf(bytes: Uint8Array): Vector {
   return vector.value
 }
 
-/** Reads the mark at which the log was cut. Before the first cut the log has everything. */
+/** Reads the mark up to which the log was compacted; index 0 if it never was. */
 export function readFloor(engine: EngineReader, options: CopyOptions): Mark {
   const bytes = engine.get(recordKey(options, 'floor'))
   if (bytes === undefined) return { index: logIndex(0), vector: new Map() }

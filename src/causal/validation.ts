@@ -28,7 +28,7 @@ export function whyInvalid(message: CausalMessage, lastOwn: Dot): string | undef
         return 'the version vector has writes that this replica never made'
       return whyInvalidVector(vector) ?? firstReason(cells, (cell) => whyInvalidCell(cell, vector))
     }
-    // Their numbers are only compared or sent back.
+    // The numbers in these messages are only compared or echoed.
     case 'what':
     case 'more':
       return undefined

@@ -1,11 +1,11 @@
-/** Compares version vectors, which say what a copy has. The difference of two is what one copy lacks. */
+/** Version vector operations. A version vector maps each actor id to its highest sequence number seen. */
 import type { Dot, Vector } from '../wire/index.ts'
 
 export function includes(vector: Vector, { run, number }: Dot): boolean {
   return (vector.get(run) ?? 0) >= number
 }
 
-/** Returns whether a copy with `vector` has everything that a copy with `other` has. */
+/** Whether `vector` dominates or equals `other`. */
 export function covers(vector: Vector, other: Vector): boolean {
   for (const [run, number] of other) if (!includes(vector, { run, number })) return false
   return true
@@ -17,7 +17,7 @@ export function union(a: Vector, b: Vector): Vector {
   return both
 }
 
-/** Returns how many writes of `vector` are missing in `other`, at most the largest number that can be encoded. */
+/** Counts the writes in `vector` that `other` lacks, capped at the largest encodable number. */
 export function lackingIn(other: Vector, vector: Vector): number {
   let lacking = 0
   for (const [run, number] of vector) lacking += Math.max(0, number - (other.get(run) ?? 0))

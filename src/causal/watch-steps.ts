@@ -1,7 +1,4 @@
-/**
- * Brings watchers up to date that cannot be told each entry as it is stored, because they are new, read slowly, or come
- * from another copy. Each turn does one step for one watcher.
- */
+/** Catches up watchers that are new, slow or resuming from another replica: one step for one watcher per turn. */
 import { concatBytes, latin1, logIndex, startsWith } from '../base/index.ts'
 import type { Cell } from '../wire/index.ts'
 import type { Timer } from '../world/index.ts'
@@ -11,7 +8,7 @@ import { cellInterval, cellPrefixBytes, readCell, recordKey } from './state.ts'
 import { includes } from './vectors.ts'
 import type { WatchSink, WatchSpec } from './watch-types.ts'
 
-/** The number of bytes that one step reads from the log, or tells of cells. */
+/** Limit on the bytes that one catch-up step reads from the log or sends. */
 const STEP_BYTES = 262_144
 const STEP_CELLS = 1_000
 const ZERO: Uint8Array = new Uint8Array(1)
@@ -19,18 +16,15 @@ const ZERO: Uint8Array = new Uint8Array(1)
 export type Watcher = {
   readonly spec: WatchSpec
   readonly sink: WatchSink
-  /** The cells that the watcher has yet to be told, by the text of their keys. */
+  /** Keys of CRDT entries not yet sent to the watcher, indexed by their latin1 form. */
   readonly dirty: Map<string, Uint8Array>
-  /** Set while the watcher is being told all cells: the next ones have this prefix, and begin with this key. */
+  /** Position of a full scan in progress: the index of the watched prefix, and the next key. */
   scan: { readonly prefix: number; readonly from: Uint8Array } | undefined
-  /**
-   * Set while the watcher has to read the log, from the entry after this mark. Until that is done, it is not told of
-   * new entries.
-   */
+  /** Set while the watcher catches up from the log after this mark. It gets no live updates until then. */
   gap: Mark | undefined
-  /** What the watcher is told next: that it begins anew, or how far it has come. */
+  /** The notification still due: a reset, or progress (the version vector). */
   owes: 'reset' | 'vector' | undefined
-  /** True while this copy lacks writes that the watcher has seen elsewhere. A timer ends the waiting. */
+  /** True while this replica lacks writes that the watcher saw on another one. `timer` bounds the wait. */
   isWaiting: boolean
   timer: Timer | undefined
   isReading: boolean
@@ -38,27 +32,27 @@ export type Watcher = {
   isClosed: boolean
 }
 
-/** Returns whether the watcher has been told everything, and has room for more. */
+/** Whether the watcher is caught up and can accept more events. */
 export function isIdle({ dirty, scan, gap, isWaiting, isReading, isBlocked }: Watcher): boolean {
   return dirty.size === 0 && scan === undefined && gap === undefined && !isWaiting && !isReading && !isBlocked
 }
 
 export interface WatchSteps {
   tell(watcher: Watcher, cells: readonly Cell[]): void
-  /** The watcher is to be told these cells when it takes more. */
+  /** Marks these CRDT entries dirty, to be sent when the watcher can accept them. */
   note(watcher: Watcher, cells: readonly Cell[]): void
-  /** Lets the watcher begin anew, with everything that there is. */
+  /** Resets the watcher and resends all existing entries. */
   restart(watcher: Watcher): void
-  /** Gives the watcher a step if there is something to do for it. */
+  /** Schedules a catch-up step for the watcher. */
   wake(watcher: Watcher): void
-  /** Goes on after the state was replaced, which stops all steps. */
+  /** Resumes catch-up, which pauses while a merged state is installed. */
   goOn(): void
 }
 
 type StepsContext = {
   readonly state: CopyState
   readonly isReplacing: () => boolean
-  /** Returns the last entry that watchers were told of. */
+  /** Returns the mark of the last log entry dispatched to watchers. */
   readonly now: () => Mark
 }
 
@@ -86,7 +80,7 @@ export function createWatchSteps({ state, isReplacing, now }: StepsContext): Wat
 
   const step = (watcher: Watcher): void => {
     const { dirty, scan, gap, owes, isWaiting, isReading, isBlocked, isClosed } = watcher
-    // The watcher goes to the end of the line.
+    // Round-robin: the watcher moves to the back of the queue.
     ready.delete(watcher)
     if (isWaiting || isReading || isBlocked || isClosed) return
     if (owes === 'reset') send(watcher, [], true)
@@ -126,11 +120,11 @@ export function createWatchSteps({ state, isReplacing, now }: StepsContext): Wat
   }
 
   const note = ({ dirty }: Watcher, cells: readonly Pick<Cell, 'key'>[]): void => {
-    // The key may be a view of a whole frame, which would stay in memory with it. So a copy of the key is kept.
+    // Copy the key: it may be a view that would keep a whole network frame in memory.
     for (const { key } of cells) dirty.set(latin1(key), key.slice())
   }
 
-  /** Notes the next cells for a watcher that is told all of them. */
+  /** Advances a watcher's full scan, marking the next CRDT entries dirty. */
   const scanSome = (watcher: Watcher, { prefix, from }: NonNullable<Watcher['scan']>): void => {
     const { prefixes } = watcher.spec
     const wanted = prefixes[prefix]
@@ -152,10 +146,7 @@ export function createWatchSteps({ state, isReplacing, now }: StepsContext): Wat
         : { prefix, from: concatBytes([last.key, ZERO]) }
   }
 
-  /**
-   * Reads a slice of the log for a watcher. At the end of the log the watcher is told of new entries as they are
-   * stored, so the reading comes to an end.
-   */
+  /** Reads the next batch of the log for a lagging watcher. At the end of the log it switches to live updates. */
   const readSome = (watcher: Watcher, { index: after, vector }: Mark): void => {
     const { index: last } = now()
     watcher.gap = undefined

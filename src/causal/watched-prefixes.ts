@@ -1,20 +1,17 @@
-/**
- * Finds the watchers of a cell. Each watcher names beginnings of keys, and finding them costs one look-up for each
- * length of these.
- */
+/** Index from key prefixes to watchers. Matching a key costs one lookup per distinct prefix length. */
 import { latin1 } from '../base/index.ts'
 import type { Cell } from '../wire/index.ts'
 
 export interface WatchedPrefixes<Watcher> {
   add(watcher: Watcher, prefixes: readonly Uint8Array[]): void
   remove(watcher: Watcher, prefixes: readonly Uint8Array[]): void
-  /** Returns which of these cells each watcher watches. The keys of `cells` are the texts of the cells' own keys. */
+  /** Groups the CRDT entries by the watchers they match. `cells` is indexed by the latin1 form of the keys. */
   match(cells: ReadonlyMap<string, Cell>): ReadonlyMap<Watcher, readonly Cell[]>
 }
 
 export function createWatchedPrefixes<Watcher>(): WatchedPrefixes<Watcher> {
   const watchers = new Map<string, Set<Watcher>>()
-  /** The number of different prefixes of each length. */
+  /** Number of distinct prefixes per length. */
   const lengths = new Map<number, number>()
 
   return {

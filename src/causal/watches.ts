@@ -1,11 +1,11 @@
 /**
- * Tells watchers what changes in a copy: the values of each changed cell at the time of telling. A watcher that reads
- * slowly may miss values that were replaced meanwhile, but always gets the newest.
+ * Watches on a CRDT replica. Events carry each changed entry's current values, so a slow watcher may skip intermediate
+ * values but always gets the latest.
  *
- * Promises: (1) a watcher that was told everything up to a vector knows the cells exactly as a copy with these writes
- * has them; (2) a watcher can go on from this vector at any copy. If that copy lacks some of the writes, or its log
- * lacks later ones, the watch begins anew; (3) for a watcher that has no room, at most MAX_DIRTY names of cells are
- * kept, and beyond that only its position in the log. Never: calls a watcher before `open` has returned.
+ * Guarantees: (1) a watcher caught up to a version vector has the same state as a replica with that vector; (2) it can
+ * resume from that vector on any replica, and is reset if the replica lacks some of those writes or its log lacks later
+ * ones; (3) for a blocked watcher at most `MAX_DIRTY` keys are buffered, and beyond that only its log position.
+ * Never: calls a watcher before `open` has returned.
  */
 import type { LogIndex, Result } from '../base/index.ts'
 import { err, failure, ok } from '../base/index.ts'
@@ -19,33 +19,25 @@ import { createWatchSteps, isIdle } from './watch-steps.ts'
 import type { Watching, WatchSink, WatchSpec } from './watch-types.ts'
 
 const MAX_WATCHERS = 10_000
-/** The largest number of watchers that are told of an entry at once. The others read it from the log in later turns. */
+/** Limit on watchers notified synchronously per log entry. The rest catch up from the log in later turns. */
 const MAX_TOLD_PER_ENTRY = 1_000
 const MAX_DIRTY = 256
-/** How long a copy waits for writes that a watcher has seen at another one, before the watcher begins anew. */
+/** How long a resumed watch waits for writes that it saw on another replica, before it is reset. */
 const PATIENCE_MS = 1_000
-/**
- * A watcher whose cells do not change is told how far it is each time the log has grown by this part of what it keeps.
- */
+/** Idle watchers get a progress notification each time the log grows by this fraction of `keepEntries`. */
 const PROGRESS_PART = 1 / 8
 
 export interface Watches {
   /** Opens a watch. Failure: too-many-requests. */
   open(spec: WatchSpec, sink: WatchSink): Result<Watching>
-  /** Tells watchers of an entry that was stored, with the cells and the vector of its draft. */
+  /** Notifies watchers of a stored log entry. */
   stored(draft: Pick<Draft, 'cells' | 'vector'>, index: LogIndex): void
-  /**
-   * Lets watches go on once the state can be read again. `isOther` says that the state is now the result of a
-   * comparison.
-   */
+  /** Resumes watches once the state is readable again. `isOther`: a full-state merge replaced it, so all are reset. */
   replaced(isOther: boolean): void
   close(): void
 }
 
-/**
- * While `isReplacing` returns true, the state is being replaced and nothing can be read. `replaced` is called
- * afterwards.
- */
+/** The state is unreadable while `isReplacing` returns true; `replaced` must be called afterwards. */
 export function createWatches(state: CopyState, isReplacing: () => boolean): Watches {
   const { options, environment } = state
   const { world, engine } = environment
@@ -53,7 +45,7 @@ export function createWatches(state: CopyState, isReplacing: () => boolean): Wat
   const waiting = new Set<Watcher>()
   const prefixes = createWatchedPrefixes<Watcher>()
   const progressEvery = Math.max(1, Math.floor(options.keepEntries * PROGRESS_PART))
-  /** The last entry that watchers were told of. */
+  /** The last log entry dispatched to watchers. */
   let now: Mark = { index: engine.appliedIndex(options.group), vector: state.vector }
   const steps = createWatchSteps({ state, isReplacing, now: () => now })
 
@@ -80,7 +72,7 @@ export function createWatches(state: CopyState, isReplacing: () => boolean): Wat
     if (!state.isClosed) steps.restart(watcher)
   }
 
-  /** Tells a watcher of an entry. Returns false if the watcher has to read it from the log later. */
+  /** Sends or buffers changes for a watcher. Returns false if it must catch up from the log instead. */
   const hear = (watcher: Watcher, cells: readonly Cell[], isCrowded: boolean): boolean => {
     if (watcher.isWaiting || watcher.gap !== undefined) return true
     if (isIdle(watcher)) {

@@ -1,7 +1,7 @@
 /**
- * Brings every change into a copy: first into the log, and once it is durable there, into the engine. Changes that wait
- * while the log is written share the next entry. One entry is written at a time, because what a change replaces depends
- * on the changes before it.
+ * A CRDT replica's write path: changes go to the WAL and, once durable, to the engine. Waiting changes share the next
+ * log entry (group commit). One entry is in flight at a time, because what a change overwrites depends on the preceding
+ * changes.
  */
 import type { LogIndex, Result } from '../base/index.ts'
 import { err, failure, logIndex, ok, term } from '../base/index.ts'
@@ -15,30 +15,29 @@ import { createStalls } from './stalls.ts'
 import type { CopyState } from './state.ts'
 import { readCell, recordKey } from './state.ts'
 
-/** Nobody votes on this log, so all of it has one term. */
+/** A CRDT replica's log has no elections, so all entries have the same term. */
 export const TERM: ReturnType<typeof term> = term(1)
-/** The size at which an entry of the log takes no more writes. */
+/** Target size of a batched log entry. */
 const ENTRY_BYTES = 1_048_576
 const MAX_WAITING_BYTES = 33_554_432
 const MAX_WAITING = 16_384
 
-/** The largest number of marks. If there are more, every second one is removed. */
+/** Limit on log marks. Beyond it, every second one is dropped. */
 const MAX_MARKS = 512
 
 export type LocalWrite = {
   readonly sizeBytes: number
-  /** Adds its changes to the draft, and returns those that have to be written to the log. */
+  /** Applies the write to the draft and returns the changes to log. */
   readonly make: (draft: Draft) => readonly Change[]
   readonly done: (result: Result<void>) => void
 }
 
 export interface Writes {
   /**
-   * Takes a write. Failures: too-many-requests, disk-full, stopping; outcome-unknown if the copy closes while it
-   * writes.
+   * Queues a write. Failures: too-many-requests, disk-full, stopping; outcome-unknown if the replica closes mid-write.
    */
   add(job: LocalWrite): void
-  /** Begins no further writes, and calls back once none is under way or the copy has closed. */
+  /** Stops starting writes, and calls back once none is in flight or the replica has closed. */
   pause(idle: () => void): void
   resume(): void
   onLogFull(isFull: boolean): void
@@ -49,11 +48,11 @@ export interface Writes {
 export type Stored = {
   readonly draft: Draft
   readonly index: LogIndex
-  /** Whether clients of this server made some of the changes. */
+  /** Whether some of the changes originated on this replica. */
   readonly hasOwn: boolean
 }
 
-/** `stored` is called with each entry that was written. */
+/** Calls `stored` after each log entry is durable and applied. */
 export function createWrites(state: CopyState, stored: (entry: Stored) => void): Writes {
   const { options, environment } = state
   const { world, log, engine } = environment
@@ -164,7 +163,7 @@ export function createWrites(state: CopyState, stored: (entry: Stored) => void):
   }
 }
 
-/** Stores a draft whose changes are durable in the log at `index`. */
+/** Applies a draft to the engine once its changes are durable in the log at `index`. */
 export function store(state: CopyState, draft: Draft, index: LogIndex, sizeBytes: number): void {
   const { options, environment } = state
   environment.engine.applyBatch(options.group, index, (writer) => {

@@ -1,4 +1,4 @@
-/** Asks a simulated server over HTTP, as a probe or a scraper does. */
+/** HTTP GET against a simulated server, as a health probe or metrics scraper would send it. */
 import { text, utf8 } from '../base/index.ts'
 import type { Address, TlsOptions, World } from '../world/index.ts'
 
@@ -6,7 +6,7 @@ const TIMEOUT_MS = 1_000
 
 export type HttpReply = { readonly status: number; readonly body: string }
 
-/** `hear` gets undefined if the server does not send a whole answer within a second. */
+/** `hear` gets undefined if no complete response arrives within a second. */
 export function askHttp(
   { network, clock }: Pick<World, 'network' | 'clock'>,
   address: Address,

@@ -1,14 +1,14 @@
 /**
- * lab: the simulated world. It supplies another World, nothing else: the same server and client code runs in it, with
- * networks, disks, clocks and processes that fail on purpose, in virtual time and one thread.
- * Begin with `cluster.ts`, in which servers run in one thread, and `scenario.ts`, which says what clients do.
+ * lab: deterministic simulation testing. It only supplies another World: the real server and client code runs in one
+ * thread and virtual time, with faults injected into networks, disks, clocks and processes. Start with `cluster.ts`,
+ * the simulated cluster, and `scenario.ts`, which defines client workloads.
  *
- * Promises: (1) one seed and one scenario give one trace, event for event; its hash is the proof; (2) the event queue,
- * ordered by time and then by order of scheduling, is the only source of order; (3) draws are keyed by what they are
- * about, so that removing one fault changes only its consequences; (4) a crash takes nothing that the world's contracts
- * promise to keep, and anything else may be gone; (5) simulated time never passes between a step of a scenario and its
+ * Guarantees: (1) a seed and a scenario determine the trace, event for event, as its hash proves; (2) the event queue,
+ * ordered by time and then by scheduling order, is the only source of ordering; (3) random draws are keyed by their
+ * subject, so removing one fault changes only its consequences; (4) a crash preserves what the World's contracts
+ * guarantee, and may lose anything else; (5) virtual time never advances between a scenario's step and its
  * continuations.
- * Never: real time, real randomness, I/O, or a test for being simulated.
+ * Never: uses real time, real randomness or I/O; lets code detect that it is simulated.
  * Source: FoundationDB's simulation (Zhou et al., SIGMOD 2021, section 4); TigerBeetle's VOPR.
  */
 export { drawsOf, type Draws, type Seed } from './sim/draws.ts'

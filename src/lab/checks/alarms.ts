@@ -1,14 +1,14 @@
 /**
- * Finds false alarms: a server that calls its data damaged, although its disk has never returned anything else than
- * what was written. Operators replace servers for less.
+ * Invariant: a server reports data corruption only if its disk really failed or lost data. A false alarm would make
+ * operators replace a healthy server.
  */
 import type { World } from '../../world/index.ts'
 import type { SimDisk } from '../sim/disk.ts'
 
-/** A server writes these into its log only if it cannot read what it has stored. */
+/** Log events that mean a server cannot read its stored data. */
 const ALARMS: ReadonlySet<string> = new Set(['log-read-failed', 'log-not-cleaned'])
 
-/** Returns the same doors for a server, which also notice false alarms. */
+/** Wraps a server's World to report false corruption alarms. */
 export function withAlarms(
   name: string,
   world: World,

@@ -1,18 +1,15 @@
 /**
- * Keeps what the checks of consensus know about a run. For each server, that is the contents of its log and its disk,
- * as its Readies show them. For all servers together, it is who led, who voted for whom, and what was committed.
+ * State shared by the Raft invariants: each server's log and disk as its Readies show them, and the cluster's leaders,
+ * votes and committed entries.
  */
 import type { Config, Entry, RaftMessage, Ready, Role } from '../../raft/index.ts'
 
-/**
- * The part of an entry that is compared. Entries with equal digests count as equal. The digest is undefined if only the
- * entry's term is known.
- */
+/** Fingerprint of a log entry. `digest` is undefined if only the term is known. */
 export type Known = { readonly term: number; readonly digest: number | undefined }
 
 /**
- * The state on a disk: the end of the log, the term and the vote. `snapshot` is true if the disk has a new snapshot and
- * nothing behind it. Then the term and the vote cannot be compared exactly.
+ * Persisted Raft state. `snapshot` means a new snapshot with no entries after it; term and vote then cannot be compared
+ * exactly.
  */
 export type OnDisk = {
   readonly last: number
@@ -22,17 +19,14 @@ export type OnDisk = {
   readonly snapshot?: boolean
 }
 
-/**
- * A Ready that is being written. `steps` are the states in which a crash may leave the disk: with its snapshot alone,
- * or with all of it.
- */
+/** A Ready being persisted. `steps` are the disk states a crash may leave: only its snapshot, or all of it. */
 export type Writing = {
   readonly number: number
   readonly promises: readonly RaftMessage[]
   readonly steps: readonly OnDisk[]
   /**
-   * `last` is where the log ended with this Ready. Once the Ready is written, the present log is durable up to
-   * `covers`, which is lowered if entries are cut off meanwhile.
+   * `last` is the last log index as of this Ready. Persisting it makes the current log durable up to `covers`, which
+   * truncation lowers in the meantime.
    */
   readonly last: number
   covers: number
@@ -44,14 +38,14 @@ export type ServerFacts = {
   readonly log: Map<number, Known>
   base: number
   last: number
-  /** The last index up to which this log is durable. */
+  /** Last durable index of the current log. */
   durableLast: number
   disk: OnDisk
   writing: Writing[]
   role: Role
   term: number
   commit: number
-  /** The last index that was handed over to be applied in this life of the server. */
+  /** Last index handed to the state machine in this incarnation. */
   handed: number
   config: Config
   configIndex: number
@@ -63,23 +57,23 @@ export type Facts = {
   readonly leaders: Map<number, bigint>
   /** The vote of each server in each term. */
   readonly votes: Map<string, bigint>
-  /** Votes that have left their servers, as `term/voter/candidate`. No candidate can count any other vote. */
+  /** Votes actually sent, as `term/voter/candidate`. A candidate may count no others. */
   readonly votesSent: Set<string>
-  /** The last index and its term in each candidate's log, as the candidate said in each term. */
+  /** Last log index and term in each candidate's vote request, per term. */
   readonly claims: Map<string, { readonly index: number; readonly term: number }>
-  /** The entries that were seen at each index: one for each term, with the term of the entry before it. */
+  /** Entries seen at each index: one per term, with the previous entry's term. */
   readonly entries: Map<number, (Known & { readonly before: number | undefined })[]>
   /**
-   * The committed entry at each index. `inTerm` is the lowest term in which a server was seen to apply it. The entry
-   * was committed in that term or an earlier one.
+   * The committed entry at each index. `inTerm` is the lowest term in which a server applied it: an upper bound on the
+   * term of its commit.
    */
   readonly committed: Map<number, Known & { inTerm: number }>
   highestCommitted: number
 }
 
 /**
- * One Ready of a server, as the checks get it. `server` still has the role, term, commit index and configuration from
- * before this Ready, and `now` has those after it.
+ * One Ready as the invariants see it. `server` has the role, term, commit index and configuration before it, `now`
+ * those after it.
  */
 export type Seen = {
   readonly server: ServerFacts
@@ -94,7 +88,7 @@ export type Seen = {
   }
 }
 
-/** Reports a problem that the named check has found. */
+/** Reports a violation of the named invariant. */
 export type Tell = (check: string, what: string) => void
 
 export function createFacts(): Facts {
@@ -112,10 +106,7 @@ export function createFacts(): Facts {
 
 export const inTerm = (term: number, id: bigint): string => `${term}/${id}`
 
-/**
- * Returns whether `has` is true for a majority of the voters. If the configuration is joint, that must hold for both
- * halves.
- */
+/** Whether `has` holds for a majority of voters, in both halves of a joint configuration. */
 export function isQuorum(config: Config, has: (id: bigint) => boolean): boolean {
   const half = (voters: readonly bigint[]): boolean =>
     voters.length === 0 || voters.filter(has).length > Math.floor(voters.length / 2)

@@ -1,15 +1,11 @@
 /**
- * Compares what servers remember of themselves and of each other with the small file that must hold it. If the file
- * lacks something, a server forgets it when it restarts. Then it may take a stranger for a member, or come back after
- * it was removed.
+ * Invariant: a server's identity file matches what it knows of itself and its peers. Otherwise, after a restart, it
+ * could accept an impostor as a member or rejoin after its removal.
  */
 import type { SimServer } from '../cluster.ts'
 import { FILE, identityOf } from './identity-file.ts'
 
-/**
- * Returns what is wrong in the file of a server that runs. `members` are the servers of its cluster, all of which have
- * met each other.
- */
+/** Returns violations in a running server's identity file. All `members` must have connected to each other before. */
 export function judgeIdentity(server: SimServer, members: readonly SimServer[]): readonly string[] {
   const identity = identityOf(server)
   if (identity === undefined) return [`files: ${server.name} runs, and has no ${FILE}`]
@@ -29,10 +25,7 @@ export function judgeIdentity(server: SimServer, members: readonly SimServer[]):
   return problems
 }
 
-/**
- * Returns what is wrong in the file of a server that was told of its removal. It must still know of that after any
- * restart.
- */
+/** Checks that a server that learned of its removal has persisted that in its identity file. */
 export function judgeFarewell(server: SimServer): readonly string[] {
   const identity = identityOf(server)
   if (identity === undefined || identity.removed || identity.lostDisk) return []

@@ -1,6 +1,6 @@
 /**
- * Checks that a part of a wide space that gets keys from another one begins with exactly the pairs that the other one
- * had at last. Later it may have written them, but what it shows at that revision never changes.
+ * Invariant: after a split, the child shard starts with exactly the parent's final key-value pairs in its range,
+ * compared at the split revision.
  */
 import type { GroupId } from '../../base/index.ts'
 import { crc32, spaceId } from '../../base/index.ts'
@@ -11,7 +11,7 @@ import { loadCuts } from '../../replica/index.ts'
 import type { PartBounds } from '../../wire/index.ts'
 
 export interface HandedKeys {
-  /** Call it whenever a copy of a part has applied something. */
+  /** Call whenever a shard's replica has applied entries. */
   applied(server: string, part: GroupId, engine: EngineReader, store: MvccStore): void
 }
 
@@ -20,7 +20,7 @@ type GivenKeys = PartBounds & { readonly revision: number }
 const REST = Uint8Array.of(0)
 
 export function createHandedKeys(onProblem: (problem: string) => void): HandedKeys {
-  /** What the first copy of the earlier part had, by the new part that gets it. */
+  /** Per child shard, the digest of its keys as first seen on a replica of the parent. */
   const known = new Map<GroupId, GivenKeys & { readonly server: string; readonly digest: number }>()
   const compared = new Set<string>()
 
@@ -41,7 +41,7 @@ export function createHandedKeys(onProblem: (problem: string) => void): HandedKe
   return {
     applied(server, part, engine, store) {
       const own = known.get(part)
-      // A copy of the new part that has applied nothing yet counts as one that waits for its keys.
+      // A child replica that has applied nothing yet counts as still waiting for its keys.
       const { gifts, receiving } = loadCuts(engine, { space: spaceId(part), ...(own && { bounds: own, isHeir: true }) })
       for (const gift of gifts) if (gift.phase !== 'discarded') compare(server, part, gift.heir, gift, store)
       if (own !== undefined && receiving === undefined) compare(server, part, part, own, store)
@@ -49,7 +49,7 @@ export function createHandedKeys(onProblem: (problem: string) => void): HandedKe
   }
 }
 
-/** Returns undefined if the store does not show the revision any more. */
+/** Returns undefined if the revision is no longer readable. */
 function digestOf(store: MvccStore, { start, end, revision }: GivenKeys): number | undefined {
   const cursor = store.read({ ...RANGE_DEFAULTS, key: start, rangeEnd: end.length === 0 ? REST : end, revision })
   while (!cursor.step(100_000));

@@ -1,7 +1,6 @@
 /**
- * Knows which copy of a space answers calls at each server, as the server itself knows it. The copy must be open, and
- * the server's catalogue must say that it stays. Otherwise the server passes calls on, and nobody can say which copy
- * has answered.
+ * Tracks which replica of a space serves calls on each server: one that is open and that the server's catalogue lists
+ * as staying. Otherwise the server forwards calls, and the serving replica is unknown.
  */
 import type { MemberId } from '../../base/index.ts'
 import { memberId, spaceId } from '../../base/index.ts'
@@ -14,16 +13,13 @@ import type { World } from '../../world/index.ts'
 const HOME = spaceId(1)
 
 export interface Holders {
-  /** Returns an observer for the home group, for one life of a server. */
+  /** Returns a home group observer for one incarnation of a server. */
   observer(name: string): ReplicaObserver
-  /** Returns the same doors for a server, which also notice which copies it serves. */
+  /** Wraps a server's World to track which replicas it serves. */
   listen(name: string, world: World): World
-  /**
-   * Returns the id of the copy that answers calls for the space at this server, or undefined if there is none or it is
-   * not known.
-   */
+  /** Id of the replica that serves the space on this server; undefined if none or unknown. */
   copyAt(name: string, space: string): MemberId | undefined
-  /** Returns the version vector of the copy of an available space that this server has, or had when it last ran. */
+  /** Version vector of the server's replica of an available space, as of its latest incarnation. */
   writesAt(name: string, space: string): ReadonlyMap<bigint, number> | undefined
 }
 

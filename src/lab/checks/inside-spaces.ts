@@ -1,8 +1,7 @@
 /**
- * Runs the checks of consensus for the groups of spaces, and checks what becomes of their copies. No copy may be
- * deleted before a majority has confirmed a configuration without it, and none may ever count again afterwards. The
- * configurations of these groups name copies, but the budget of faults counts servers. So this file also says which
- * servers the copies are on.
+ * Runs the Raft invariants on the groups of spaces, and checks replica removal: a replica is deleted only after a
+ * configuration without it has committed, and never rejoins. Also maps replica ids to servers, because the fault budget
+ * counts servers.
  */
 import type { GroupId, MemberId } from '../../base/index.ts'
 import { groupId, memberId, spaceId } from '../../base/index.ts'
@@ -15,29 +14,29 @@ import type { Inside } from './inside.ts'
 import { createInside } from './inside.ts'
 
 export interface InsideSpaces {
-  /** Returns an observer for a copy that this server opens. */
+  /** Returns an observer for a replica that this server opens. */
   observer(name: string, space: GroupId, server: MemberId): ReplicaObserver
-  /** Returns a world like the given one, for a server. What the server logs there tells which copies it deletes. */
+  /** Wraps a server's World to detect replica deletions from its log events. */
   listen(name: string, world: World): World
-  /** Returns the latest configuration of each copy that was seen, with servers in the place of copies. */
+  /** Latest configuration of each observed replica, with replica ids mapped to server ids. */
   configs(): Iterable<Config>
-  /** Returns each space whose group has other copies than the catalogue says. Call it only while no copy is moving. */
+  /** Reports spaces whose Raft voters differ from the catalogue. Call only while no replica is moving. */
   differences(): readonly string[]
   /**
-   * Returns each space that has lost its majority because the cluster has removed servers. `lost` are servers that have
-   * lost their disks, for which no removal is to blame.
+   * Reports spaces that lost their quorum through member removal. Servers in `lost` lost their disks, which is not
+   * blamed on a removal.
    */
   stranded(removed: ReadonlySet<MemberId>, lost: ReadonlySet<MemberId>): readonly string[]
 }
 
 type Group = {
   readonly inside: Inside
-  /** The newest configuration that a majority has confirmed, and where it stands in the log. */
+  /** The latest committed configuration and its log index. */
   agreed: { readonly index: number; readonly config: Config } | undefined
   readonly deleted: Set<MemberId>
 }
 
-/** `spaces` returns the newest catalogue. */
+/** `spaces` returns the spaces in the latest catalogue. */
 export function createInsideSpaces(
   onProblem: (problem: string) => void,
   spaces: () => readonly SpaceRecord[],
@@ -52,7 +51,7 @@ export function createInsideSpaces(
     groups.set(space, group)
     return group
   }
-  /** A copy that has never begun keeps its own id here, so it counts as a voter that has lost nothing. */
+  /** A replica that never started keeps its own id, so it counts as a healthy voter. */
   const serversOf = (copies: readonly MemberId[]): readonly MemberId[] => copies.map((id) => servers.get(id) ?? id)
   const named = (space: GroupId): SpaceRecord | undefined => spaces().find(({ number }) => number === space)
 
@@ -67,7 +66,7 @@ export function createInsideSpaces(
   }
 
   const deletes = (name: string, space: GroupId, copy: MemberId): void => {
-    // If the whole space is deleted, all of its copies go.
+    // Deleting a space deletes all its replicas.
     const record = named(space)
     if (record === undefined) return
     if (record.kind === 'available' && record.copies.some(({ id }) => id === copy))

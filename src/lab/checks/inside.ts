@@ -1,11 +1,10 @@
 /**
- * Checks what clients cannot see. It observes each server's consensus Ready by Ready, and compares it with what the
- * server's disk holds and with what all other servers have done. A check looks only at what a Ready changes, so its
- * cost does not grow with the run.
+ * Checks Raft's safety invariants inside the servers: compares each Ready with the server's disk and with the other
+ * servers' history. Checks are incremental, so their cost does not grow with the run.
  *
- * Promises: what is right is never reported as wrong, whatever crashes, is lost or comes late; each kind of problem is
- * reported a few times at most. Never: changes what it observes.
- *
+ * Guarantees: (1) no false positives, whatever crashes, is lost or is delayed; (2) each invariant is reported a few
+ * times at most.
+ * Never: changes what it observes.
  * Source: Ongaro and Ousterhout 2014, figure 3; the dissertation, chapters 3 and 4.
  */
 import type { SpaceId } from '../../base/index.ts'
@@ -23,26 +22,26 @@ import { checkPromise, checkRecovered } from './raft-promises.ts'
 import { observeRefusal } from './refusals.ts'
 import { createStates } from './states.ts'
 
-/** Each check reports at most this many problems, because those that follow are mostly the same again. */
+/** Limit on reports per invariant, since later ones are mostly duplicates. */
 const MOST_TOLD = 3
 
 export interface Inside {
   /**
-   * Returns an observer for one life of a server. If the server has lost its disk, `lost` is the member that it was
-   * before. It may be another member now.
+   * Returns an observer for one incarnation of a server. After a disk loss, `lost` is its former member id, which may
+   * differ from its current one.
    */
   observer(name: string, lost?: bigint): ReplicaObserver
   /** Returns the latest configuration of each server, committed or not. */
   configs(): Iterable<Config>
-  /** Returns the highest index that any server considers committed. */
+  /** Highest commit index on any server. */
   highestCommitted(): number
-  /** Returns whether the newest configuration of this member is a joint one. */
+  /** Whether the member's latest configuration is joint. */
   isBetween(member: bigint): boolean
-  /** Returns the last index up to which a member has its log on disk, or undefined if the member was never seen. */
+  /** A member's last durable log index; undefined if it was never observed. */
   durableOf(member: bigint): number | undefined
 }
 
-/** `space` is where the engine keeps the group's keys and records. */
+/** `space` selects the group's key range in the engine. */
 export function createInside(onProblem: (problem: string) => void, space: SpaceId = spaceId(1)): Inside {
   const facts = createFacts()
   const told = new Map<string, number>()
@@ -113,8 +112,8 @@ function knownOf({ term, type, data }: Entry): Known {
 }
 
 /**
- * Describes a server that has just started. Its disk says which entries its log has. What the entries contain is known
- * from before the start.
+ * Builds the model of a server that has just started: indexes and terms from its disk, digests from earlier
+ * observations.
  */
 function begin(facts: Facts, name: string, id: bigint, start: RaftStart, before: ServerFacts | undefined): ServerFacts {
   const { hardState, snapshot, termRuns, lastIndex, applied, configEntries } = start
@@ -154,7 +153,7 @@ function begin(facts: Facts, name: string, id: bigint, start: RaftStart, before:
   }
 }
 
-/** Notes what the Ready changes in the log, and what it will change on the disk. */
+/** Applies a Ready to the modelled log and records its pending disk writes. */
 function noteReady({ server, ready, entries }: Seen): void {
   const { log } = server
   const { snapshot, hardState, messagesAfterPersist } = ready
@@ -188,10 +187,7 @@ function noteReady({ server, ready, entries }: Seen): void {
   server.writing.push({ number: ready.number, promises: messagesAfterPersist, steps, last, covers: last })
 }
 
-/**
- * Called when entries above `index` are replaced. What is durable there, or is being written, does not belong to the
- * present log.
- */
+/** Records log truncation after `index`: durable or in-flight entries beyond it are no longer part of the log. */
 function cut(server: ServerFacts, index: number): void {
   server.durableLast = Math.min(server.durableLast, index)
   for (const writing of server.writing) writing.covers = Math.min(writing.covers, index)

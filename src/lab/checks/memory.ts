@@ -1,7 +1,6 @@
 /**
- * Checks that a server has on disk what it tells others that it will remember, at the moment when it tells them: which
- * instance a peer is, and that it takes part at all. A check at the end of a run would see only that it was written
- * some time later, and a crash between the two is rare.
+ * Invariant: a server persists a peer's instance id before answering that peer, and its own participation before
+ * sending Raft messages. Checked at send time: a final check would miss a late write, and a crash in between is rare.
  */
 import { toHex } from '../../base/index.ts'
 import type { CreateLinks } from '../../links/index.ts'
@@ -10,9 +9,9 @@ import type { SimProcess } from '../sim/process.ts'
 import { identityOf } from './identity-file.ts'
 
 export interface Memory {
-  /** Observes the home group in one life of the server. */
+  /** Returns a home group observer for one incarnation of a server. */
   observer(name: string): ReplicaObserver
-  /** Returns links that are observed. */
+  /** Wraps the peer transport to observe its handshakes. */
   watch(name: string, create: CreateLinks): CreateLinks
 }
 

@@ -1,7 +1,6 @@
 /**
- * Checks why copies of spaces move. The catalogue names a reason for each copy that comes or goes. The reason must have
- * been true when the leader of the home group wrote the change to its log, because a copy that moves without a reason
- * costs time and risks data for nothing.
+ * Invariant: the catalogue's reason for adding or removing a replica was true when the home group's leader logged the
+ * change. A needless move costs time and risks data.
  */
 import type { MemberId } from '../../base/index.ts'
 import { spaceId } from '../../base/index.ts'
@@ -14,30 +13,28 @@ import { decodeCommand, decodeSpaceChange } from '../../wire/index.ts'
 import type { Reach } from './reach.ts'
 
 const HOME = spaceId(1)
-/** A copy that still joins has little yet, so it loses its place after this time if servers are replaced later. */
+/** A joining replica has little data yet, so it is replaced after this downtime if `replaceAfterMs` is longer. */
 const JOINING_AWAY_MS = 15_000
-/** A server with a full disk notices only at its next attempt to write that there is space again. */
+/** A server with a full disk notices free space only on its next write attempt. */
 const FULL_RETRY_MS = 500
 
 export interface Moves {
-  /** Returns an observer for the home group, for one life of a server. */
+  /** Returns a home group observer for one incarnation of a server. */
   observer(): ReplicaObserver
-  /** The catalogue of the server that has applied the most entries. */
+  /** The catalogue on the server with the highest applied index. */
   readonly spaces: readonly SpaceRecord[]
-  /** The servers that the cluster has removed, as the same server knows them. */
+  /** Removed members, according to the server with the highest applied index. */
   readonly removed: ReadonlySet<MemberId>
-  /**
-   * How many servers may have copies: those that nobody empties or replaces. Infinite while nothing is known of them.
-   */
+  /** Number of servers eligible for replicas: neither drained nor being replaced. Infinity while unknown. */
   readonly able: number
 }
 
 export type MovesContext = {
   readonly tell: (problem: string) => void
   readonly reach: Pick<Reach, 'awayMs'>
-  /** Whether the server's disk has refused a write for want of space within this time. */
+  /** Whether the server's disk has rejected a write as full within `withinMs`. */
   readonly wasFull: (server: MemberId, withinMs: number) => boolean
-  /** `replaceAfterMs` and `electionTimeoutMs` are the options of that name that all servers have. */
+  /** `replaceAfterMs` and `electionTimeoutMs` match the options of all servers. */
   readonly replaceAfterMs: number
   readonly electionTimeoutMs: number
   readonly nowMs: () => number
@@ -46,17 +43,17 @@ export type MovesContext = {
 type Placement = Extract<SpaceChange, { readonly type: 'place' }>
 type Config = RaftStanding['config']
 
-/** The facts that the proposer of a move knew when it decided. */
+/** What the proposer of a replica move knew when it decided. */
 type Grounds = {
   readonly before: SpaceRecord
   readonly going: readonly SpaceCopy[]
   readonly command: Command
   readonly isDrained: (server: MemberId) => boolean
-  /** Returns the number of copies on a server. */
+  /** Number of replicas on a server. */
   readonly load: (server: MemberId) => number
 }
 
-/** `listed` are the members that have started and stay, and `barred` are those that are to have no copies. */
+/** `listed`: members that have started and are not leaving. `barred`: members that must hold no replicas. */
 type Standing = {
   readonly listed: ReadonlySet<MemberId>
   readonly barred: ReadonlySet<MemberId>
@@ -82,31 +79,25 @@ function standingIn(engine: EngineReader, config: Config): Standing {
 export function createMoves({ tell, reach, wasFull, replaceAfterMs, electionTimeoutMs, nowMs }: MovesContext): Moves {
   let newest = 0
   let spaces: readonly SpaceRecord[] = []
-  /** False while the cluster has level 0, because it has no catalogue then. */
+  /** False at cluster feature level 0, which has no catalogue. */
   let mayHaveSpaces = false
-  /** For each space, the newest version of its record for which a placement was judged. */
+  /** Per space, the latest record version whose placement was checked. */
   const judged = new Map<number, number>()
-  /**
-   * For each space the last placement in the log. A leader writes several at once, and each follows from those
-   * before it.
-   */
+  /** Per space, the last placement in the log. A leader appends several at once, each building on the earlier ones. */
   const written = new Map<number, Placement>()
-  /** What the server that has applied the most entries knows. A new leader may not have applied all of it yet. */
+  /** Membership on the server with the highest applied index. A new leader may lag behind it. */
   let newestKnown: Standing | undefined
-  /** The times at which servers that were to have no copies were allowed to have some again. */
+  /** When each formerly barred server became eligible for replicas again. */
   const allowedMs = new Map<MemberId, number>()
 
   /**
-   * A leader that is cut off decides by what it last knew. It leads for at most two election timeouts more, and its
-   * proposal may take two others until it reaches the next leader.
+   * A partitioned leader decides on stale state. It leads for up to two more election timeouts, and its proposal may
+   * take another two to reach the next leader.
    */
   const wasBarredLately = (server: MemberId): boolean =>
     nowMs() - (allowedMs.get(server) ?? Number.NEGATIVE_INFINITY) <= 4 * electionTimeoutMs
 
-  /**
-   * The proposal may reach the log some time after the decision, and servers look at each other only now and then. So
-   * the check allows for both delays.
-   */
+  /** Allows for two delays: from the decision to the log append, and between servers' periodic liveness checks. */
   const isAway = (by: MemberId, { server, state }: SpaceCopy): boolean => {
     const limitMs = state === 'joining' ? Math.min(JOINING_AWAY_MS, replaceAfterMs) : replaceAfterMs
     return reach.awayMs(by, server, 2 * electionTimeoutMs) >= limitMs - 2 * electionTimeoutMs
@@ -144,9 +135,9 @@ export function createMoves({ tell, reach, wasFull, replaceAfterMs, electionTime
   const judge = (placement: Placement, command: Command, engine: EngineReader, config: Config): void => {
     const catalogue = openCatalogue(engine, HOME)
     const before = catalogue.spaces.find(({ number }) => number === placement.number)
-    // Another placement came first, so this one will have no effect.
+    // A concurrent placement won, so this one is a no-op.
     if (before?.version !== placement.version || judged.get(placement.number) === placement.version) return
-    // The same is true if a leader is cut off and has not heard of that placement, although the space's group has.
+    // Also a no-op if a partitioned leader has not yet seen the placement that won.
     if (spaces.some(({ number, version }) => number === placement.number && version > placement.version)) return
     judged.set(placement.number, placement.version)
     const stateOf = (id: MemberId): SpaceCopy['state'] | undefined =>

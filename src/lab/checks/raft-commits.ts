@@ -1,7 +1,7 @@
 /**
- * Checks commits. All servers apply the same entry at an index (state machine safety). The commit index and the applied
- * index never go back. A leader commits only entries of its own term that a quorum has on disk. If its configuration is
- * joint, both halves need a quorum (Raft 5.4.2, dissertation 4.3).
+ * Commit invariants: all servers apply the same entry at an index (State Machine Safety); commit and applied indexes
+ * never decrease; a leader commits only entries of its own term that are durable on a quorum, in both halves of a joint
+ * configuration (Raft 5.4.2, dissertation 4.3).
  */
 import type { Config } from '../../raft/index.ts'
 import type { Facts, Seen, Tell } from './facts.ts'
@@ -20,7 +20,7 @@ export function checkCommits({ server, ready, now }: Seen, tell: Tell): void {
     tell('raft promises', `${name} applies ${to}, and only ${server.durableLast} is durable there`)
 }
 
-/** Must be called after the Ready's entries were taken into the server's log. */
+/** Checks State Machine Safety. Call after adding the Ready's entries to the modelled log. */
 export function checkAgreed(facts: Facts, { server, ready, now }: Seen, tell: Tell): void {
   if (ready.committed === undefined) return
   const { from, to } = ready.committed
@@ -41,9 +41,9 @@ export function checkAgreed(facts: Facts, { server, ready, now }: Seen, tell: Te
 }
 
 /**
- * An entry may be counted by the configuration before this Ready (`before`) or by the one after it, because either may
- * have been in force. When a joint configuration commits, its leader leaves it at once. Then it may count entries that
- * it had appended meanwhile by the new half alone. The joint entry itself stands before them, and needed both halves.
+ * Checks the commit rule. The quorum may be that of the configuration before or after this Ready, as either may have
+ * been in force. A leader leaves a joint configuration as soon as it commits, so later entries may need only the new
+ * half; the joint entry itself needs both.
  */
 export function checkCommitRule(facts: Facts, { server, now }: Seen, before: Config, tell: Tell): void {
   const isLeading = server.role === 'leader' && now.role === 'leader' && server.term === now.term

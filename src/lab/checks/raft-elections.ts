@@ -1,6 +1,6 @@
 /**
- * Checks elections. A server votes once in a term, and only for a candidate whose log is not behind its own. A leader
- * has the votes of a quorum.
+ * Election invariants: a server votes once per term, and only for a candidate whose log is at least as up to date; a
+ * leader has the votes of a quorum.
  */
 import type { HardState, RaftMessage } from '../../raft/index.ts'
 import type { Facts, Seen, ServerFacts, Tell } from './facts.ts'
@@ -22,7 +22,7 @@ export function checkElections(facts: Facts, { server, ready, now }: Seen, tell:
     tell('raft votes', `${server.name} leads in term ${term} without the votes of a quorum`)
 }
 
-/** Notes what a candidate says about its log, and checks a vote that the server gives. */
+/** Records a vote request's last log index and term, and checks a granted vote. */
 function checkVote(facts: Facts, server: ServerFacts, message: RaftMessage, tell: Tell): void {
   if (message.type === 'vote' && !message.preVote) {
     facts.claims.set(inTerm(message.term, server.id), { index: message.lastIndex, term: message.lastTerm })
@@ -35,8 +35,7 @@ function checkVote(facts: Facts, server: ServerFacts, message: RaftMessage, tell
   facts.votes.set(inTerm(term, server.id), to)
   const claim = facts.claims.get(inTerm(term, to))
   if (claim === undefined) return
-  // `server` still has the log from before this turn. The turn may only have made it longer, so no right vote is called
-  // wrong.
+  // `server` has the log from before this turn, which can only have grown since, so there are no false positives.
   const last = server.log.get(server.last)?.term ?? 0
   if (claim.term < last || (claim.term === last && claim.index < server.last))
     tell(
@@ -45,15 +44,15 @@ function checkVote(facts: Facts, server: ServerFacts, message: RaftMessage, tell
     )
 }
 
-/** Notes a vote that leaves its server now. */
+/** Records a granted vote as it is sent. */
 export function noteVote(facts: Facts, message: RaftMessage): void {
   if (message.type !== 'voteReply' || message.preVote || !message.granted) return
   facts.votesSent.add(`${inTerm(message.term, message.from)}/${message.to}`)
 }
 
 /**
- * Forgets votes that were not on disk when the server crashed. They never left it, so it may vote for somebody else. A
- * vote on disk still counts, and so does a vote in a term that is lower than that on disk.
+ * Forgets votes that a crash lost before they were persisted: they were never sent, so the server may vote again. The
+ * persisted vote and votes of earlier terms still count.
  */
 export function forgetLostVotes(facts: Facts, { id, writing }: ServerFacts, onDisk: HardState): void {
   for (const { promises } of writing) {
@@ -65,9 +64,8 @@ export function forgetLostVotes(facts: Facts, { id, writing }: ServerFacts, onDi
 }
 
 /**
- * Checks leader completeness: a leader's log has everything that was committed in earlier terms. A server may hear late
- * that it was elected. Then it need not have what a later leader has committed meanwhile. Must be called after the
- * Ready's entries were taken into the server's log.
+ * Checks Leader Completeness: a leader's log has every entry committed in earlier terms. One that learns of its
+ * election late may lack a later leader's commits. Call after adding the Ready's entries to the modelled log.
  */
 export function checkComplete(facts: Facts, { server, ready, now }: Seen, tell: Tell): void {
   if (ready.change?.role !== 'leader' || now.role !== 'leader') return

@@ -1,7 +1,6 @@
 /**
- * Checks logs. If two logs have an entry with the same index and term, everything before it is equal as well (log
- * matching). No server removes a committed entry, no leader removes any entry, and no server removes an entry only to
- * append it again (append-only).
+ * Log invariants: logs that share an entry's index and term are identical up to it (Log Matching); a leader never
+ * truncates its log (Leader Append-Only); no server truncates a committed entry, or one that it appends again.
  */
 import type { Facts, Seen, Tell } from './facts.ts'
 

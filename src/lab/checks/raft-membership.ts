@@ -1,7 +1,7 @@
 /**
- * Checks changes of the membership (dissertation, chapter 4). A leader appends a configuration only after the one
- * before it is committed, and after it has committed something in its own term. The new configuration differs by one
- * voter, or it is joint with the one before. After a joint configuration comes its new half.
+ * Membership change invariants (Raft dissertation, chapter 4): a leader appends a configuration only after committing
+ * the previous one and an entry of its own term. The new one differs by at most one voter, enters joint consensus, or
+ * leaves it for the new half.
  */
 import type { Config } from '../../raft/index.ts'
 import { decodeConfigEntry } from '../../raft/index.ts'

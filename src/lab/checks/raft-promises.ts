@@ -1,11 +1,11 @@
 /**
- * Checks promises. A vote or an acknowledgement leaves a server only after it is on disk. A server that starts again
- * has what its disk held, or more of what it was writing.
+ * Durability invariants: a vote or append acknowledgement is sent only after it is persisted, and a restarted server
+ * recovers its persisted state, plus possibly writes that were in flight.
  */
 import type { RaftMessage, RaftStart } from '../../raft/index.ts'
 import type { OnDisk, ServerFacts, Tell } from './facts.ts'
 
-/** Checks a message that leaves now. `durable` is how far the log of which it speaks was durable. */
+/** Checks a message as it is sent. `durable` is the last durable index of the log it refers to. */
 export function checkPromise(server: ServerFacts, message: RaftMessage, durable: number, tell: Tell): void {
   const { disk, name } = server
   if (message.type === 'voteReply' && message.granted && !message.preVote) {
@@ -20,14 +20,14 @@ export function checkPromise(server: ServerFacts, message: RaftMessage, durable:
   }
 }
 
-/** Checks what a server finds on its disk when it starts again. */
+/** Checks the Raft state that a server recovers on restart. */
 export function checkRecovered(server: ServerFacts, start: RaftStart, tell: Tell): void {
   const { hardState, lastIndex, snapshot, termRuns } = start
   const lastTerm = termRuns.at(-1)?.term ?? snapshot.term
   const steps = [server.disk, ...server.writing.flatMap((writing) => writing.steps)]
   const isHad = (step: OnDisk): boolean => {
     if (step.last !== lastIndex) return false
-    // The engine's record of its position may have raised the term above the one in the log.
+    // The engine's applied position may have raised the term above the one in the WAL.
     if (step.snapshot === true) return step.term <= hardState.term
     return step.lastTerm === lastTerm && step.term === hardState.term && step.vote === hardState.vote
   }

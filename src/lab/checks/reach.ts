@@ -1,28 +1,22 @@
 /**
- * Measures for how long servers have not reached each other. Each time is by the clock of the server that tries,
- * because that server can decide only by its own clock.
+ * Measures how long servers have been disconnected from each other, on the observing server's clock, since its
+ * decisions use only that clock.
  */
 import type { MemberId } from '../../base/index.ts'
 import type { CreateLinks } from '../../links/index.ts'
 
 export interface Reach {
-  /** Returns links that are observed. Only those of a server's latest life count. */
+  /** Wraps the peer transport to observe connections. Only a server's latest incarnation counts. */
   watch(create: CreateLinks): CreateLinks
-  /**
-   * Returns for how long the server had no connection to the other one. That counts if it has none now, or got one
-   * again within the last `withinMs`. Otherwise it returns 0.
-   */
+  /** How long `server` was disconnected from `other`, if it still is or reconnected within `withinMs`; otherwise 0. */
   awayMs(server: MemberId, other: MemberId, withinMs: number): number
 }
 
-/** `fromMs` is when the connection was last lost, and `untilMs` when there was one again. */
+/** `fromMs`: when the connection was last lost. `untilMs`: when it was restored. */
 type Absence = { readonly fromMs: number; untilMs: number | undefined }
 type ServerLife = { readonly nowMs: () => number; readonly beganMs: number; readonly absences: Map<MemberId, Absence> }
 
-/**
- * Servers look at each other only now and then, and may not notice a connection that lasts for less than `briefMs`. So
- * a connection like that does not end an absence.
- */
+/** A connection shorter than `briefMs` does not reset the downtime, as servers' periodic checks may miss it. */
 export function createReach(briefMs: number): Reach {
   const lives = new Map<MemberId, ServerLife>()
   return {

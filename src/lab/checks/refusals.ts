@@ -1,11 +1,11 @@
 /**
- * Checks that a server that has lost its disk has no say. It has forgotten what it promised. So it must not vote,
- * acknowledge entries or lead until the cluster has given its place to a new member.
+ * Invariant: a server that lost its disk has forgotten its votes and acknowledgements, so it must not vote, acknowledge
+ * entries or lead until it is replaced by a new member.
  */
 import type { ReplicaObserver } from '../../replica/index.ts'
 import type { Tell } from './facts.ts'
 
-/** Observes a life that began on an empty disk, with the id of a member that had made promises before. */
+/** Observes an incarnation that started on an empty disk with the id of a previously active member. */
 export function observeRefusal(name: string, tell: Tell): ReplicaObserver {
   const wrong = (what: string): void => tell('refuses', `${name} has lost its disk, and ${what}`)
   return {
