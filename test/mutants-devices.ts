@@ -4,7 +4,7 @@ import type { Mutant } from '../src/cli/lab/mutants.ts'
 const HISTORIES = {
   test: {
     file: 'src/edge/device.test.ts',
-    name: 'devices lose nothing, and nothing counts twice, whatever is lost on the way',
+    name: 'writes apply exactly once despite message loss',
   },
 } as const
 
@@ -69,7 +69,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/edge/answers.test.ts',
-      name: 'a taken write is shown until the mirror has it, and later writes name it as the servers do',
+      name: 'an accepted write stays visible until cached, and later writes refer to its dot',
     },
   },
   {
@@ -108,7 +108,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
           '      for (const name of answer.lacking) forget(state, name, records)\n      if (answer.known < lastBefore(batch)) sendAgain(',
       },
     ],
-    test: { file: 'src/edge/answers.test.ts', name: 'what every copy has forgotten with a disk is sent again' },
+    test: { file: 'src/edge/answers.test.ts', name: 'writes that all replicas lost with a disk are resent' },
   },
   {
     name: 'device-decided-elsewhere',
@@ -151,7 +151,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/edge/answers.test.ts',
-      name: 'values and what was seen are stored together, so a program may end at any moment',
+      name: 'values and the version vector are stored atomically',
     },
   },
   {
@@ -178,7 +178,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/edge/answers.test.ts',
-      name: 'when its store fails, a device sends what is new under another id, and leaves what is stored to the store',
+      name: 'after a store failure, new writes use the fallback id and stored ones are held back',
     },
   },
   {
@@ -191,6 +191,6 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
         replacement: 'store: surroundings.store',
       },
     ],
-    test: { file: 'src/edge/device.test.ts', name: 'the same holds if their storage answers late' },
+    test: { file: 'src/edge/device.test.ts', name: 'slow commits cause no duplicates or lost writes' },
   },
 ]

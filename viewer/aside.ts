@@ -1,7 +1,4 @@
-/**
- * The panel beside the diagram: the event at the cursor, the problems with their evidence, and the state of the servers
- * at that moment.
- */
+/** The side panel: the selected event, the violations with their witnesses, and the servers' state at that time. */
 import type { Picture } from '../src/lab/picture/picture.ts'
 import { delayOf } from './diagram.ts'
 import { element, the } from './element.ts'

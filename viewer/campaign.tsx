@@ -1,6 +1,5 @@
 /**
- * The page of a whole campaign, which `skein lab run` writes: what failed, with a small picture of each run that opens
- * to a large one, and what happened in every run of each scenario. It contains everything that it needs.
+ * The campaign report that `skein lab run` writes: failures with expandable thumbnails, and statistics of every run.
  */
 import { type JSX, render } from 'preact'
 import { useState } from 'preact/hooks'

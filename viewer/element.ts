@@ -10,7 +10,7 @@ export function element<Name extends keyof HTMLElementTagNameMap>(
   return made
 }
 
-/** Returns an element that the page's fixed parts contain. */
+/** Returns an element of the page's static markup, or throws. */
 export function the(selector: string): HTMLElement {
   return theKind(selector, HTMLElement)
 }

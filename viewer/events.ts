@@ -45,7 +45,7 @@ export function eventsOf(picture: Picture): Events {
   return events
 }
 
-/** Returns the number of values below `wanted`, or up to it. `values` must be in ascending order. */
+/** Binary search: the number of sorted `values` below `wanted`, or up to it if `isInclusive`. */
 export function placeIn(values: ArrayLike<number>, wanted: number, isInclusive: boolean): number {
   let low = 0
   let high = values.length

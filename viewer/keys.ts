@@ -34,7 +34,7 @@ export function keysOf(store: Store, steps: Steps): void {
       search.blur()
       return steps.step(1, false)
     }
-    // The arrow keys move the moment in the picture of the whole run if that has the focus.
+    // A focused input, such as the summary's time slider, keeps its arrow keys.
     if (event.target instanceof HTMLInputElement && event.key.startsWith('Arrow')) return
     const act = acts[event.key]
     if (act === undefined) return

@@ -1,4 +1,4 @@
-/** Draws what happens on the lines of the processes: roles of servers, operations of clients, faults and problems. */
+/** Draws the process lanes: server roles, client operations, faults and violations. */
 import type { Picture } from '../src/lab/picture/picture.ts'
 import type { Colours } from './colours.ts'
 import { placeIn } from './events.ts'

@@ -106,5 +106,5 @@ the('header .facts').replaceChildren(
 store.change({ cursor: Math.max(0, events.kind.indexOf(EVENT.message)) })
 if (problems.length > 0) steps.goToProblem(0)
 if (events.count < FEW) steps.showAll()
-// This change draws everything for the first time.
+// Triggers the first render.
 store.change({ query: '', lanes: new Set(), problem: store.state.problem })

@@ -30,7 +30,7 @@ export function messagesOf(picture: Picture, events: Events, wanted: Uint32Array
   return { places, sentMs: Float64Array.from(places, (place) => sentMs[place] ?? 0), long }
 }
 
-/** Returns the messages that are under way at some visible moment. */
+/** The messages in flight during the visible time range. */
 export function inSight({ places, sentMs, long }: Messages, picture: Picture, scale: Scale): readonly number[] {
   const toMs = timeAt(scale, scale.width)
   const first = placeIn(sentMs, scale.fromMs - LONG_MS, false)
@@ -109,7 +109,7 @@ function cross(context: CanvasRenderingContext2D, x: number, y: number): void {
   }
 }
 
-/** Writes the words beside a message, if there is room for them. */
+/** Draws a message's label. */
 export function label(
   context: CanvasRenderingContext2D,
   picture: Picture,

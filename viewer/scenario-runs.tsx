@@ -1,4 +1,4 @@
-/** All runs of a scenario beside each other. Those that failed are marked, and each tells what happened in it. */
+/** A chart of all runs of one scenario, with failures marked and details of the selected run. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { Across } from '../console/strip/across.tsx'
@@ -15,7 +15,7 @@ export function ScenarioRuns({ scenario, campaign }: Props): JSX.Element {
   const bands = failed.map((run) => ({ fromMs: run, toMs: run + 1 }))
   const told = chosen === undefined ? undefined : wordsOf(scenario, campaign.kinds, chosen)
   const seed = chosen === undefined ? undefined : seeds[chosen]
-  // The page has no room for all failures.
+  // The page includes only some of the failures.
   const isShown = campaign.failures.some((one) => one.scenario === name && one.seed === seed)
   return (
     <div class="scenario strip">

@@ -15,7 +15,7 @@ type Server = {
   readonly applied: number
   readonly durable: number
   readonly last: number
-  /** The parts of the log with equal terms, the oldest first. */
+  /** The log's term ranges, oldest first. */
   readonly runs: readonly { readonly first: number; readonly term: number }[]
 }
 

@@ -1,4 +1,4 @@
-/** A small picture of a run: its servers and its faults. Runs that failed in the same way look alike. */
+/** A thumbnail of a run's servers and faults. Similar failures look alike. */
 import type { JSX } from 'preact'
 import { Across } from '../console/strip/across.tsx'
 import { Bars } from '../console/strip/lane.tsx'

@@ -1,4 +1,4 @@
-/** Keeps what the page shows. After a change, all parts of the page are told once, before the next frame. */
+/** The viewer's state store. Subscribers are notified once per animation frame. */
 import type { Wanted } from './filter.ts'
 
 export type State = Wanted & {

@@ -4,13 +4,10 @@ import { EVENT, type Events, placeIn } from './events.ts'
 import type { Store } from './state.ts'
 
 const LEAST_MS = 0.05
-/**
- * The margin around the events that are shown, as a part of their length, and the shortest time that is shown around a
- * moment.
- */
+/** The margin around focused events, as a fraction of their span. `AROUND_MS` is its minimum. */
 const MARGIN = 0.35
 const AROUND_MS = 10
-/** When a problem is shown, this many events before it are shown as well, because its cause lies there. */
+/** How many preceding events are shown with a violation, to include its cause. */
 const EVENTS_BEFORE = 150
 
 export interface Steps {
@@ -22,7 +19,7 @@ export interface Steps {
   /** Moves to the previous or next visible event. With `isBig` it skips messages. */
   step(way: -1 | 1, isBig: boolean): void
   nextProblem(): void
-  /** Shows `times` as much time. The moment `aroundMs` stays at its place. */
+  /** Scales the visible time range by `times`, keeping `aroundMs` fixed. */
   zoom(times: number, aroundMs?: number): void
   showAll(): void
 }

@@ -1,7 +1,4 @@
-/**
- * Shows a whole run in the style of the console: who led and who was down, how clients fared, and what was done to the
- * servers. Both pages of the lab have it.
- */
+/** A run's summary in the console's style: leaders, downtime, client results and faults. */
 import { type JSX, render } from 'preact'
 import type { Picture } from '../src/lab/picture/picture.ts'
 import { type WholeRun, wholeOf } from '../src/lab/picture/whole.ts'
@@ -20,7 +17,7 @@ export const axisOf = ({ endMs }: WholeRun): Axis => ({ fromMs: 0, toMs: Math.ma
 
 type Props = {
   readonly run: WholeRun
-  /** Leads to the messages of a moment, if the page has them. */
+  /** Jumps to the messages at this time, if the page has them. */
   readonly onMoment?: (atMs: number) => void
 }
 
@@ -85,7 +82,7 @@ export function Whole({ run, onMoment }: Props): JSX.Element {
 const secondsOf = (ms: number): string => `${(ms / 1_000).toFixed(2)}\u00A0s`
 
 function plotsOf({ answered, unanswered, waitMs }: WholeRun): readonly Plot[] {
-  // Some scenarios judge their clients by other means than their calls, and record none.
+  // Some scenarios record no client operations.
   const isRecorded = [...answered, ...unanswered].some((calls) => calls > 0)
   const plot = (title: string, values: readonly number[], write: Plot['write'] = String): Plot => ({
     title,

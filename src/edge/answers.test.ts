@@ -1,4 +1,4 @@
-/** What a device does with each answer, over two calls that the test plays. */
+/** Tests how the offline client handles each push response. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createTestStore } from './device.testkit.ts'
@@ -7,7 +7,7 @@ import { add, LIKES, play, put, refusals, shown, TITLE } from './stage.testkit.t
 import type { DeviceState } from './state.ts'
 import type { Store } from './types.ts'
 
-test('a taken write is shown until the mirror has it, and later writes name it as the servers do', () => {
+test('an accepted write stays visible until cached, and later writes refer to its dot', () => {
   const stage = play()
   put(stage, 'b25l')
   put(stage, 'dHdv')
@@ -23,7 +23,7 @@ test('a taken write is shown until the mirror has it, and later writes name it a
   assert.deepEqual(shown(stage), [], 'what others have deleted does not stay')
 })
 
-test('a batch stays with the server that was asked, until that has answered', () => {
+test('a batch is retried on the same server until it responds', () => {
   const stage = play()
   put(stage, 'b25l')
   put(stage, 'dHdv')
@@ -36,7 +36,7 @@ test('a batch stays with the server that was asked, until that has answered', ()
   assert.deepEqual([first?.number, second?.number, second?.attempt], [1, 1, 2])
 })
 
-test('a copied device gives additions back, because nobody can tell whether they count', () => {
+test('a cloned client rejects pending increments, whose outcome is unknown', () => {
   const stage = play()
   stage.device.write({ cell: LIKES, kind: 'add', amount: 2n }, () => undefined)
   put(stage, 'b25l')
@@ -52,14 +52,14 @@ test('a copied device gives additions back, because nobody can tell whether they
   assert.equal(stage.device.shown(LIKES).sum, 0n)
 })
 
-test('nothing is sent to a space that was made anew', () => {
+test('pending writes are not sent to a recreated space', () => {
   const stage = play()
   put(stage, 'b25l')
   stage.hear({ life: '2' })
   assert.deepEqual([stage.device.state.refused.size, shown(stage), stage.sent.length], [1, [], 1])
 })
 
-test('what every copy has forgotten with a disk is sent again', () => {
+test('writes that all replicas lost with a disk are resent', () => {
   const stage = play()
   put(stage, 'b25l')
   stage.answer({ type: 'taken', results: [{ name: '5/1' }] })
@@ -81,7 +81,7 @@ test('what every copy has forgotten with a disk is sent again', () => {
   )
 })
 
-test('tabs may call a write as it was called before, also when it is sent again and after the next start', () => {
+test('tabs may use a write’s former name, also after a resend or restart', () => {
   const store = createTestStore()
   let stage = play(store)
   const replace = (number: number, value: string, seen: readonly string[]): unknown =>
@@ -103,7 +103,7 @@ test('tabs may call a write as it was called before, also when it is sent again 
   ])
 })
 
-test('a device asks after a pause whether the servers still have a taken write, and sends it again if a disk was lost', () => {
+test('the client probes for an accepted write, and resends it after a disk loss', () => {
   const stage = play()
   put(stage, 'b25l')
   stage.answer({ type: 'taken', results: [{ name: '5/1' }] })
@@ -123,7 +123,7 @@ test('a device asks after a pause whether the servers still have a taken write, 
   assert.equal(stage.sent.length, 3, 'nothing is missing any more')
 })
 
-test('what only one copy has is kept after it has come back, and sent again if that disk was lost', () => {
+test('a write on only one replica is retained, and resent after a disk loss', () => {
   const store = createTestStore()
   const stage = play(store)
   const first = { name: '5/1', value: 'b25l', timeMs: 1, sum: 0n }
@@ -150,7 +150,7 @@ test('what only one copy has is kept after it has come back, and sent again if t
   assert.equal(next.sent.length, 2, 'two copies have it')
 })
 
-test('while a copy is away a device asks less and less often, and sends a new write at once', () => {
+test('probes back off while a replica is down, but new writes are sent at once', () => {
   const stage = play()
   put(stage, 'b25l')
   stage.answer({ type: 'taken', results: [{ name: '5/1' }], isAlone: true })
@@ -169,7 +169,7 @@ test('while a copy is away a device asks less and less often, and sends a new wr
   assert.deepEqual([stage.sent.length, stage.sent.at(-1)?.number], [asked + 2, 2])
 })
 
-test('what others have deleted meanwhile does not come back with what a lost disk had', () => {
+test('resending after a disk loss does not resurrect values that others deleted', () => {
   const stage = play()
   const before = { name: '4/1', value: 'b2xk', timeMs: 1, sum: 0n }
   stage.hear({ cells: [{ cell: TITLE, values: [before] }], seen: [{ run: '4', number: 1 }] })
@@ -198,7 +198,7 @@ test('what others have deleted meanwhile does not come back with what a lost dis
 
 const old = [{ name: '5/1', value: 'b2xk', timeMs: 1, sum: 0n }]
 
-test('when its store fails, a device sends what is new under another id, and leaves what is stored to the store', () => {
+test('after a store failure, new writes use the fallback id and stored ones are held back', () => {
   const store = createTestStore()
   const stage = play(store, false)
   add(stage, 3n)
@@ -232,7 +232,7 @@ test('when its store fails, a device sends what is new under another id, and lea
   assert.notEqual(next.sent[1]?.device, first?.device)
 })
 
-test('an old text that waited in a failed store does not come back beside the newer one', () => {
+test('a stale put in a failed store does not reappear beside its replacement', () => {
   const store = createTestStore()
   const stage = play(store, false)
   stage.hear({ cells: [{ cell: TITLE, values: old }], seen: [{ run: '5', number: 1 }] })
@@ -268,7 +268,7 @@ test('an old text that waited in a failed store does not come back beside the ne
   )
 })
 
-test('what an earlier run has sent is looked for in the news of a copy that has it', () => {
+test('session recovery pulls from a replica that has the earlier session’s writes', () => {
   const store = createTestStore()
   const stage = play(store, false)
   put(stage, 'b25l')
@@ -295,7 +295,7 @@ test('what an earlier run has sent is looked for in the news of a copy that has 
   assert.deepEqual([shown(next), refusals(next).length, next.sent.length], [['dHdv'], 1, 2])
 })
 
-test('if a copy is away that may know more of an earlier run, an old text goes back to the program', () => {
+test('session recovery rejects a stored put if an unreachable replica may know more', () => {
   const store = createTestStore()
   const stage = play(store, false)
   stage.hear({ cells: [{ cell: TITLE, values: old }], seen: [{ run: '5', number: 1 }] })
@@ -312,7 +312,7 @@ test('if a copy is away that may know more of an earlier run, an old text goes b
   assert.deepEqual([shown(next), refusals(next).length, next.sent.length], [['b2xk'], 1, 5])
 })
 
-test('a device returns to its store when that has room again', () => {
+test('the client resumes persisting when a full store has space again', () => {
   const store = createTestStore()
   const stage = play(store, false)
   store.health = 'full'
@@ -332,7 +332,7 @@ test('a device returns to its store when that has room again', () => {
   assert.deepEqual(next.sent[1], stage.sent[1], 'the batch under way is repeated')
 })
 
-test('after each failure of a store, the next run asks about the id under which texts were sent', () => {
+test('after any store failure, the next session queries the id that was used', () => {
   const store = createTestStore(() => true)
   const first = play(store, false)
   put(first, 'b25l')
@@ -345,7 +345,7 @@ test('after each failure of a store, the next run asks about the id under which 
   const second = play(store, false)
   store.health = 'full'
   put(second, 'bmV3')
-  // From now on the store has everything, and nobody knows.
+  // From here on commits apply, but report an unknown outcome.
   store.health = 'broken'
   second.hear({})
   second.answer({ type: 'behind', known: 1, isWhole: true, lacking: [] })
@@ -366,7 +366,7 @@ test('after each failure of a store, the next run asks about the id under which 
   assert.deepEqual([third.sent.length, shown(third), third.device.unsent], [1, ['bmV3'], 0], 'it is not sent twice')
 })
 
-test('if a store fails while a device returns to it, the next run asks about what was sent afterwards', () => {
+test('if the store fails during recovery, the next session queries the later writes', () => {
   for (const isSent of [true, false]) {
     const store = createTestStore(() => true)
     const stage = play(store, false)
@@ -392,7 +392,7 @@ test('if a store fails while a device returns to it, the next run asks about wha
   }
 })
 
-test('a text that waits in a failed store does not come back if it was removed, and servers had nothing to remove', () => {
+test('a held-back put does not reappear after a delete that was a no-op on the servers', () => {
   const store = createTestStore()
   const stage = play(store, false)
   put(stage, 'b25l')
@@ -407,7 +407,7 @@ test('a text that waits in a failed store does not come back if it was removed, 
   assert.deepEqual([stage.device.state.hasFailed, stage.sent.length], [false, 1])
 })
 
-test('an addition that a broken store may have goes back to the program', () => {
+test('an increment whose commit has an unknown outcome is rejected', () => {
   const store = createTestStore()
   const stage = play(store)
   store.health = 'broken'
@@ -420,7 +420,7 @@ test('an addition that a broken store may have goes back to the program', () => 
   )
 })
 
-test('what waited in a store that has not failed is sent after the next start', () => {
+test('stored pending writes are sent after a restart', () => {
   const store = createTestStore()
   put(play(store, false), 'b25l')
   const next = play(store)
@@ -431,7 +431,7 @@ test('what waited in a store that has not failed is sent after the next start', 
   )
 })
 
-test('what is heard while a device is forgotten is not stored', async () => {
+test('updates that arrive while the store is being cleared are not stored', async () => {
   const store = createTestStore()
   let cleared = (): void => undefined
   const clear: Store['clear'] = (done) => {
@@ -447,7 +447,7 @@ test('what is heard while a device is forgotten is not stored', async () => {
   assert.equal(store.records.size, 0)
 })
 
-test('a write waits for nothing that was lost with a disk, and asks no copy without a pause', () => {
+test('a write drops dependencies lost with a disk, and retries with backoff', () => {
   const stage = play()
   const values = [{ name: '5/1', value: 'b25l', timeMs: 1, sum: 0n }]
   stage.hear({ cells: [{ cell: TITLE, values }], seen: [{ run: '5', number: 1 }] })
@@ -462,7 +462,7 @@ test('a write waits for nothing that was lost with a disk, and asks no copy with
   assert.deepEqual(stage.sent[2]?.writes[0]?.seen, [])
 })
 
-test('values and what was seen are stored together, so a program may end at any moment', () => {
+test('values and the version vector are stored atomically', () => {
   const store = createTestStore()
   const moments: boolean[][] = []
   const commit: Store['commit'] = (changes, done) =>
@@ -476,7 +476,7 @@ test('values and what was seen are stored together, so a program may end at any 
   for (const [hasValue, hasSeen] of moments) assert.equal(hasValue, hasSeen)
 })
 
-test('what was kept for half a year is not sent again, because the servers may have forgotten this device', () => {
+test('retained writes expire after half a year, before servers forget the client', () => {
   const store = createTestStore()
   const stage = play(store)
   put(stage, 'b25l')

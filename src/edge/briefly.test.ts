@@ -1,4 +1,4 @@
-/** Asks servers for news as tabs do that cannot share a request. */
+/** Tests polling, used by tabs that cannot share a pull stream. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createMachines } from '../causal/machine.testkit.ts'
@@ -8,7 +8,7 @@ import type { PullNews, Remote, WriteName } from './types.ts'
 
 const NEWS: PullNews = { life: '1', server: '7', door: '9', cells: [], seen: [], reset: false, whole: true }
 
-test('no request stays open after it has told everything, and the next one goes on from there', () => {
+test('each poll closes once complete, and the next resumes from its version vector', () => {
   const machines = createMachines(0, 0, drawsOf(1), () => undefined)
   const asked: (readonly WriteName[])[] = []
   let open = 0
@@ -32,7 +32,7 @@ test('no request stays open after it has told everything, and the next one goes 
     ({ whole }) => void told.push(whole),
     (why) => void troubles.push(why),
   )
-  // A large answer comes in parts, and only the last one says what was seen.
+  // A large update arrives in parts, and only the last has the version vector.
   tell({ ...NEWS, reset: true, whole: false })
   machines.run(5_000)
   assert.deepEqual([open, asked.length], [1, 1])

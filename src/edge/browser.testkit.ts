@@ -1,6 +1,6 @@
 /**
- * A simulated browser whose tabs share a store. Like real ones, it gives a lock to a tab that it has stopped, tells a
- * tab late that it has lost one, and stores nothing for a tab after another one has begun.
+ * A simulated browser whose tabs share a store. Like a real one, it grants locks to frozen tabs, reports lost locks
+ * late, and fences old writers.
  */
 import assert from 'node:assert/strict'
 import type { Machines } from '../causal/machine.testkit.ts'
@@ -15,19 +15,19 @@ import type { TabMessage } from './tab-messages.ts'
 import { openTabs } from './tabs.ts'
 import type { Remote } from './types.ts'
 
-/** The store answers within this time. */
+/** An upper bound on the time to open a tab. */
 const OPENS_MS = 7
 
 export type Tab = {
   readonly device: SharedDevice
   isVisible: boolean
   readonly isFrozen: boolean
-  /** Stops the tab: what others say waits for it. `isTold`: the page hears of that before, and when it goes on. */
+  /** Freezes the tab, queueing its messages. `isTold`: the page receives freeze and resume events. */
   freeze(isTold?: boolean): void
   thaw(): void
-  /** Ends the tab with everything that it still wanted to do, as a crash does. */
+  /** Crashes the tab, dropping its pending work. */
   kill(): void
-  /** What the tab showed when it last told its program of a change. */
+  /** The tab's visible state at its last change notification. */
   told: string
   /** Returns what the tab has open: `channel`, `store`, `sleep` while it listens for that, and each `timer` and `stream`. */
   holds(): readonly string[]
@@ -42,13 +42,13 @@ export type TestBrowser = {
   /** The values of all writes that have reached the server. */
   readonly arrived: ReadonlySet<string>
   readonly storage: { isFull: boolean; isUnreadable: boolean }
-  /** What the tabs have said to each other. */
+  /** All messages broadcast between tabs. */
   readonly said: TabMessage[]
-  /** The server does not take writes with this value. */
+  /** The server rejects writes with this value. */
   refuses: string | undefined
   run(forMs: number): void
   open(): Tab
-  /** Opens a page that has the lock, and that the test plays. Returns what it says to the others. */
+  /** Opens a scripted tab that holds the lock. Returns its broadcast function. */
   play(heard: (message: TabMessage) => void): (message: TabMessage) => void
 }
 
@@ -68,7 +68,7 @@ type Page = {
   readonly open: Map<unknown, string>
 }
 
-/** The tabs' locks: one has it, and others wait for it. */
+/** A simulated Web Lock: one holder and a wait queue. */
 function createLocks(later: (act: () => void) => void): {
   ask(one: Wish, isTaken: boolean): void
   release(one: Wish): void
@@ -101,7 +101,7 @@ function createLocks(later: (act: () => void) => void): {
       if (before === undefined) give(one)
       else if (isTaken) {
         give(one)
-        // A tab that is frozen hears first that it has the lock, and then that it has lost it.
+        // A frozen tab first receives the grant, then the loss of the lock.
         later(() => before.page.act(() => before.state === 'held' && before.lost()))
       } else queue.push(one)
     },
@@ -123,7 +123,7 @@ export function createBrowser(random: () => number): TestBrowser {
   const pages = new Set<Page>()
   const tabs: Tab[] = []
   const locks = createLocks((act) => void always.setTimer(random(), act))
-  /** The store belongs to the tab that has begun last. */
+  /** Only the tab with the latest term may write the store. */
   let term = 0
   const storage = { isFull: false, isUnreadable: false }
   const said: TabMessage[] = []
@@ -132,7 +132,7 @@ export function createBrowser(random: () => number): TestBrowser {
     let own = 0
     let over = (): void => undefined
     const delayMs = 3 * random()
-    /** What a tab asks of the store is done in its order, and answered in its order. */
+    /** A tab's store operations run and complete in order. */
     const ask = (act: () => (() => void) | undefined): void =>
       void always.setTimer(delayMs, () => {
         const answer = page.isDead ? undefined : act()

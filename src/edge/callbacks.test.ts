@@ -1,4 +1,4 @@
-/** Mistakes in the functions that a program gives to its device change nothing of what the device does. */
+/** Errors in application callbacks must not affect the offline client. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { webClock, webRandom } from '../world/web/index.ts'
@@ -26,7 +26,7 @@ async function open(token: () => string | Promise<string>): Promise<Told & { rea
 
 const settled = async (): Promise<void> => new Promise((resolve) => void setTimeout(resolve, 20))
 
-test('a write is taken, and other subscribers hear of it, although one throws', async () => {
+test('a throwing subscriber affects neither the write nor other subscribers', async () => {
   const { edge, warnings } = await open(() => 'good')
   let heard = 0
   edge.subscribe(() => {
@@ -44,7 +44,7 @@ test('a write is taken, and other subscribers hear of it, although one throws', 
   await edge.close()
 })
 
-test('a token may fail in any way, and is asked for again', async () => {
+test('the token callback is retried after any kind of failure', async () => {
   const answers: (() => string)[] = [
     () => {
       throw Object.create(null)
@@ -64,7 +64,7 @@ test('a token may fail in any way, and is asked for again', async () => {
   await edge.close()
 })
 
-test('a value that would be lost is refused before it is shown, or its loss is told', async () => {
+test('a value that JSON would lose is rejected or warned about', async () => {
   const { edge, warnings } = await open(() => 'good')
   const account = edge.register<unknown>('a', JSON)
   account.put({ balance: 100 })

@@ -1,6 +1,6 @@
 /**
- * Random histories of devices and copies: tunnels, lost and late requests, cut links between servers, restarts of both.
- * SKEIN_SEED and SKEIN_SEEDS choose others.
+ * Randomized tests of offline clients and replicas under disconnects, message loss, partitions and restarts.
+ * `SKEIN_SEED` and `SKEIN_SEEDS` select the seeds.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -29,7 +29,7 @@ type Person = {
   readonly store: TestStore
   readonly keep: string
   device: Device
-  /** Begins a new run. `between` is called after the end of the last one. */
+  /** Starts a new session. `between` runs after the previous one has closed. */
   restart(between: () => void): void
   cut(): void
   check(): void
@@ -37,7 +37,7 @@ type Person = {
 
 type Opened = { readonly keep: string; readonly isLate: boolean; readonly isWatched: boolean }
 
-/** `handedBack` collects the values of refused writes. */
+/** `handedBack` collects the values of rejected writes. */
 function openPerson(
   machines: Machines,
   random: () => number,
@@ -72,7 +72,7 @@ function openPerson(
       assert.ok(typeof device !== 'string')
       opened = device
     })
-    // A device is only there once its store has taken who it is.
+    // Opening completes only once the identity is stored.
     store.answerAll()
     assert.ok(opened)
     return opened
@@ -95,8 +95,8 @@ function openPerson(
 }
 
 /**
- * `later`: the stores take up to two more commits before they fail, for example the first one of those with which a
- * device returns. `isLate`: they answer at any time, and the program may end before.
+ * `later`: stores accept up to two more commits before failing, so recovery can fail too. `isLate`: commits complete at
+ * arbitrary times, possibly after a crash.
  */
 function tell(seed: number, storesFail: 'never' | 'at once' | 'later', isLate = false): void {
   const random = drawsOf(seed)
@@ -104,19 +104,19 @@ function tell(seed: number, storesFail: 'never' | 'at once' | 'later', isLate = 
   const machines = createMachines(3, 20 + pick(100), random, () => undefined)
   machines.run(20)
   const handedBack = new Set<string>()
-  // Looking at a device after each step takes several times as long as the step, so only some histories do it.
+  // Checking invariants after each step is slow, so only some seeds do it.
   const isWatched = seed % 16 === 0
   const people = ['a/', 'a/', 'a/', 'b/'].map((keep) =>
     openPerson(machines, random, { keep, isLate, isWatched }, handedBack),
   )
   const at = (): Person => people[pick(people.length)] as Person
-  /** Texts and removals, with the values that each of them had seen, and additions. */
+  /** All puts, deletes and increments, with the values that each had seen. */
   const written = new Map<
     string,
     { readonly key: CellKey; readonly seen: readonly string[]; readonly isText: boolean }
   >()
   const added = new Set<string>()
-  /** What was only in memory, and not sent, when its program ended. */
+  /** Unsent in-memory writes lost in a crash. */
   const lost = new Set<string>()
 
   const textsIn = (device: Device, key: CellKey): readonly string[] =>
@@ -138,7 +138,7 @@ function tell(seed: number, storesFail: 'never' | 'at once' | 'later', isLate = 
   }
   const restart = (person: Person): void => {
     const { hasFailed, batch, writes } = person.device.state as DeviceState
-    // Whether such a batch arrives is not known, so the numbers below would not be either.
+    // The batch's outcome would be unknown, and so would the expected totals.
     if (hasFailed && batch !== undefined) return
     const { store } = person
     person.restart(() => {
@@ -241,31 +241,31 @@ function tell(seed: number, storesFail: 'never' | 'at once' | 'later', isLate = 
     }
   }
   const most = Array.from(added).filter((value) => !lost.has(value))
-  // Nobody knows whether these count.
+  // Rejected increments may or may not have been applied.
   const least = most.filter((value) => !handedBack.has(encoded(value)))
   if (counted < least.length || counted > most.length)
     problems.push(`the counters say ${counted} instead of ${least.length} to ${most.length}`)
   assert.deepEqual(problems, [], `SKEIN_SEED=${seed} SKEIN_SEEDS=1`)
 }
 
-test('devices lose nothing, and nothing counts twice, whatever is lost on the way', () => {
+test('writes apply exactly once despite message loss', () => {
   for (let seed = SEED; seed < SEED + SEEDS; seed++) tell(seed, 'never')
 })
 
-test('if their storage fails, nothing counts twice either, and no old text comes back', () => {
+test('store failures cause no duplicates and resurrect no old values', () => {
   for (let seed = SEED; seed < SEED + SEEDS; seed++) tell(seed, 'at once')
 })
 
-test('the same holds if it fails again while a device returns to it', () => {
+test('a second store failure during recovery causes no duplicates', () => {
   for (let seed = SEED; seed < SEED + SEEDS; seed++) tell(seed, 'later')
 })
 
-test('the same holds if their storage answers late', () => {
+test('slow commits cause no duplicates or lost writes', () => {
   const fails = ['never', 'at once', 'later'] as const
   for (let seed = SEED; seed < SEED + SEEDS; seed++) tell(seed, fails[seed % 3] ?? 'never', true)
 })
 
-test('the same holds in histories in which a text once came back, or something appeared or counted twice', () => {
+test('regression seeds for resurrected, phantom and duplicated writes', () => {
   for (const seed of [1045, 1236, 20_045, 20_117]) tell(seed, 'at once')
   for (const seed of [147, 223]) tell(seed, 'at once', true)
   for (const seed of [215, 530, 542]) tell(seed, 'later', true)

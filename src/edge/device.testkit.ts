@@ -1,4 +1,4 @@
-/** Devices that speak with copies on simulated machines, over a network that loses, repeats and delays. */
+/** Connects offline clients to simulated replicas over a network that drops, duplicates and delays. */
 import { fromBase64, toBase64 } from '../base/index.ts'
 import type { DeviceAnswer, Operation, ValueName } from '../causal/index.ts'
 import { cellOf, placeOfCell, prefixesOf, shownFirst } from '../causal/index.ts'
@@ -48,36 +48,36 @@ export function operationOf({ cell: key, kind, value, amount, timeMs }: PushRequ
   return { type: 'put', cell, timeMs, bytes: bytesOf(value) }
 }
 
-/** What a copy has under this name. */
+/** The values that a replica holds for this key. */
 export function heldAt(machines: Machines, place: number, key: CellKey): readonly Held[] {
   let found: readonly Held[] = []
   machines.all[place]?.copy?.read(cellAt(key), (held) => (found = held.ok ? held.value : []))
   return found
 }
 
-/** What is not at the servers in the end: what never arrived, and what a write had seen that did. */
+/** The values expected to be absent at the end: those that never arrived, or were overwritten by a write that did. */
 export function replacedIn(
   written: ReadonlyMap<string, { readonly seen: readonly string[] }>,
   hasArrived: (value: string) => boolean,
 ): ReadonlySet<string> {
   const gone = new Set<string>()
   for (const [value, { seen }] of written) if (hasArrived(value)) for (const one of seen) gone.add(one)
-  // A write replaces what one would have replaced that it has seen, and that has never arrived.
+  // Overwriting is transitive through writes that never arrived.
   for (const value of gone) if (!hasArrived(value)) for (const one of written.get(value)?.seen ?? []) gone.add(one)
   for (const value of written.keys()) if (!hasArrived(value)) gone.add(value)
   return gone
 }
 
 export type Network = {
-  /** The machine that the device reaches. Undefined: it is in a tunnel. */
+  /** The machine that the client reaches, or undefined while offline. */
   at: number | undefined
-  /** Draws what becomes of a request or an answer. */
+  /** Draws the fate of a request or response. */
   readonly draw: () => 'arrives' | 'lost' | 'late' | 'twice'
   /** Requests that arrive later. */
   readonly late: (() => void)[]
 }
 
-/** The two calls of one device. */
+/** One client's simulated transport. */
 export function remoteOf(machines: Machines, network: Network): Remote & { cut(): void } {
   let end: ((why: string) => void) | undefined
   const remote: Remote & { cut(): void } = {
@@ -98,7 +98,7 @@ export function remoteOf(machines: Machines, network: Network): Remote & { cut()
         ended(why)
       }
       if (machine === undefined || copy === undefined) {
-        // It is told later, as by every network.
+        // Report the failure asynchronously, like a real network.
         const own = end
         network.late.push(() => own('nobody there'))
         return stop
@@ -143,7 +143,7 @@ export function remoteOf(machines: Machines, network: Network): Remote & { cut()
         done(said)
       }
       const giveUp = (): void => void (isAnswered = true)
-      // The server may end before it has answered.
+      // The server may crash before it responds.
       machines.clock(() => true).setTimer(PATIENCE_MS, () => answer({ type: 'failed', why: 'no answer' }))
       const arrive = (): void => {
         const machine = machines.all.find(({ id }) => String(id) === request.server)
@@ -155,7 +155,7 @@ export function remoteOf(machines: Machines, network: Network): Remote & { cut()
       }
       const fate = network.at === undefined ? 'tunnel' : network.draw()
       if (fate === 'late' || fate === 'twice') network.late.push(arrive)
-      // The device gives up on a request that is still on its way, and sends another one.
+      // The client may retry while the original request is still in flight.
       if (fate === 'arrives' || fate === 'twice') arrive()
       else network.late.push(() => answer({ type: 'failed', why: fate }))
       return giveUp
@@ -194,22 +194,22 @@ function toldOf(answer: DeviceAnswer): PushAnswer {
   }
 }
 
-/** A commit that waits for a slow disk: `act` does it, and returns what its device is to be told. */
+/** A delayed commit: `act` applies it and returns the result for `told`. */
 type Late = { act(): boolean | undefined; told(isStored: boolean | undefined): void }
 
 export type TestStore = Store & {
   readonly records: Map<string, string>
-  /** What becomes of commits: a full store takes none, and after other errors nobody knows. */
+  /** `full` fails commits cleanly, and `broken` leaves their outcome unknown. */
   health: 'well' | 'full' | 'broken'
-  /** Its health from each of the next commits on. */
+  /** The `health` values for the next commits. */
   readonly next: TestStore['health'][]
-  /** If it is late, its commits wait here for `answer`. */
+  /** If set, commits queue here until `answer`. */
   readonly late: Late[] | undefined
-  /** Does the first commit that waits. */
+  /** Completes the oldest queued commit. */
   answer(): void
-  /** Does all that wait, and those that follow from their answers. */
+  /** Completes all queued commits, including those they trigger. */
   answerAll(): void
-  /** The program ends. So many of the commits that wait are done nevertheless. */
+  /** Simulates a crash in which the first `done` queued commits still apply. */
   crash(done: number): void
 }
 

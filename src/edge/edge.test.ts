@@ -1,4 +1,4 @@
-/** What programs read and hear of a device, over two calls that the test plays. */
+/** Tests the offline client's public API over a scripted transport. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createTestStore } from './device.testkit.ts'
@@ -36,7 +36,7 @@ test('a set has what was added to it, and not what was deleted', () => {
   assert.deepEqual([tags.values, tags.has('north')], [['east'], false])
 })
 
-test('whoever asks before a write is stored hears of it as well as who asks later', async () => {
+test('`kept` settles whether it is read before or after the commit', async () => {
   for (const isStored of [true, false]) {
     const { edge, answer } = openSlowly()
     const write = edge.register('title').put('Oslo')
@@ -66,7 +66,7 @@ test('a value that fills more than a batch is sent alone', () => {
   assert.equal(stage.sent[1]?.writes.length, 1)
 })
 
-test('what servers do not have any more is not there after the next start either', () => {
+test('a value deleted on the servers stays deleted after a restart', () => {
   const store = createTestStore()
   const values = [{ name: '5/1', value: 'b25l', timeMs: 1, sum: 0n }]
   const stage = play(store)
@@ -76,7 +76,7 @@ test('what servers do not have any more is not there after the next start either
   assert.deepEqual([shown(stage), shown(play(store, false))], [[], []])
 })
 
-test('everything that waits for a store comes before its end and its deletion', () => {
+test('queued commits are flushed before close and clear', () => {
   for (const end of ['clear', 'close'] as const) {
     const asked: string[] = []
     const store = inOrder({
@@ -92,7 +92,7 @@ test('everything that waits for a store comes before its end and its deletion', 
   }
 })
 
-test('a program hears of each answer, also if no news follow', () => {
+test('subscribers are notified of each push response, even without a pull update', () => {
   const stage = play()
   put(stage, 'b25l')
   const before = stage.counts.changes
@@ -100,7 +100,7 @@ test('a program hears of each answer, also if no news follow', () => {
   assert.ok(stage.counts.changes > before)
 })
 
-test('once another copy has everything, the store keeps nothing for a lost disk', () => {
+test('retained writes are dropped once a second replica has them', () => {
   const store = createTestStore()
   const stage = play(store)
   const keptIn = (): number => Array.from(store.records.keys()).filter((name) => name.startsWith('kept ')).length

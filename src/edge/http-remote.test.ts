@@ -1,4 +1,4 @@
-/** What a device sends over HTTP, and what it makes of the lines that come back. Released servers rely on both. */
+/** Tests the HTTP wire format of push and pull, on which released servers rely. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { AskForLines, HttpRemoteOptions } from './http-remote.ts'
@@ -8,7 +8,7 @@ import type { PushRequest, Remote } from './types.ts'
 type Call = Parameters<AskForLines>[0] & Parameters<AskForLines>[1] & { isEnded: boolean }
 type Scene = { readonly remote: Remote; readonly calls: Call[]; readonly last: () => Call }
 
-/** Unless it is told otherwise, the token says whether the one before was refused. */
+/** By default the token reveals whether the previous one was rejected. */
 function begin(token: HttpRemoteOptions['token'] = (isRefused, done) => done(isRefused ? 'new' : 'old')): Scene {
   const calls: Call[] = []
   const ask: AskForLines = (request, heard) => {
@@ -24,14 +24,14 @@ const BATCH = { life: '1', server: '7', door: '9', attempt: 3, device: 'ZA==', n
 const EMPTY: PushRequest = { ...BATCH, writes: [] }
 const ASK = { keep: ['a/'], seen: [{ run: '5', number: 1 }] }
 
-/** Begins a stream, and returns the list of what it tells, with the reason of its end. */
+/** Opens a pull stream, and collects its updates and close reason. */
 function pull({ remote }: Scene): unknown[] & { stop: () => void } {
   const told: unknown[] = []
   const tell = (what: unknown): void => void told.push(what)
   return Object.defineProperty(told, 'stop', { value: remote.pull(ASK, tell, tell) }) as ReturnType<typeof pull>
 }
 
-test('a batch names each write by its type, name and action, and an element goes as its value', () => {
+test('a push encodes each write’s type, name and action, and a set element as its value', () => {
   const { remote, last } = begin()
   const rest = { amount: '4', seen: ASK.seen, own: [0] }
   const writes = [
@@ -53,7 +53,7 @@ test('a batch names each write by its type, name and action, and an element goes
   })
 })
 
-test('each answer to a batch is understood, also without its empty fields, and anything else is a failure', () => {
+test('every push response is decoded, also with omitted fields, and anything else fails', () => {
   const failed = { type: 'failed', why: 'over' }
   const name = { run: '5', number: '2' }
   const none = { name: undefined, refusal: undefined }
@@ -82,7 +82,7 @@ test('each answer to a batch is understood, also without its empty fields, and a
   }
 })
 
-test('a stream asks for what the device keeps, and tells each line as news, also without its empty fields', () => {
+test('a pull requests the subscribed prefixes and decodes each line, also with omitted fields', () => {
   const scene = begin()
   const told = pull(scene)
   const call = scene.last()
@@ -111,7 +111,7 @@ test('a stream asks for what the device keeps, and tells each line as news, also
   ])
 })
 
-test('a stream ends once and says why, and a new token is asked for only if the last one may be the reason', () => {
+test('a pull closes once with a reason, and refreshes the token only if it may be the cause', () => {
   const ends: readonly (readonly [end: (call: Call) => void, why: string, token: string])[] = [
     [({ onEnd }) => onEnd(200, 'over'), 'over', 'old'],
     [({ onEnd }) => onEnd(503, 'busy'), '503: busy', 'old'],
@@ -133,7 +133,7 @@ test('a stream ends once and says why, and a new token is asked for only if the 
   }
 })
 
-test('a call that the device ends is not told of, and is never made if its token was still to come', () => {
+test('a cancelled call does not call back, and is not sent if its token was pending', () => {
   for (const isMade of [true, false]) {
     const tokens: ((token: string) => void)[] = []
     const scene = begin((_isRefused, done) => (isMade ? done('t') : void tokens.push(done)))

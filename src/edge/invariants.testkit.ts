@@ -1,4 +1,4 @@
-/** What must hold for a device between any two steps of any test. */
+/** Invariants of the offline client, checked between test steps. */
 import assert from 'node:assert/strict'
 import type { Device, SharedDevice } from './device.ts'
 import { readRecords } from './records.ts'
@@ -16,13 +16,10 @@ export function visibleOf(device: SharedDevice): string {
 }
 
 export type Watched = {
-  /** The device is opened on this store, and with `changed`. */
+  /** The store and change callback with which to open the client. */
   readonly store: Store
   readonly changed: () => void
-  /**
-   * Asserts that the program was told of the last change, and that the next run would begin with what this one has in
-   * its memory, unless the store is busy or has failed.
-   */
+  /** Asserts that subscribers saw the last change, and that the store matches memory unless it is busy or failed. */
   check(): void
 }
 
@@ -65,7 +62,7 @@ export function watched(store: Store, deviceOf: () => Device | undefined): Watch
   }
 }
 
-/** A write that is both in the mirror and laid over it would count twice on the screen. */
+/** A write that is both cached and pending would be counted twice. */
 function assertCountedOnce({ writes, kept, mirror }: DeviceState): void {
   for (const { id, name, cell } of writes.values()) {
     assert.ok(name === undefined || !mirror.includes(name), `write ${id} is shown twice`)
@@ -80,7 +77,7 @@ function assertStored(state: DeviceState, records: ReadonlyMap<string, string>):
     Array.from(all.values()).sort((a, b) => a.id - b.id)
   const inMemory: typeof stored = {
     identity,
-    // A device that asks about an earlier run stores what it has found out only in the end.
+    // During session recovery the batch is persisted only at the end.
     batch: doubt === undefined ? batch : stored.batch,
     seen: Array.from(mirror.seen, ([run, number]) => ({ run, number })),
     cells: mirror.cells,

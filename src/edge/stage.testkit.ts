@@ -1,4 +1,4 @@
-/** A device whose two calls a test plays. */
+/** An offline client whose transport the test scripts. */
 import assert from 'node:assert/strict'
 import { crc32, utf8 } from '../base/index.ts'
 import { createMachines, listing } from '../causal/machine.testkit.ts'
@@ -19,27 +19,27 @@ export type Stage = {
   readonly device: Device
   readonly sent: PushRequest[]
   hear(news: Partial<PullNews>): void
-  /** Ends the stream of news. The next one begins with the next `hear`. */
+  /** Closes the pull stream. */
   cut(): void
   answer(answer: PushAnswer): void
   run(forMs: number): void
-  /** Tells the device that it may have got another network. */
+  /** Signals a network change. */
   changeNetwork(): void
-  /** How often the device has asked for news and has told of changes, and how many requests it has ended itself. */
+  /** Counts of pulls, change notifications and cancelled pushes. */
   readonly counts: { pulls: number; changes: number; ended: number }
-  /** What the streams that are open have asked for. */
+  /** The requests of the open pull streams. */
   readonly streams: ReadonlySet<Parameters<Remote['pull']>[0]>
   /** The number of the device's timers that wait. */
   timers(): number
-  /** The program stands still for this time, so that all its timers are late. */
+  /** Suspends the program for this long, so its timers fire late. */
   standStill(forMs: number): void
   /** Runs until the condition holds, and returns how long that took. */
   until(isSo: () => boolean): number
 }
 
-/** `isOnline`: servers are heard at once. */
+/** `isOnline`: deliver a first pull message at once. */
 export function play(store: Store = createTestStore(), isOnline = true, keep: readonly string[] = ['']): Stage {
-  // With the same draws, a later run on this store would make the id that the device has already.
+  // Vary the seed, or a later session on this store would generate the same client id.
   let seed = 1
   store.load((records) => (seed += crc32(utf8(records?.get('identity') ?? ''))))
   const machines = createMachines(0, 0, drawsOf(seed), () => undefined)

@@ -25,10 +25,10 @@ export type Difference = {
 const MOST_DIFFERENCES = 100
 
 export async function audit(client: Client, journal: Journal): Promise<Audit> {
-  // The notary may go on signing meanwhile, and what is new then is not in the part of the space that is read here.
+  // Capture the revision first: the notary may sign more during the audit.
   const { revision: to, note } = journal
   const { header } = await client.range({ prefix: '', countOnly: true })
-  // A space that was set back has lost every later revision, and a watch would wait for them.
+  // A space that was rolled back lacks the later revisions, and a watch would wait for them.
   const reached = Math.min(to, header?.revision ?? 0)
   let from = note.first
   for (;;) {
@@ -55,7 +55,7 @@ async function compare(
   }
   const signed = journal.between(from, to)
   let next = await signed.next()
-  /** Goes on to this revision, and reports signed changes on the way that the space does not have. */
+  /** Advances to this revision, reporting signed changes that the space lacks. */
   const skipTo = async (revision: number): Promise<void> => {
     for (; next.done !== true && next.value.revision < revision; next = await signed.next())
       differ({ revision: next.value.revision })

@@ -1,10 +1,8 @@
 /**
- * Follows a space by a watch, and adds its changes to the tree.
+ * Watches a space and appends its changes to the Merkle tree.
  *
- * A watch gives every change once and in order, or an error. But it cannot see that a cluster was restored or created
- * anew while the notary was not running. So each watch begins at the last signed revision and not after it, and the
- * changes of that revision must be equal to the signed ones. Meanwhile the rest of the history that still exists is
- * compared as well.
+ * A watch cannot detect that the cluster was restored or recreated while the notary was down. So it resumes at the last
+ * signed revision, whose changes must match, and the remaining history is audited in the background.
  */
 import { failure, SkeinError } from '../base/index.ts'
 import type { Client, Watch, WatchBatch } from '../client/index.ts'
@@ -15,7 +13,7 @@ import type { Journal } from './journal.ts'
 import type { Leaf } from './leaves.ts'
 import { areEqual } from './leaves.ts'
 
-/** If this many changes wait to be signed, the watch is not read any further. */
+/** Backpressure: stop reading the watch when this many changes are unsigned. */
 const MOST_WAITING = 10_000
 /** A full disk is tried again after this time. */
 const DISK_RETRY_MS = 1_000
@@ -31,10 +29,7 @@ export type FollowOptions = {
   readonly signal: AbortSignal
 }
 
-/**
- * Returns the first revision from which the whole history is still there. Call it before a tree begins, because the
- * tree's name says from where on it is complete.
- */
+/** The oldest uncompacted revision. Call it before creating a tree, whose name includes its first revision. */
 export async function oldestRevision(client: Client): Promise<number> {
   // A new space has revision 1 and no change, so a watch would wait.
   if ((await revisionNow(client)) <= 1) return 1
@@ -53,9 +48,8 @@ export async function oldestRevision(client: Client): Promise<number> {
 }
 
 /**
- * Follows the space until `signal`. Rejects with `history-changed` once the tree has ended, and otherwise with what the
- * client or the disk reports. After `wrong-cluster` call it again with a new client: the cluster may have been restored
- * with its whole history.
+ * Follows the space until `signal` aborts. Rejects with `history-changed` once the tree is closed, or with a client or
+ * disk error. After `wrong-cluster`, retry with a new client: the cluster may have been restored intact.
  */
 export async function follow(options: FollowOptions): Promise<void> {
   const { client, journal, signal } = options
@@ -134,10 +128,7 @@ export function ended(why: string): SkeinError {
   return new SkeinError(failure('history-changed', `the tree has ended: ${why}`))
 }
 
-/**
- * Returns what signs changes. It signs all that have arrived meanwhile at once, so that a busy space does not wait for
- * the disk at each change.
- */
+/** Signs changes in batches (group commit), so a busy space does not wait for an fsync per change. */
 function createWriter(
   { journal, clock, onSigned, onDiskFull, signal }: FollowOptions,
   watched: Watch,
@@ -170,8 +161,7 @@ function createWriter(
       failed = error
       watched.close()
     } finally {
-      // There must be no pause between the last check of `waiting` and this line. Otherwise a change could arrive
-      // there, and would not be signed before the next one.
+      // No await may separate the last check of `waiting` from this line, or a change could be left unsigned.
       isWriting = false
     }
   }

@@ -1,11 +1,9 @@
 /**
- * Keeps the tree of one space in a directory: its name (`tree.json`), its leaves (`leaves`) and the newest signed
- * checkpoint (`checkpoint`).
+ * Persists one space's Merkle tree: metadata (`tree.json`), leaves (`leaves`) and the latest signed `checkpoint`.
  *
- * Promises: (1) leaves are durable before a root over them is signed, and a checkpoint is durable before anybody gets
- * it. So a crash never leads to two different roots of the same size: leaves behind the checkpoint were never signed,
- * and are written again; (2) a tree whose leaves do not have the signed root is refused when it is opened; (3) an ended
- * tree never grows again.
+ * Guarantees: (1) leaves are durable before their root is signed, and a checkpoint before it is served, so a crash
+ * never yields two roots for one size; (2) opening fails if the leaves do not match the signed root; (3) a closed tree
+ * never grows.
  */
 import { equalBytes, failure, SkeinError, strictText, utf8 } from '../base/index.ts'
 import type { LeafAt, NoteKey } from '../proof/index.ts'
@@ -25,7 +23,7 @@ import { ifFound, promised } from './promised.ts'
 
 const MOST_BYTES = 64 * 1024
 
-/** What `tree.json` says about a tree. It is written when the tree begins, and when it ends. */
+/** The contents of `tree.json`, written when the tree is created and when it is closed. */
 export type TreeNote = {
   readonly format: 1
   /** The name of the tree. Its key has the same name. */
@@ -33,7 +31,7 @@ export type TreeNote = {
   readonly space: string
   /** The tree has every change from this revision on. */
   readonly first: number
-  /** The reason why the tree has ended. */
+  /** Why the tree was closed, if it was. */
   readonly ended?: string
 }
 
@@ -46,14 +44,14 @@ export interface Journal {
   readonly size: number
   /** The revision of the last signed change, or 0. */
   readonly revision: number
-  /** True after a failure of the disk. Nobody knows what is on it then, so the tree must be opened anew. */
+  /** True after a disk error. The contents are then unknown, so the tree must be reopened. */
   readonly failed: boolean
   /** Adds the changes of whole revisions and signs the new root. After `disk-full`, add the same leaves again. */
   add(leaves: readonly Leaf[]): Promise<void>
   /** Returns the signed leaves from one revision up to another, including both. */
   between(from: number, to: number): AsyncGenerator<Leaf & { readonly index: number }>
   prove(index: number): Promise<string>
-  /** Proves that the tree begins with its first `old` changes. */
+  /** Returns a consistency proof from the tree of size `old`. */
   extend(old: number): Promise<string>
   end(why: string): Promise<void>
   close(): Promise<void>
@@ -82,10 +80,7 @@ async function writeTreeNote(disk: Disk, directory: string, note: TreeNote): Pro
   await promised<void>((done) => disk.replace(`${directory}/tree.json`, parts, done))
 }
 
-/**
- * Begins a tree. If the process crashes before the end of this function, there is no tree yet, and nobody has seen any
- * part of it.
- */
+/** Creates an empty tree. A crash before this returns leaves no tree. */
 export async function beginTree(disk: Disk, directory: string, note: TreeNote, by: Signature): Promise<void> {
   const file = await promised<DiskFile>((done) => disk.open(`${directory}/leaves`, { create: true }, done))
   await promised<void>((done) => file.truncate(0, done))
@@ -101,7 +96,7 @@ function signed(head: Parameters<typeof checkpointText>[0], { key, sign }: Signa
   return signedNote(text, key, sign(utf8(text)))
 }
 
-/** Opens the tree that `note` names. Without `by` it can only be read. */
+/** Opens a tree, read-only unless the signer `by` is given. */
 export async function openJournal(disk: Disk, directory: string, begun: TreeNote, by?: Signature): Promise<Journal> {
   const path = `${directory}/checkpoint`
   let note = begun

@@ -1,4 +1,4 @@
-/** Reads the signed head of a tree. Source: c2sp.org/tlog-checkpoint. */
+/** Parses checkpoints (signed tree heads). Source: c2sp.org/tlog-checkpoint. */
 import { toBase64 } from '../base/index.ts'
 import { HASH_BYTES } from './hashes.ts'
 import { exactBytes, invalid } from './invalid.ts'
@@ -24,7 +24,7 @@ export async function readCheckpoint(note: string, keys: readonly NoteKey[]): Pr
   return head.origin === key.name ? head : invalid(`the key of ${key.name} has signed a tree of another name`)
 }
 
-/** Reads the text of a checkpoint without checking who has signed it. Returns undefined if it is none. */
+/** Parses a checkpoint without verifying its signature. Undefined if it is malformed. */
 export function headOf(text: string): Checkpoint | undefined {
   const [origin = '', digits = '', encoded = ''] = text.split('\n')
   const size = wholeNumber(digits)
@@ -32,7 +32,7 @@ export function headOf(text: string): Checkpoint | undefined {
   return size === undefined || root?.length !== HASH_BYTES ? undefined : { origin, size, root }
 }
 
-/** Returns the number, or undefined if the text is not exactly how a whole number below 2^53 is written. */
+/** Parses a canonical decimal integer below 2^53, or returns undefined. */
 export function wholeNumber(digits: string): number | undefined {
   const number = Number(digits)
   return /^\d+$/.test(digits) && Number.isSafeInteger(number) && String(number) === digits ? number : undefined

@@ -1,6 +1,6 @@
 /**
- * The hash tree of RFC 6962, section 2.1: its hashes, its root, and the paths by which somebody who has only a root can
- * check a leaf or an earlier root. The functions that make paths get the tree's hashes from their caller.
+ * The Merkle tree of RFC 6962, section 2.1: hashes, roots, inclusion proofs and consistency proofs. Callers supply the
+ * subtree hashes.
  *
  * Never: uses 32-bit arithmetic, because a tree may have more leaves than that.
  */
@@ -9,7 +9,7 @@ import { concatBytes, EMPTY } from '../base/index.ts'
 
 export const HASH_BYTES = 32
 
-/** Leaves and inner nodes begin with different bytes. Otherwise two nodes could be passed off as a leaf. */
+/** Domain separation of leaves and inner nodes, which prevents second-preimage attacks. */
 const LEAF: Readonly<Uint8Array> = Uint8Array.of(0)
 const NODE: Readonly<Uint8Array> = Uint8Array.of(1)
 
@@ -44,7 +44,7 @@ export function rootOf(size: number, subtrees: Subtrees): Uint8Array {
   return size === 0 ? sha256(EMPTY) : rootBetween(0, size, subtrees)
 }
 
-/** Returns the path that leads from leaf `index` to the root of the first `size` leaves: PATH in the RFC. */
+/** The inclusion proof of leaf `index` in the tree of `size` leaves: PATH in RFC 6962. */
 export function inclusionPath(index: number, size: number, subtrees: Subtrees): Uint8Array[] {
   const path: Uint8Array[] = []
   let [begin, end] = [0, size]
@@ -61,7 +61,7 @@ export function inclusionPath(index: number, size: number, subtrees: Subtrees): 
   return path.toReversed()
 }
 
-/** Returns the path that shows that the tree of `size` leaves begins with that of `old` leaves: PROOF in the RFC. */
+/** The consistency proof between the trees of `old` and `size` leaves: PROOF in RFC 6962. */
 export function consistencyPath(old: number, size: number, subtrees: Subtrees): Uint8Array[] {
   if (old === 0 || old === size) return []
   const path: Uint8Array[] = []
@@ -76,7 +76,7 @@ export function consistencyPath(old: number, size: number, subtrees: Subtrees): 
       begin = middle
     }
   }
-  // A reader knows the old root, so it is only sent if it is not the hash that the path begins with.
+  // Omit this hash if it is the old root, which the verifier already has.
   if (begin > 0) path.push(rootBetween(begin, end, subtrees))
   return path.toReversed()
 }
@@ -101,8 +101,8 @@ export function rootByInclusion(
 }
 
 /**
- * Returns the two roots that follow from a consistency path, or undefined if it has the wrong length. `known` is the
- * old root as the reader remembers it. It must be compared with the first result, because a path can lead anywhere.
+ * The old and new roots implied by a consistency proof, or undefined if its length is wrong. The caller must compare
+ * the first with `known`, its trusted old root.
  */
 export function rootsByConsistency(
   known: Uint8Array,

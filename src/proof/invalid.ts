@@ -1,4 +1,4 @@
-/** The error of all readers of proofs, and base64 in the one form that they accept. */
+/** The `proof-invalid` error, and strict base64 decoding. */
 import { failure, fromBase64, SkeinError, toBase64 } from '../base/index.ts'
 
 export function invalid(why: string): never {

@@ -1,19 +1,18 @@
 /**
- * Encodes a change as a notary hashes it. The bytes are: format (1), type (1), revision (8), length of the key (4),
- * key, length of the value (4), value. A transaction changes a key at most once, so key and revision identify one leaf.
+ * Encodes a change as a Merkle leaf: format (1 byte), type (1), revision (8), key length (4), key, value length (4),
+ * value. Key and revision identify a leaf, because a transaction changes a key at most once.
  *
- * Never: changes. Another format would make every proof invalid that somebody keeps, so it would need another first
- * byte.
+ * Never: changes, which would invalidate existing proofs. A new encoding needs a new format byte.
  */
 import { concatBytes, EMPTY, failure, SkeinError, utf8 } from '../base/index.ts'
 import { leafHash } from './hashes.ts'
 
-/** A change as an application knows it. Texts are taken as UTF-8. */
+/** A put or delete to prove. Strings are encoded as UTF-8. */
 export type Change = {
   readonly key: Uint8Array | string
   /** The value that was written. It is left out for a deletion. */
   readonly value?: Uint8Array | string | undefined
-  /** The revision of the write, which is part of its answer. */
+  /** The revision that the write returned. */
   readonly revision: number
 }
 

@@ -1,4 +1,4 @@
-/** The client of a notary. It believes nothing that the notary's key has not signed. */
+/** The notary's HTTP client. It verifies every response against the notary's key. */
 import { failure, SkeinError, toHex } from '../base/index.ts'
 import { readCheckpoint } from './checkpoint.ts'
 import { invalid } from './invalid.ts'
@@ -11,18 +11,17 @@ import { ask } from './web.ts'
 export type NotaryOptions = {
   /** The address of the notary, such as `http://notary.example:7790`. */
   readonly url: string
-  /** The notary's key, which its operator has told you. */
+  /** The notary's public key, obtained from its operator. */
   readonly key: string
 }
 
 export type NotaryCallOptions = { readonly signal?: AbortSignal }
 
-/** A notary that somebody runs with `skein notary`. */
+/** A client of a `skein notary` server. */
 export interface Notary {
   /**
-   * Resolves with the proof that the notary has signed this change, after checking it. Only a hash of the change is
-   * sent. Waits for some seconds if the change has not reached the notary yet, and then rejects with `timed-out`.
-   * Rejects with `not-found` if the notary has no such change.
+   * Fetches and verifies the inclusion proof of a change, sending only its hash. Rejects with `timed-out` if the change
+   * does not reach the notary within seconds, and with `not-found` if the notary has no such change.
    *
    * ```ts
    * const { revision } = await client.put('role/ann', 'admin')
@@ -31,13 +30,13 @@ export interface Notary {
    */
   prove(change: Change, options?: NotaryCallOptions): Promise<string>
   /**
-   * Resolves with the newest signed checkpoint. Keep it, and give it as `earlier` the next time: the call rejects with
-   * `proof-invalid` unless everything that was signed then is still there, unchanged.
+   * Fetches the latest signed checkpoint. Pass a saved one as `earlier` to verify consistency: the call rejects with
+   * `proof-invalid` if the log was rewritten.
    */
   checkpoint(earlier?: string, options?: NotaryCallOptions): Promise<string>
 }
 
-/** Throws `proof-invalid` if the key is none. */
+/** Creates a notary client. Throws `proof-invalid` if the key is malformed. */
 export function openNotary({ url, key }: NotaryOptions): Notary {
   const base = url.replace(/\/+$/, '')
   const keys = [key]
@@ -74,6 +73,6 @@ async function answerOf(url: string, signal: AbortSignal | undefined): Promise<s
   const why = `the notary says: ${text.trim().slice(0, 300)}`
   if (status === 404) throw new SkeinError({ ...failure('not-found', why), hint: EXACTLY })
   if (status === 503) throw new SkeinError(failure('timed-out', why))
-  // A notary that has fewer changes than it has signed is found out by this answer.
+  // 409 means that the notary's tree is smaller than one it signed earlier.
   return status === 409 ? invalid(why) : Promise.reject(new SkeinError(failure('protocol-error', `${why} (${status})`)))
 }

@@ -10,11 +10,11 @@ import { isSigned } from './web.ts'
 const ED25519 = 1
 const KEY_BYTES = 32
 const ID_BYTES = 4
-/** A note may have the signatures of many witnesses. This is enough for all that can be expected. */
+/** Size limit of a signed note, with ample space for witness cosignatures. */
 const MOST_CHARACTERS = 100_000
 const SIGNATURE = /^\u2014 (\S+) (\S+)$/
 
-/** The key by which readers recognise what a notary has signed. */
+/** A notary's public key, with its name and key id. */
 export type NoteKey = { readonly name: string; readonly id: Uint8Array; readonly publicKey: Uint8Array }
 
 export function noteKey(name: string, publicKey: Uint8Array): NoteKey {
@@ -26,7 +26,7 @@ export function keyText({ name, id, publicKey }: NoteKey): string {
   return `${name}+${toHex(id)}+${toBase64(concatBytes([Uint8Array.of(ED25519), publicKey]))}`
 }
 
-/** Reads a key. Throws `proof-invalid` if it is none. */
+/** Parses a key. Throws `proof-invalid` if it is malformed. */
 export function readKey(text: string): NoteKey {
   const [, name = '', id = '', encoded = ''] = /^([^\s+]+)\+([0-9a-f]{8})\+([A-Za-z0-9+/=]+)$/.exec(text.trim()) ?? []
   const bytes = exactBytes(encoded)
@@ -58,7 +58,7 @@ export async function readNote(
     const bytes = exactBytes(encoded)
     if (name === undefined || bytes === undefined) return invalid('a line of the signatures is damaged')
     const key = keys.find((one) => one.name === name && equalBytes(one.id, bytes.subarray(0, ID_BYTES)))
-    // Others may have signed as well, and a reader need not know them.
+    // Ignore signatures by unknown keys, such as witnesses.
     if (key === undefined) continue
     if (!(await isSigned(key.publicKey, utf8(text), bytes.subarray(ID_BYTES))))
       return invalid(`the signature of ${name} is wrong`)

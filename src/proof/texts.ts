@@ -1,7 +1,6 @@
 /**
- * Texts that hold a path of hashes and a signed checkpoint. A proof of a change has the format of c2sp.org/tlog-proof.
- * A proof that a tree extends an earlier one has the format in which c2sp.org/tlog-witness takes new checkpoints, so
- * that it can be sent to a witness as it stands.
+ * Text formats of proofs. Inclusion proofs use c2sp.org/tlog-proof. Consistency proofs use the request format of
+ * c2sp.org/tlog-witness, so they can be sent to a witness unchanged.
  */
 import { toBase64 } from '../base/index.ts'
 import { wholeNumber } from './checkpoint.ts'
@@ -24,7 +23,7 @@ export function extensionText({ number, path, checkpoint }: PathText): string {
 
 export function readInclusion(text: string): PathText {
   if (!text.startsWith(`${HEADER}\n`)) return invalid(`its first line is not ${HEADER}`)
-  // Other programs may add a line with data of their own, which nobody has signed.
+  // Skip the format's optional, unsigned `extra` line.
   return readPath(text.slice(HEADER.length + 1).replace(/^extra [A-Za-z0-9+/=]*\n/, ''), 'index')
 }
 

@@ -1,6 +1,6 @@
 /**
- * Computes with a hash tree that grows. It keeps one hash for each 256 leaves in memory, and the last leaves. A caller
- * that wants a path supplies the other leaves that it needs. So a tree of a hundred million leaves takes some 50 MB.
+ * An append-only Merkle tree that keeps one hash per 256 leaves in memory, plus the last block: about 50 MB for 100
+ * million leaves. Callers supply other leaves for proofs.
  */
 import type { Subtrees } from './hashes.ts'
 import { consistencyPath, inclusionPath, nodeHash, rootOf } from './hashes.ts'

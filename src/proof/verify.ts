@@ -1,4 +1,4 @@
-/** Checks proofs with nothing but the notary's key. */
+/** Verifies inclusion and consistency proofs offline, given the notary's key. */
 import { equalBytes, toBase64 } from '../base/index.ts'
 import type { Checkpoint } from './checkpoint.ts'
 import { readCheckpoint } from './checkpoint.ts'
@@ -10,8 +10,8 @@ import { readKey } from './note.ts'
 import { readExtension, readInclusion } from './texts.ts'
 
 /**
- * Resolves with the signed head if the proof shows that a notary with one of these keys had this very change in its
- * tree. Rejects with `proof-invalid` otherwise. It asks nobody.
+ * Verifies offline that a tree signed by one of `keys` includes this change. Resolves with the checkpoint, or rejects
+ * with `proof-invalid`.
  *
  * ```ts
  * await verifyProof(proof, { key: 'role/ann', value: 'admin', revision: 17 }, [key])
@@ -27,9 +27,8 @@ export async function verifyProof(proof: string, change: Change, keys: readonly 
 }
 
 /**
- * Resolves with the newer head if `extension` shows that its tree begins with the whole tree of the checkpoint
- * `earlier`, which must be one that the caller has kept. Rejects with `proof-invalid` if anything was changed in
- * between.
+ * Verifies a consistency proof from the saved checkpoint `earlier`. Resolves with the newer checkpoint, or rejects with
+ * `proof-invalid` if the log was rewritten.
  */
 export async function verifyExtension(
   extension: string,

@@ -1,6 +1,6 @@
 /**
- * What the room needs of its platform: a check of Ed25519 signatures, and questions by HTTP. Browsers and Node.js have
- * the same functions for both. This file is a named exception in `test/tidy-laws.ts`.
+ * This module's platform calls, the same in browsers and Node.js: Ed25519 verification and HTTP. A named exception in
+ * `test/tidy-laws.ts`.
  */
 
 /** Browsers have `crypto.subtle` only on pages that came by HTTPS or from this machine. */

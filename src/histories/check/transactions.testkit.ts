@@ -5,13 +5,13 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { checkHistory, type CheckHistoryOptions, type HistoryVerdict } from './check.ts'
 
-/** A step of a transaction. Its value is what a read (`r`) saw, or what a write wrote. */
+/** A transaction's micro-operation: the value read (`r`) or written. */
 export type Micro = readonly [f: string, key: string, value: number | readonly number[] | null]
 export type Told = { readonly body: readonly Micro[]; readonly end?: 'ok' | 'fail' | 'info' }
 
 type Options = Omit<CheckHistoryOptions, 'format'>
 
-/** Judges transactions that ran one after another. */
+/** Checks transactions that ran sequentially. */
 export function judge(options: Options, ...transactions: readonly (readonly Micro[] | Told)[]): HistoryVerdict {
   return judgeEvents(
     options,

@@ -1,6 +1,6 @@
 /**
- * Finds out more about a failure before it is thrown, by running its seed again: which of the faults it needs, and who
- * waits for what if the scenario does not end. Both searches are bounded in real time.
+ * Diagnoses a failed simulation by rerunning its seed: shrinks the faults, and finds pending awaits if it hangs. Both
+ * are bounded in real time.
  */
 import process from 'node:process'
 import type { Faults } from './adversity.ts'
@@ -32,8 +32,7 @@ export async function explained(redirect: Redirect, failure: Failure): Promise<S
   const { problem: found = { check: 'throws', why: '' } } = run
   let least = run
   if (shrink && run.came.length > 0) {
-    // A test runner may end the test during the search, and then nobody would see what was found. The faults are named
-    // only once, in the error.
+    // Print the failure first, since a test timeout may interrupt the shrinking. Only the final error lists the faults.
     const { again: command } = new SimulationFailed(seed, found, file, run)
     const few = `  now with fewer faults (it had ${run.came.length}), for ${SHRINKING_MS / 1_000} s at most …`
     process.stderr.write(`seed ${seed} fails by ${found.check}: ${found.why}\n  again, alone: ${command}\n${few}\n`)

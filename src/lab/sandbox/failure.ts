@@ -1,9 +1,9 @@
-/** Describes how a simulation failed: by which check, with which seed, and what to type to see it again. */
+/** The error of a failed simulation: its check, seed and reproduction command. */
 import { relative } from 'node:path'
 import { isError, messageOf, quote } from '../../base/index.ts'
 import type { FaultThatCame } from '../index.ts'
 
-/** The problem of a run. `check` is short and stable, and `why` is a sentence for people. */
+/** A run's failure. `check` is a short stable name, and `why` a human-readable message. */
 export type Problem = { readonly check: string; readonly why: string; readonly cause?: unknown }
 
 /** Thrown by `lab.simulate`. If the scenario or a process threw an error, that is the `cause`. */
@@ -12,12 +12,9 @@ export class SimulationFailed extends Error {
   readonly seed: number
   /** The name of the check that failed: one of the scenario's own, or `throws`, `ends`, `real-world`. */
   readonly check: string
-  /**
-   * The faults that had come by then, in this order. The option `faults` also takes this list or a part of it: then
-   * these faults come, and no others.
-   */
+  /** The faults injected so far, in order. Pass any subset as the `faults` option to replay it. */
   readonly faults: readonly FaultThatCame[]
-  /** The command that runs this seed alone. */
+  /** The shell command that reruns this seed. */
   readonly again: string
 
   /** `file` is the test that asked for the simulation. */
@@ -35,7 +32,7 @@ export class SimulationFailed extends Error {
 
 type Ended = { readonly simulatedMs: number; readonly came: readonly FaultThatCame[]; readonly search?: string }
 
-/** The message shows this many faults, the last ones. All of them are in the error's `faults`. */
+/** The message shows only the last faults; the error's `faults` has all. */
 const SHOWN = 10
 
 /** Returns a line for each of the last faults. */
@@ -51,13 +48,10 @@ function linesOf({ simulatedMs, came }: Ended): string[] {
   return [`  what had broken by then${before === 0 ? '' : `, after ${before} other faults`}:`, ...lines]
 }
 
-/** The variable that makes every simulation of a process run this one seed. */
+/** The environment variable that restricts all simulations to one seed. */
 export const SEED_VARIABLE = 'SKEIN_SEED'
 
-/**
- * Returns the command that runs this seed alone. It runs the same program with the same arguments. vitest is one
- * program for all files, so there the command names the file.
- */
+/** The command that reruns this seed with the same program and arguments. Under vitest it names the test file. */
 function commandFor(seed: number, file = ''): string {
   const [, program = '', ...args] = process.argv
   const isVitest = process.env['VITEST'] !== undefined
@@ -68,12 +62,12 @@ function commandFor(seed: number, file = ''): string {
   return [`${SEED_VARIABLE}=${seed}`, ...command.map(quote)].join(' ')
 }
 
-/** The options of Node.js that decide which code runs. */
+/** The Node.js options that affect which code runs. */
 const DECIDING = /^--(?:import|require|loader|conditions|env-file|enable-source-maps|experimental-)/
 
 /**
- * Chooses the options of this process that the command repeats. Since Node.js 25 the test runner gives its processes
- * every option that has a default, and nobody could read such a command.
+ * Selects the Node.js options for the rerun command. Since Node.js 25 the test runner passes every default option,
+ * which is unreadable.
  */
 export function optionsToRepeat(given: readonly string[], isOfTestRunner: boolean): readonly string[] {
   const options = given.filter((option) => !option.startsWith('--test'))

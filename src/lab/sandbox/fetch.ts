@@ -1,7 +1,4 @@
-/**
- * `fetch`, made of `http.request`, which reaches simulated processes inside a simulation. It has no TLS and no
- * compression.
- */
+/** A `fetch` over `http.request`, so that it uses the simulated network. No TLS or compression. */
 import http, { type ClientRequest, type IncomingMessage } from 'node:http'
 import type { ReadableStreamDefaultController, UnderlyingSource } from 'node:stream/web'
 
@@ -9,7 +6,7 @@ import type { ReadableStreamDefaultController, UnderlyingSource } from 'node:str
 const WITHOUT_BODY: ReadonlySet<number> = new Set([101, 204, 205, 304])
 const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
 const MOST_REDIRECTS = 20
-/** This much of a body is taken from the connection even if nobody reads it, as in Node.js. */
+/** Buffers this much of an unread body, as Node.js does. */
 const UNREAD_BYTES = 65_536
 /** Node.js sends these headers if the program does not set them. */
 const HEADERS = { accept: '*/*', 'accept-language': '*', 'sec-fetch-mode': 'cors', 'user-agent': 'node' } as const
@@ -43,7 +40,7 @@ const failed = (cause: Error): TypeError => new TypeError('fetch failed', { caus
 
 type Sending = Pick<Request, 'url' | 'method' | 'headers' | 'signal'> & { readonly body: Buffer }
 
-/** Resolves when the head of the answer has arrived. */
+/** Resolves when the response headers have arrived. */
 function send({
   url,
   method,
@@ -80,7 +77,7 @@ function send({
   })
 }
 
-/** `more` has what a program cannot give to the constructor of a `Response`. */
+/** `more` has the properties that the `Response` constructor cannot set. */
 function responseOf(
   call: ClientRequest,
   answer: IncomingMessage,
@@ -98,10 +95,7 @@ function responseOf(
   return response
 }
 
-/**
- * Returns a body whose parts come as they arrive. If the connection breaks or the caller's signal is aborted, it ends
- * with an error.
- */
+/** Streams the response body. The stream errors if the connection breaks or the signal aborts. */
 function bodyOf(call: ClientRequest, answer: IncomingMessage, signal: AbortSignal): ReadableStream<Uint8Array> {
   const source: UnderlyingSource<Uint8Array> = {
     start(controller: ReadableStreamDefaultController<Uint8Array>) {

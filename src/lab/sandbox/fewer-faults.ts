@@ -1,4 +1,4 @@
-/** Looks for the faults that a failure needs, by running its seed again and again with fewer of them. */
+/** Shrinks a failure's fault list by rerunning its seed with subsets. */
 import { type FaultPlan, reduce } from '../index.ts'
 import type { Faults } from './adversity.ts'
 import type { Run } from './run.ts'
@@ -15,8 +15,8 @@ export type Search = {
 }
 
 /**
- * Returns the run with the fewest faults that was found in time and fails by the same check. Its field `search` tells
- * people what was tried. The search goes on from the notes of an earlier one.
+ * Returns the run with the fewest faults that fails the same check, found before the deadline. Resumes from saved
+ * progress; `search` summarizes the attempt.
  */
 export async function withFewerFaults({ run, again, isLate, seconds, notebook }: Search): Promise<Run> {
   let notes = notebook.read() ?? { least: run.came, passed: [], runs: 0 }
@@ -24,10 +24,7 @@ export async function withFewerFaults({ run, again, isLate, seconds, notebook }:
   let least = run
   let ended = 0
   let isKept = false
-  /**
-   * Runs the seed with these faults, and resolves with whether it fails. Resolves with undefined if the time was over
-   * before the run ended, because then the run has shown nothing.
-   */
+  /** Whether the seed fails with these faults, or undefined if the deadline interrupted the run. */
   const hasFailed = async (faults: FaultPlan): Promise<boolean | undefined> => {
     if (isLate()) return undefined
     const tried = await again(faults, isLate)
@@ -52,8 +49,7 @@ export async function withFewerFaults({ run, again, isLate, seconds, notebook }:
     return `${left}, and ${seconds} s were over${isKept ? '; the next search goes on from there' : ''}`
   }
 
-  // Notes name faults only, so the run with the fewest has to take place again. If it does not fail any more, the code
-  // has changed, and the notes say nothing.
+  // Saved progress has only the faults, so rerun them. If they now pass, the code has changed: start over.
   if (notes.least.length < run.came.length && (await hasFailed(notes.least)) === false) {
     passed.clear()
     notes = { least: run.came, passed: [], runs: 0 }

@@ -1,7 +1,4 @@
-/**
- * Checks code that has doors to the simulated world and must use them. If it reaches around them, the call throws and
- * is reported.
- */
+/** Runs code that must use only its `World`. Any use of real time, randomness or I/O throws and is reported. */
 import { type RealWorldTouched, strictGuest } from './guest.ts'
 import { redirected } from './redirect.ts'
 
@@ -9,7 +6,7 @@ import { redirected } from './redirect.ts'
 const SHOWN_FRAMES = 4
 const MOST_TOLD = 5
 
-/** Runs `body`. `problems` is empty if it used only its doors. `isAlone` means the same as for `redirected`. */
+/** Runs `body`. `problems` is empty if it used only its `World`. See `redirected` for `isAlone`. */
 export async function guarded<T>(
   body: () => Promise<T>,
   isAlone = false,

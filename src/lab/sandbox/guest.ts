@@ -1,8 +1,7 @@
 /**
- * A guest is the process whose code runs inside a simulation. It decides what that code gets if it reaches around its
- * doors. Ordinary code gets the simulated clock, random numbers and timers of its own process. Skein's own code must
- * use its doors, so it is refused. Everything that was refused is recorded, so that a program that swallows the error
- * fails as well.
+ * A guest is a sandboxed process. User code gets its process's simulated clock, randomness and timers through the
+ * Node.js globals; Skein's own code must use its `World`. Rejected calls are recorded, so swallowing the error still
+ * fails the run.
  */
 import { asViolation } from '../../base/index.ts'
 import type { Clock, World } from '../../world/index.ts'
@@ -10,26 +9,21 @@ import type { Clock, World } from '../../world/index.ts'
 export interface Guest {
   /** The name that the scenario gave to its process. */
   readonly name: string
-  /** Each life of a process has its own number, as `process.pid` does. */
+  /** Unique per incarnation, like `process.pid`. */
   readonly pid: number
-  /** True if the code must use its doors, and is refused everything else. */
+  /** True if the code may use only its `World`, and no Node.js globals. */
   readonly isStrict: boolean
-  /** Returns the doors that the code uses instead of `what`. Throws if it may not reach around its doors. */
+  /** Returns the `World` that implements the API `what`. Throws for a strict guest. */
   doors(what: string): World
-  /**
-   * Returns the clock for code that reads the time. It also throws if the code runs in a loop until the time changes.
-   */
+  /** Like `doors` for the clock. Also throws on a busy-wait for the time to change. */
   clock(what: string): Clock
   /** Throws, because `what` has no simulated counterpart. */
   refuse(what: string): never
-  /** Called with what the code threw and nobody caught. */
+  /** Reports an uncaught exception. */
   fail(thrown: unknown): void
 }
 
-/**
- * Thrown if code inside a simulation asks for something that the seed does not decide. The stack points at the place
- * that asked.
- */
+/** Thrown when sandboxed code uses a nondeterministic API. The stack points at the caller. */
 export class RealWorldTouched extends Error {
   override readonly name = 'RealWorldTouched'
 
@@ -40,9 +34,7 @@ export class RealWorldTouched extends Error {
   }
 }
 
-/**
- * Runs `act`. If that is refused, the stack of the error begins with the code that called `from`, which is the culprit.
- */
+/** Runs `act`, trimming a `RealWorldTouched` stack to start at the caller of `from`. */
 export function blaming<T>(from: (...args: never[]) => unknown, act: () => T): T {
   try {
     return act()
@@ -52,13 +44,10 @@ export function blaming<T>(from: (...args: never[]) => unknown, act: () => T): T
   }
 }
 
-/** Called with everything that was refused. */
+/** Called for each rejected API use. */
 export type Refused = (touched: RealWorldTouched) => void
 
-/**
- * How often code may read the clock between two events. If it reads more often, it waits in a loop for the time to
- * change, which never happens while code computes.
- */
+/** More clock reads than this between two events indicate a busy-wait, which would never finish in simulated time. */
 const MOST_CLOCK_READS = 3_000_000
 
 function refuser(onRefused: Refused): (what: string) => never {
@@ -69,10 +58,7 @@ function refuser(onRefused: Refused): (what: string) => never {
   }
 }
 
-/**
- * Creates the guest for ordinary code in a process with these doors. `events` returns how many events the simulation
- * has had.
- */
+/** Creates the guest for user code. `events` returns the simulation's event count. */
 export function guestOf(
   world: World,
   process: Pick<Guest, 'name' | 'pid'>,
@@ -100,7 +86,7 @@ export function guestOf(
   }
 }
 
-/** Creates the guest for code that must use its doors. */
+/** Creates the guest for code that may use only its `World`. */
 export function strictGuest(onRefused: Refused): Guest {
   const refuse = refuser(onRefused)
   const fail = (thrown: unknown): never => {

@@ -1,6 +1,6 @@
 /**
- * Shows the same machine and the same process to code inside a simulation, wherever the test runs. So names that are
- * made of them are the same in each run. What kind of machine it is (`os.platform()`) stays true.
+ * Fixes the host name, pid and resource figures seen by sandboxed code, so runs match across machines. `os.platform()`
+ * stays real.
  */
 import os from 'node:os'
 import process from 'node:process'

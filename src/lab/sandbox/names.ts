@@ -1,7 +1,4 @@
-/**
- * Replaces `dns.lookup`. Inside a simulation the address of a process is its name. Whether there is such a process
- * shows only when somebody connects.
- */
+/** Replaces `dns.lookup`: a simulated process's address is its name. Unknown names fail only on connect. */
 import dns from 'node:dns'
 import type { Replacer } from './replace.ts'
 

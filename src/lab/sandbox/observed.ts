@@ -1,7 +1,4 @@
-/**
- * Records what the clients of a scenario read and write, and judges it: is there one order of all operations that
- * explains every answer (linearizability: Herlihy and Wing, 1990)?
- */
+/** Records a scenario's reads and writes and checks them for linearizability (Herlihy and Wing, 1990). */
 import { checkLinearizable, createHistory, type Operation } from '../../histories/index.ts'
 import type { OptionNames } from '../../base/index.ts'
 import { refuseUnknown } from './options.ts'
@@ -10,10 +7,7 @@ import { refuseUnknown } from './options.ts'
 export type Held = string | number | boolean | null
 
 export type ObserveOptions = {
-  /**
-   * The value of each key before anybody writes, or a function from the key to that value. If left out, no key exists
-   * at the beginning.
-   */
+  /** Each key's initial value, or a function from key to value. By default keys do not exist. */
   readonly initial?: Held | undefined | ((key: string) => Held | undefined)
 }
 
@@ -33,15 +27,12 @@ export interface Observed {
     value: Held | undefined,
     ask: () => Promise<Answer> | Answer,
   ): Promise<Answer>
-  /**
-   * Returns an empty text if everything was linearizable so far. Otherwise it returns which operations no order
-   * explains.
-   */
+  /** Returns an empty string if the history is linearizable so far, else a description of the violation. */
   problem(): string
 }
 
 const OPTIONS: OptionNames<ObserveOptions> = { initial: true }
-/** The name of the client that stands for having written what a key holds at the beginning. */
+/** The pseudo-client that writes initial values. */
 const BEGINNING = 'the beginning'
 
 export function observe(options: ObserveOptions = {}): Observed {
@@ -103,7 +94,7 @@ const SHOWN = 6
 function textOf(value: Held | undefined): string | undefined {
   if (value === undefined) return undefined
   if (typeof value === 'string') return JSON.stringify(value)
-  // All objects would have the same text, so any of them would seem to be the right answer.
+  // Objects would all stringify alike, and compare as equal.
   if (value !== null && typeof value !== 'number' && typeof value !== 'boolean')
     throw new TypeError(`lab.observe compares texts, numbers, booleans and null, not a value of type ${typeof value}`)
   return String(value)

@@ -1,4 +1,4 @@
-/** Refuses unknown options. A mistyped option would change nothing, and a test would pass without testing anything. */
+/** Rejects unknown options, since a typo could make a test pass vacuously. */
 import type { OptionNames } from '../../base/index.ts'
 import { unknownOption } from '../../base/index.ts'
 

@@ -1,7 +1,6 @@
 /**
- * Prints what code inside a simulation writes to the descriptors of standard output and standard error. Loggers write
- * there without `console`. The text goes through `process.stdout` and `process.stderr`, at once and whole, so that no
- * run depends on who reads it. Any other descriptor is a file, and is refused.
+ * Forwards sandboxed writes to descriptors 1 and 2, which loggers use, synchronously to `process.stdout` and
+ * `process.stderr`. Other descriptors are rejected.
  */
 import fs from 'node:fs'
 import process from 'node:process'

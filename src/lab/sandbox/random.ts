@@ -1,7 +1,4 @@
-/**
- * Replaces `Math.random` and all functions of `crypto` that draw. Inside a simulation their results are drawn from the
- * seed, in the same forms as in Node.js.
- */
+/** Replaces `Math.random` and `crypto`'s random functions with seeded versions. */
 import crypto, { type KeyObject } from 'node:crypto'
 import type { Guest } from './guest.ts'
 import type { Replacer } from './replace.ts'

@@ -1,11 +1,8 @@
 /**
- * Takes the clock, random numbers, timers and I/O of Node.js away from code that runs inside a simulation, and from no
- * other code. The asynchronous context (`AsyncLocalStorage`) tells which code is inside. So a test runner that reads
- * the time meanwhile gets the real one. Following that context makes every promise of the thread slower, so a
- * simulation that has the thread to itself does without it. The globals are replaced while any code is inside, and put
- * back afterwards.
+ * Redirects Node.js's clock, randomness, timers and I/O for sandboxed code only, identified by `AsyncLocalStorage`.
+ * That slows every promise, so a simulation that has the thread to itself skips it. Globals are restored afterwards.
  *
- * What a program took for itself before (`const { now } = Date`) is out of reach.
+ * References captured earlier (`const { now } = Date`) are not redirected.
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { replaceRandom } from './random.ts'
@@ -25,7 +22,7 @@ import { replaceTimers } from './timers.ts'
 import { catchTheRest } from './uncaught.ts'
 
 export interface Redirect {
-  /** Runs `body` inside. Everything that it calls, sets a timer for or awaits gets what `guest` has for it. */
+  /** Runs `body` and all its asynchronous continuations as `guest`. */
   enter<T>(guest: Guest, body: () => T): T
   /** Returns the guest whose code runs, or undefined outside of a simulation. */
   guest(): Guest | undefined
@@ -33,23 +30,20 @@ export interface Redirect {
   leave<T>(body: () => T): T
 }
 
-/** Knows whose code runs. This is an `AsyncLocalStorage`, or the simpler object of `createThreadsGuest`. */
+/** Tracks the current guest: an `AsyncLocalStorage`, or the cheaper `createThreadsGuest`. */
 type GuestContext = Pick<AsyncLocalStorage<Guest | undefined>, 'getStore'> & {
   run<T>(guest: Guest | undefined, body: () => T): T
 }
 
 type Installed = { users: number; readonly redirect: Redirect; readonly restore: () => void }
 
-/**
- * The name of a global by which a second simulation in this thread finds that the first one has replaced everything
- * already.
- */
+/** A global through which concurrent simulations share one installation of the patches. */
 const INSTALLED = 'skein.lab.redirect'
 type Marked = { [INSTALLED]?: Installed }
 
 /**
- * Runs `body` with everything redirected, and puts everything back, also if `body` fails. `isAlone` promises that
- * nothing else runs in this thread until then.
+ * Patches the globals, runs `body` and restores them. `isAlone` asserts that nothing else runs in this thread
+ * meanwhile.
  */
 export async function redirected<T>(body: (redirect: Redirect) => Promise<T>, isAlone = false): Promise<T> {
   const marked = globalThis as Marked
@@ -87,9 +81,7 @@ function createThreadsGuest(): GuestContext {
   }
 }
 
-/**
- * A program may keep a timer from a simulation that is over, or set it again outside. Such a timer gets the real time.
- */
+/** The clock for timers that outlive their simulation or are refreshed outside it. */
 function createRealClock(): ReturnType<PresentClock> {
   const { setTimeout, clearTimeout } = globalThis
   return {
@@ -110,7 +102,7 @@ function install(isAlone: boolean): Installed {
   const leave = <T>(body: () => T): T => context.run(undefined, body)
   const realClock = createRealClock()
   const clock = (): ReturnType<PresentClock> => inside()?.doors('a timer').clock ?? realClock
-  // Only Skein's own code runs alone, and it sets timers through its doors.
+  // Only Skein's own code runs alone, and it sets timers through its `World`.
   const earlier = isAlone ? undefined : moveEarlierTimers(inside, clock)
   const replacer = createReplacer(inside)
   replaceClocks(replacer, inside)

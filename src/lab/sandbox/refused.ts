@@ -1,7 +1,4 @@
-/**
- * Refuses everything of Node.js that has no simulated counterpart: I/O, computation in other threads, and measurements.
- * No seed decides when these are done, or how they end. The error names the place that asked.
- */
+/** Rejects nondeterministic Node.js APIs that are not simulated: I/O, other threads and measurements. */
 import crypto from 'node:crypto'
 import net from 'node:net'
 import process from 'node:process'
@@ -9,7 +6,7 @@ import vm from 'node:vm'
 import { MODULES } from './allowed.ts'
 import type { Replacer } from './replace.ts'
 
-/** Matches Node.js itself, when it loads a module, reads a source map, or prints what `console` was told. */
+/** Matches Node.js internals that load modules, read source maps or print for `console`. */
 const NODE_ITSELF = /\bnode:internal\/(?:bootstrap|modules|process|source_map|fs\/sync_write_stream)\b/
 
 /**
@@ -18,13 +15,10 @@ const NODE_ITSELF = /\bnode:internal\/(?:bootstrap|modules|process|source_map|fs
  */
 const UTIL_ITSELF = /\bgetInternalGlobal\b/
 
-/**
- * Matches the `fetch` of Node.js, which compiles its HTTP parser when the first `Response` or the like is made. Nobody
- * inside waits for that.
- */
+/** Matches undici, which compiles its HTTP parser on the first `Response`. Sandboxed code never awaits that. */
 const FETCH_ITSELF = /\bnode:internal\/deps\/undici\b/
 
-/** These functions change the process of the test, or end it. */
+/** These functions modify or exit the real process. */
 const PROCESS = [
   'exit',
   'reallyExit',
@@ -55,15 +49,12 @@ const GLOBALS = [
   'PerformanceMark',
 ] as const
 
-/**
- * Must be called after everything that is simulated was replaced. `leave` runs a function as if it were outside of the
- * simulation.
- */
+/** Call it after all simulated APIs are installed. `leave` runs a function outside the sandbox. */
 export function refuseTheRest({ replace, value, has }: Replacer, leave: <T>(body: () => T) => T): void {
   const refuse = (name: string, holder: object, keys: readonly string[], allowed = NODE_ITSELF): void => {
     for (const key of keys)
       replace(holder, key, (guest, _args, { real, caller }) =>
-        // The stack is read outside, because reading it may itself read a source map.
+        // Capture the stack outside the sandbox, because that may read a source map.
         allowed.test(leave(caller)) ? leave(real) : guest.refuse(`${name}.${key}()`),
       )
   }
@@ -80,10 +71,10 @@ export function refuseTheRest({ replace, value, has }: Replacer, leave: <T>(body
   const ofSubtle = Object.getOwnPropertyNames(subtle).filter((key) => key !== 'constructor' && !has(subtle, key))
   refuse('crypto.subtle', subtle, ofSubtle)
   refuse('globalThis', globalThis, GLOBALS)
-  // The names that this function makes are drawn at random.
+  // Object URLs are random.
   refuse('URL', URL, ['createObjectURL'])
   refuse('performance', performance, ['eventLoopUtilization', 'timerify'])
-  // `nodeTiming` tells when the real process began and how long it has run. `performance.toJSON` reads it as well.
+  // `nodeTiming` exposes the real process's timings, also through `performance.toJSON`.
   value(performance, 'nodeTiming', (guest) => guest.refuse('performance.nodeTiming'))
   // The refused functions of WebAssembly compute in other threads. `new WebAssembly.Module` computes in this one, and
   // stays allowed.

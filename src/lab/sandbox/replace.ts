@@ -1,4 +1,4 @@
-/** Replaces functions of globals and of Node.js's modules for code inside a simulation, and puts them back. */
+/** Monkey-patches globals and Node.js modules for sandboxed code, and restores them. */
 import { syncBuiltinESMExports } from 'node:module'
 import { blaming, type Guest } from './guest.ts'
 

@@ -24,15 +24,15 @@ const TURNS_PER_CLOCK_READ = 100
 
 /** The options of `lab.simulate` that each run needs. */
 export type RunOptions<Result> = {
-  /** The faults between the first and the tenth simulated second. The default is none. */
+  /** Faults to inject between simulated seconds 1 and 10. Default: none. */
   readonly faults?: Faults
   /** The simulated time after which a scenario that has not ended fails; an hour if left out. */
   readonly limitMs?: number
   /** The number of events after which a scenario that has not ended fails; a million if left out. */
   readonly limitEvents?: number
   /**
-   * Functions that judge what the scenario returned, by name. A check passes if it returns nothing, true, '', an empty
-   * list or the verdict `yes`, or a promise of these. It fails if it throws or returns anything else.
+   * Named checks of the scenario's result. A check passes if it returns or resolves with nothing, true, '', an empty
+   * list or the verdict `yes`. Anything else, or a throw, fails.
    */
   readonly checks?: Readonly<Record<string, (result: Awaited<Result>) => unknown>>
 }
@@ -40,13 +40,13 @@ export type RunOptions<Result> = {
 export type Run = {
   readonly simulatedMs: number
   readonly events: number
-  /** The number of faults of each kind that came. */
+  /** The number of injected faults by kind. */
   readonly faults: FaultCounts
-  /** Two runs with equal hashes of their traces were the same. */
+  /** Equal trace hashes mean identical runs. */
   readonly traceHash: string
   readonly problem: Problem | undefined
   readonly came: readonly FaultThatCame[]
-  /** A description of the search for the faults that the failure needs, if there was one. */
+  /** A summary of the fault shrinking, if any. */
   readonly search?: string
 }
 
@@ -54,7 +54,7 @@ export type Run = {
 export type Watching = {
   /** Called with each event of the trace. */
   readonly onEvent?: (event: TraceEvent) => void
-  /** Asked now and then whether the time for this run is over. If so, the run counts as one that does not end. */
+  /** Polled for a real-time deadline. A run that exceeds it counts as hung. */
   readonly isLate?: () => boolean
 }
 
@@ -79,7 +79,7 @@ export async function runSeed<Result>(
     yieldMacrotask,
     ...(onEvent && { onEvent }),
     onFinding(finding) {
-      // Skein's servers end if their disk fails them, and are started again.
+      // Skein's servers are expected to exit on a disk failure, and are restarted.
       if (!isOwed(finding)) breaks(problemOf(finding))
     },
   })

@@ -1,8 +1,4 @@
-/**
- * The object that a scenario gets. It starts processes that run the scenario's own code, each with the doors of its
- * machine, and whole clusters of Skein beside them. A process reaches the simulated world through its doors, or through
- * the usual functions of Node.js, which lead there.
- */
+/** The API that a scenario receives: it starts simulated processes and Skein clusters, and injects partitions. */
 import { asViolation } from '../../base/index.ts'
 import type { World } from '../../world/index.ts'
 import {
@@ -17,10 +13,7 @@ import type { CheckResult } from './check-results.ts'
 import type { OptionNames } from '../../base/index.ts'
 import { refuseUnknown } from './options.ts'
 
-/**
- * The doors of a process. They are for code that takes its clock, network and so on as arguments, and for what Node.js
- * has no function for.
- */
+/** A simulated process's `World`, for code that takes its clock, network and disk as arguments. */
 export interface ProcessWorld extends World {
   readonly name: string
   /** Resolves after this much of the process's own time. It never resolves if the process is gone by then. */
@@ -32,8 +25,8 @@ export interface Process {
   readonly name: string
   readonly running: boolean
   /**
-   * Ends the process between two turns. Unless `keepWrites` is true, its machine crashes too, and writes that were not
-   * synced may be lost.
+   * Kills the process between two turns. Unless `keepWrites` is true, it is a power loss, and unsynced writes may be
+   * lost.
    */
   crash(options?: CrashOptions): void
   /** Runs the program again, on the same disk. Does nothing while the process runs. */
@@ -44,10 +37,7 @@ export interface Scene extends ProcessWorld {
   readonly seed: number
   /** Simulated milliseconds since the beginning. They do not depend on any machine's clock. */
   readonly nowMs: number
-  /**
-   * Resolves when all faults have ended, 10 simulated seconds after the beginning. Without the option `faults` it
-   * resolves at once.
-   */
+  /** Resolves when all faults are healed, after 10 simulated seconds, or at once without the `faults` option. */
   readonly mended: Promise<void>
   /**
    * Starts a process, which others reach by its name. `main` is its program: it runs now, and from its beginning after
@@ -55,17 +45,15 @@ export interface Scene extends ProcessWorld {
    */
   process(name: string, main?: (world: ProcessWorld) => unknown): Process
   /**
-   * Starts servers of Skein, called S1, S2 and so on, and resolves once one of them leads. `Skein.connect` reaches them
-   * at `endpoints`. There are 3 servers if the number is left out. Another call starts another cluster, whose names go
-   * on from there.
+   * Starts a Skein cluster (default 3 servers: S1, S2, …) and resolves once it has a leader. Connect at its
+   * `endpoints`. Further calls continue the numbering.
    */
   cluster(servers?: number): Promise<SimCluster>
-  /** Lets nothing pass between two processes until `heal`. */
+  /** Blocks all traffic between two processes until `heal`. */
   partition(one: string, other: string, options?: PartitionOptions): void
   heal(one: string, other: string): void
   /**
-   * Checks a condition between any two steps of the simulation, from now on. Its result is judged like that of
-   * `checks`, but must not be a promise.
+   * Registers an invariant, checked between all simulation steps. It returns the same as `checks`, but synchronously.
    */
   always(name: string, holds: () => CheckResult): void
 }
@@ -76,9 +64,7 @@ export type SceneOptions = {
   readonly within: (process: string, world: World, turn: () => void) => void
   readonly always: Scene['always']
   readonly mended: Promise<void>
-  /**
-   * Called with machines that faults may happen to. If they are the servers of a cluster, it gets that cluster as well.
-   */
+  /** Registers machines as fault targets, with their cluster if they have one. */
   readonly onMachines: (machines: readonly SimServer[], cluster?: SimCluster) => void
 }
 
@@ -133,7 +119,7 @@ export function createScene(options: SceneOptions): Scene {
   }
 }
 
-/** Presents a process with a program as faults need it, which is like a server. */
+/** Adapts a user process to `SimServer`, so that faults can target it. */
 function machineOf(
   simulation: Simulation,
   name: string,

@@ -1,7 +1,4 @@
-/**
- * Keeps on disk how far the search for the faults of a failure has come. So the search can go on when the test runs
- * again, also if a test runner has ended it.
- */
+/** Persists the progress of fault shrinking, so that it resumes after a test timeout. */
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,24 +6,21 @@ import { join } from 'node:path'
 import { type FaultPlan, parsePlan } from '../index.ts'
 
 export type Notes = {
-  /** The fewest faults with which the run has failed. */
+  /** The smallest failing fault list so far. */
   readonly least: FaultPlan
-  /** Hashes of the lists of faults with which it did not fail. */
+  /** Hashes of the fault lists that passed. */
   readonly passed: readonly string[]
   readonly runs: number
 }
 
 export interface Notebook {
-  /** Undefined if nothing is noted, or nothing that can be read. */
+  /** Undefined if there is no readable saved progress. */
   read(): Notes | undefined
   /** Returns false if the notes cannot be written. */
   write(notes: Notes): boolean
 }
 
-/**
- * Returns the notes about one failure. `failure` names the test, the check and the run, so that a change of the tested
- * code begins new notes.
- */
+/** The saved progress for one failure, keyed by test, check and trace, so that a code change starts afresh. */
 export function notebookFor(failure: readonly (string | number | undefined)[]): Notebook {
   const modules = join(process.cwd(), 'node_modules')
   const folder = join(existsSync(modules) ? join(modules, '.cache') : tmpdir(), 'skein-lab')

@@ -21,7 +21,7 @@ export function replaceNetwork({ replace }: Replacer): void {
 
   for (const name of ['connect', 'createConnection']) replace(net, name, connect)
   replace(http.Agent.prototype, 'createConnection', connect)
-  // The next simulation would find a connection that is kept for later, so none is kept.
+  // Disable keep-alive, or pooled connections would leak into the next simulation.
   replace(http.Agent.prototype, 'keepSocketAlive', () => false)
   replace(globalThis, 'fetch', (guest, args: Parameters<typeof fetch>) => {
     guest.doors('fetch()')

@@ -1,7 +1,6 @@
 /**
- * Replaces functions that sign and verify. A signature that follows from the key and the text is computed at once, also
- * if the caller gives a callback, for which Node.js would use another thread. ECDSA, RSA-PSS and others draw random
- * numbers for each signature. These are refused, because OpenSSL draws the numbers, and no seed reaches it.
+ * Replaces signing and verification. Deterministic signatures are computed synchronously. Randomized ones (ECDSA,
+ * RSA-PSS) are rejected, because OpenSSL's generator cannot be seeded.
  */
 import crypto, { KeyObject, type SignKeyObjectInput, type VerifyKeyObjectInput } from 'node:crypto'
 import { types } from 'node:util'
@@ -24,7 +23,7 @@ const REPEATABLE: ReadonlySet<string> = new Set(['rsa', 'ed25519', 'ed448'])
 
 export function replaceSignatures({ replace }: Replacer): void {
   const { sign, verify } = crypto
-  // The kind of a key is checked only after the key has signed, because only then the key is known to be valid.
+  // Called after signing, when the key is known to be valid.
   const refuseChance = (guest: Guest, key: SigningKey): void => {
     const kind = kindOf(key)
     if (!REPEATABLE.has(kind)) guest.refuse(`crypto.sign() by ${kind}`)

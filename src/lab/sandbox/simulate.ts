@@ -1,8 +1,8 @@
 /**
- * Runs ordinary asynchronous TypeScript in the simulated world, once for each seed. The code is the user's own. What
- * differs between seeds is how long everything takes, which random numbers it gets, and what breaks.
+ * `lab.simulate`: runs a user's asynchronous TypeScript in the deterministic simulator, once per seed. The seed
+ * determines timing, randomness and faults.
  *
- * Source: FoundationDB's simulation (Zhou et al., SIGMOD 2021, section 4), for programs that were not written for it.
+ * Source: FoundationDB's simulation (Zhou et al., SIGMOD 2021, section 4).
  */
 import { differenceOf, FAULT_KINDS, type FaultCounts } from '../index.ts'
 import { type Again, explained } from './explained.ts'
@@ -19,12 +19,11 @@ export type SimulateOptions<Result> = RunOptions<Result> & {
   /** The first seed; 1 if left out. */
   readonly seed?: number
   /**
-   * Prints the failure, and then runs its seed again and again with fewer faults, for half a minute at most. The error
-   * that is thrown has the fewest faults with which the same check still failed, and says what was tried. If the time
-   * was too short, the next call goes on from there.
+   * On failure, reruns the seed with fewer faults for up to 30 s, and reports the smallest set that fails the same
+   * check. The next call resumes an unfinished search.
    */
   readonly shrink?: boolean
-  /** Runs each seed twice, and fails if the two runs differ. This finds what is out of the simulation's reach. */
+  /** Runs each seed twice and fails if the traces differ, which detects nondeterminism. */
   readonly verify?: boolean
 }
 
@@ -45,9 +44,9 @@ const SEEDS = 10
 const LONGER = 2
 
 /**
- * Rejects with SimulationFailed at the first seed that fails. While it runs, `Date`, `Math.random`, timers and the like
- * are simulated for the code inside, and I/O is refused there. Other code is not affected. `Told` is for tests of
- * node:test, whose types do not take a promise with a value: `test('…', () => lab.simulate(…))`.
+ * Runs the scenario once per seed, and rejects with `SimulationFailed` at the first failure. The scenario gets
+ * simulated time, randomness and timers, and no real I/O; other code is unaffected. `Told` lets it type-check in
+ * `test('…', () => lab.simulate(…))`.
  */
 export async function simulate<Result, Told extends Simulated | void = Simulated>(
   scenario: (world: Scene) => Result,
@@ -68,7 +67,7 @@ export async function simulate<Result, Told extends Simulated | void = Simulated
     for (let seed = first; seed < first + seeds; seed++) {
       const run = await runSeed(redirect, scenario, seed, options)
       if (run.problem !== undefined) {
-        // A run with fewer faults that goes on for much longer has passed the place at which this one failed.
+        // A rerun that lasts much longer than the original is past the failure point.
         const { limitMs } = run.problem.check === 'ends' ? options : { limitMs: LONGER * run.simulatedMs }
         const shorter = limitMs === undefined ? options : { ...options, limitMs }
         const again: Again = (faults, isLate) => runSeed(redirect, scenario, seed, { ...shorter, faults }, { isLate })
@@ -89,6 +88,6 @@ export async function simulate<Result, Told extends Simulated | void = Simulated
         if (run.faults[kind] !== undefined) faults[kind] = (faults[kind] ?? 0) + run.faults[kind]
     }
   })
-  // A caller that expects nothing may be given something, so the cast is safe.
+  // Safe: a `void` caller ignores the value.
   return total as Told
 }

@@ -8,10 +8,10 @@ import { Duplex } from 'node:stream'
 import type { Failure, Result } from '../../base/index.ts'
 import type { Connection, ConnectionHandlers, Timer, World } from '../../world/index.ts'
 
-/** How long an operating system tries to reach a silent machine. Linux repeats the attempt six times. */
+/** The connect timeout of Linux, with six SYN retries. */
 const CONNECT_MS = 127_000
 
-/** The codes that an operating system gives to errors, by the messages of the simulated network. */
+/** Maps the simulated network's error messages to errno codes. */
 const CODES: readonly (readonly [RegExp, string])[] = [
   [/no answer within/, 'ETIMEDOUT'],
   [/cannot be resolved/, 'ENOTFOUND'],
@@ -34,7 +34,7 @@ export class SimulatedSocket extends Duplex {
    * `AsyncLocalStorage` works.
    */
   readonly #scope = new AsyncResource('SIMULATED')
-  /** Lets a write go on that waits for the connection or for room. */
+  /** Resumes a write that is waiting for the connection or for buffer space. */
   #goOn: (() => void) | undefined
   #idle: Timer | undefined
   #idleMs = 0
@@ -64,7 +64,7 @@ export class SimulatedSocket extends Duplex {
     }
   }
 
-  /** Ends the stream even if nobody reads it, as long as nothing is left to be read. */
+  /** Emits `end` even without a reader, if the buffer is empty. */
   #hearNoMore(): void {
     this.push(null)
     this.read(0)

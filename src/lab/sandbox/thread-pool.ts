@@ -1,7 +1,6 @@
 /**
- * Replaces functions that compute in other threads although they could compute at once: compression of whole buffers,
- * keys from passwords, and digests. Inside a simulation they compute at once and answer in a later turn, so that no run
- * depends on how long the computation takes.
+ * Replaces thread-pool functions (compression, key derivation, digests). They compute synchronously and call back in a
+ * later turn, so timing is deterministic.
  */
 import crypto from 'node:crypto'
 import zlib from 'node:zlib'
@@ -9,7 +8,7 @@ import type { Replacer } from './replace.ts'
 
 type Compute = (...args: readonly unknown[]) => unknown
 
-/** Functions that derive keys. They draw nothing: the keys follow from the arguments. */
+/** Deterministic key derivation functions. */
 const OF_CRYPTO = ['scrypt', 'pbkdf2', 'hkdf'] as const
 const DIGESTS: ReadonlyMap<string, string> = new Map([
   ['SHA-1', 'sha1'],
@@ -29,8 +28,7 @@ export function replaceThreadPool({ replace }: Replacer): void {
       try {
         answer = [null, compute(...args.slice(0, -1))]
       } catch (error) {
-        // A wrong argument is the caller's mistake, so the error is thrown. If the data cannot be read, the callback
-        // gets the error.
+        // Like Node.js, throw for invalid arguments, and pass data errors to the callback.
         if (error instanceof TypeError || error instanceof RangeError) throw error
         answer = [error]
       }

@@ -1,17 +1,14 @@
-/**
- * The object that stands for a timer inside a simulation. As in Node.js it has `ref`, `unref`, `refresh` and `close`,
- * and can be turned into a number.
- */
+/** The simulated counterpart of Node.js's `Timeout` object. */
 import { AsyncResource } from 'node:async_hooks'
 import type { Clock, Timer } from '../../world/index.ts'
 
 /** How long a macrotask takes. If it took no time, a program that polls with `setImmediate` would stop the clock. */
 export const IMMEDIATE_MS = 0.001
 
-/** The timers of one process whose numbers were asked for, so that they can be cleared by number. */
+/** A process's timers by numeric id, for `clearTimeout(id)`. */
 export type Numbered = { last: number; readonly timers: Map<number, SimulatedTimeout> }
 
-/** Returns the clock by which the present code sets timers. */
+/** Returns the current guest's clock. */
 export type PresentClock = () => Pick<Clock, 'setTimer'>
 
 type Timeout = {

@@ -1,8 +1,6 @@
 /**
- * Catches errors that code inside a simulation does not catch itself. They end its simulated process, as in a real one,
- * and not the test. The simulation catches exceptions within a turn by itself. This file adds those in
- * `process.nextTick`, by which Node.js reports errors that no listener waits for, and promises that were rejected
- * without a handler.
+ * Routes uncaught errors from `process.nextTick` and unhandled rejections to the simulated process, so they crash it
+ * and not the test. The simulator itself catches exceptions within a turn.
  */
 import process from 'node:process'
 import type { Replacer } from './replace.ts'
@@ -21,8 +19,7 @@ export function catchTheRest({ replace }: Replacer): void {
       }
     })
   })
-  // Node.js emits this event to ask whether anybody handles the rejection. A test runner would do so, and blame the
-  // test.
+  // Intercept `unhandledRejection`, or the test runner would fail the test.
   replace(process, 'emit', (guest, [event, reason]: readonly unknown[], { real }) => {
     if (event !== 'unhandledRejection') return real()
     guest.fail(reason)

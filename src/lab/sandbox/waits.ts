@@ -1,7 +1,6 @@
 /**
- * Finds out who waits for what in a simulation that does not end. It watches the promises of a run as they are made. A
- * promise that never settles, and does not itself wait for another one, is where the program hangs. This costs time, so
- * only a run that is known not to end is repeated and watched.
+ * Diagnoses a hung simulation with promise hooks: a pending promise that awaits no other is where it is stuck. This is
+ * slow, so it runs only on a rerun.
  */
 import { readFileSync } from 'node:fs'
 import { relative } from 'node:path'
@@ -10,11 +9,11 @@ import { fileURLToPath } from 'node:url'
 import { promiseHooks } from 'node:v8'
 
 type CallSite = { readonly stack: string }
-/** `by` is the process whose code made the promise. `awaited` is where somebody last began to wait for it. */
+/** `by` is the process that created the promise, and `awaited` where it was last awaited. */
 type Made = { readonly by: string; readonly at: CallSite; awaited: CallSite | undefined }
 
 export interface Waits {
-  /** Returns a line for each such place. The scenario's own come first. */
+  /** One line per pending await, the scenario's own first. */
   readonly told: () => readonly string[]
   readonly stop: () => void
 }
@@ -23,13 +22,13 @@ const MOST_TOLD = 8
 /** A library and Skein's client may stand between the user's line and the promise, so long stacks are needed. */
 const FRAMES = 40
 
-/** Stands for the simulation itself, which waits for what the scenario returns. */
+/** The call site of the simulator's own await of the scenario. */
 const OUTSIDE: CallSite = { stack: '' }
 const LONGEST_CODE = 100
 
 /** Matches promises that were made by the constructor or its equivalent. Every other promise waits for one of these. */
 const MADE_BY_HAND = /^at (?:new Promise|(?:Function|Promise)\.withResolvers) \(<anonymous>\)/
-/** Says what a promise is about, by the code between it and the user's line. The first pattern that matches counts. */
+/** Classifies a promise by its creation stack. The first match wins. */
 const KINDS: readonly (readonly [RegExp, string])[] = [
   [/\/lab\/sandbox\/fetch\./, 'an answer to fetch()'],
   [/\/lab\/sandbox\/(?:timers|timeout|scene)\./, 'a timer'],
@@ -77,7 +76,7 @@ function placeOf(from: (...args: never[]) => unknown): CallSite {
   return place
 }
 
-/** Returns undefined if nobody waits for the promise, or if it waits for another promise. */
+/** Undefined if the promise is not awaited, or itself awaits another. */
 function sentenceOf({ by, at, awaited }: Made): string | undefined {
   const frames = framesOf(at)
   if (awaited === undefined || !MADE_BY_HAND.test(frames[0] ?? '')) return undefined

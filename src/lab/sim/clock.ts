@@ -1,7 +1,6 @@
 /**
- * The clocks of a simulated process. They differ from simulated time by a rate and an offset of their own. Timers count
- * the milliseconds of the process's monotonic clock, and never fire before it has reached their time, whatever faults
- * do to it meanwhile.
+ * A simulated process's clocks, with their own drift and offset. Timers follow the monotonic clock and never fire
+ * early, whatever the faults.
  */
 import type { Clock } from '../../world/index.ts'
 import type { SimCore, SimHost } from './host.ts'
@@ -15,10 +14,7 @@ export const EPOCH_MS = 1_767_225_600_000
  * monotonic clock shows.
  */
 export interface SimClockState {
-  /**
-   * Sets how many local milliseconds pass in a simulated one; 0 stops the clock. Monotonic time goes on from its
-   * present value.
-   */
+  /** Sets the local milliseconds per simulated millisecond; 0 freezes the clock. The clock does not jump. */
   setRate(rate: number): void
   /**
    * Sets the rate until the returned function is called. If several calls are in force, a rate of 0 wins, and else the
@@ -43,7 +39,7 @@ export interface SimClockState {
   wallMs(trueMs: number): number
   /** Called when the rate or the value of the monotonic clock has changed. There is only one listener. */
   onChange: () => void
-  /** Returns how many timers of the present life wait. */
+  /** The number of pending timers in the current incarnation. */
   timers: () => number
 }
 
@@ -105,7 +101,7 @@ const ROUNDING_MS = 2 ** -20
 export function createSimClock(core: SimCore, host: SimHost, state: SimClockState): Clock {
   const { scheduler, trace } = core
   let timers = 0
-  /** Has one function for each timer that is set. The function schedules its timer anew after a change of the clock. */
+  /** One function per pending timer, which reschedules it after a clock change. */
   const waiting = new Set<() => void>()
   state.onChange = () => {
     for (const reschedule of waiting) reschedule()

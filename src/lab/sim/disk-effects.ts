@@ -1,7 +1,6 @@
 /**
- * The effects of faults on a simulated disk. Several effects can last at the same time, and the end of one leaves the
- * others as they are. Draws are keyed by the number of the operation, so that taking out one fault does not change the
- * draws of others.
+ * Fault effects on a simulated disk, which may overlap. Draws are keyed by operation number, so removing a fault does
+ * not change others.
  */
 import type { Draws } from './draws.ts'
 
@@ -26,20 +25,17 @@ export type DiskEffect = {
   readonly slower?: number
   readonly capacityBytes?: number
   /**
-   * The file system copies on write, as btrfs and ZFS do: a write within a file needs space as well. If there is none,
-   * any part of the write may be in the file nevertheless, or all of it.
+   * Simulates copy-on-write (btrfs, ZFS): overwrites need space too, and a write that fails for lack of it may still be
+   * partly or fully applied.
    */
   readonly copiesOnWrite?: boolean
-  /** No operation ends before this effect does. */
+  /** All operations hang while this effect lasts. */
   readonly stalled?: boolean
   /** Each operation of these kinds fails with an I/O error, with a probability of `chance`, in [0, 1]. */
   readonly failing?: { readonly operations: readonly DiskOperation[]; readonly chance: number }
   /** The probability, in [0, 1], that a read returns one wrong bit. The disk itself stays as it is. */
   readonly misreads?: number
-  /**
-   * The operating system returns fewer bytes than it was asked for, and must be asked again. So one read can mix the
-   * content of several moments.
-   */
+  /** Reads are short and must be repeated, so one logical read is not atomic. */
   readonly shortReads?: boolean
 }
 
@@ -64,10 +60,7 @@ export interface DiskEffects {
   afterStall(then: () => void): void
 }
 
-/**
- * Draws of different kinds about one operation must differ, so each kind has its own place in the key. `at` and `done`
- * can share one, because a failed operation reads nothing.
- */
+/** Each kind of draw has its own key offset. `at` and `done` share one, because a failed operation reads nothing. */
 const KINDS = 4
 const DRAW = { fails: 0, misreads: 1, at: 2, bit: 3, done: 2 } as const
 

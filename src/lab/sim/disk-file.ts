@@ -37,7 +37,7 @@ export function openFile(life: Life, path: string, inode: SimInode, isDurable: b
       return ok()
     })
   }
-  /** Reads in the way of `world/node`, which asks again until it has everything or the file ends. */
+  /** Loops over short reads until done or EOF, as `world/node` does. */
   function readShort(offset: number, length: number, parts: readonly Uint8Array[], done: Done<Uint8Array>): void {
     const given = length > 0 ? 1 + disk.draws.integer(disk.items++, length) : 0
     const item = disk.items
@@ -65,7 +65,7 @@ export function openFile(life: Life, path: string, inode: SimInode, isDurable: b
       const isFull = isFullFor(disk, copies ? size : growth)
       const atStart = (fault: FailureCode | undefined): void => {
         if (!isFull && fault === undefined) return inode.write(offset, parts)
-        // Without copies on write, everything is written for which there is space, first of all in the file itself.
+        // Without copy-on-write, a full disk still takes the overwritten bytes and as many new ones as fit.
         const isCut = isFull && !copies
         const leftBytes = isCut ? Math.max(0, size - growth + roomBytes(disk)) : disk.effects.done(disk.items, size)
         return inode.write(offset, [concatBytes(parts).subarray(0, leftBytes)])

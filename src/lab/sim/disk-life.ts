@@ -1,4 +1,4 @@
-/** A simulated disk as one life of a process uses it. Nothing is answered once that life has ended. */
+/** The `Disk` of one process incarnation. No operation completes after that process has crashed. */
 import { err, failure, type FailureCode, ok, type Result } from '../../base/index.ts'
 import type { Disk } from '../../world/index.ts'
 import { openFile } from './disk-file.ts'
@@ -51,8 +51,7 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
         return ok()
       }
       const notBeforeMs = disk.replacedAtMs.get(path) ?? 0
-      // The directory is synced after the file was renamed. If that fails, the new content is there, but nobody knows
-      // for how long.
+      // The directory sync may fail after the rename, leaving the new content visible but not durable.
       const isRenamed = disk.effects.done(disk.items, 1) === 1
       const atEnd = (fault: FailureCode | undefined): void => {
         if (!disk.replacements.delete(replacement) || fault === undefined || fault === 'disk-full' || !isRenamed) return

@@ -1,4 +1,4 @@
-/** An operation of a simulated disk: it takes a time, and faults can slow it down or let it fail. */
+/** Schedules simulated disk operations, with latency and injected errors. */
 import { err, failure, type FailureCode, type Result } from '../../base/index.ts'
 import type { Done } from '../../base/index.ts'
 import type { DiskOperation } from './disk-effects.ts'
@@ -7,7 +7,7 @@ import type { SimHost } from './host.ts'
 import type { SimInode } from './inode.ts'
 import { digestOf } from './trace.ts'
 
-/** A disk as one life of a process uses it. */
+/** A disk with the process incarnation that uses it. */
 export type Life = { readonly disk: DiskState; readonly host: SimHost }
 
 /** A step of an operation on the disk, and its number of bytes. */
@@ -23,8 +23,8 @@ export type LaterOptions = {
 }
 
 /**
- * Ends an operation some time later, with the result of `settle` or with a fault. `atEnd` is called in both cases.
- * Returns the time of the end.
+ * Completes an operation after its latency, with `settle`'s result or an injected error. `atEnd` runs in both cases.
+ * Returns the completion time.
  */
 export function later<T>(
   { disk, host }: Life,

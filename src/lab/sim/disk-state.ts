@@ -1,4 +1,4 @@
-/** The state of a simulated disk: names, their files, and what a crash may still take away. */
+/** A simulated disk's state: directory entries, inodes and unsynced changes. */
 import type { FailureCode } from '../../base/index.ts'
 import { createDiskEffects, type DiskEffects, type DiskOperation } from './disk-effects.ts'
 import { type Draws, drawsOf, type Seed } from './draws.ts'
@@ -36,18 +36,15 @@ export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')))
 }
 
-/** The file that a name stood for after one of its changes. `inode` is undefined if the name did not exist. */
+/** A directory entry after one of its changes. `inode` is undefined if it did not exist. */
 type NameState = { readonly inode: SimInode | undefined; readonly change: number }
 
-/** A file that takes the place of another one. */
+/** An atomic file replacement in progress. */
 export type FileReplacement = { readonly path: string; readonly inode: SimInode }
 
 export type DiskState = {
   readonly core: SimCore
-  /**
-   * Chance in the delays of operations, in what a crash leaves, and in where damage is, with the number of the
-   * next draw.
-   */
+  /** Random streams for latency, crash outcomes and corruption, each with its next item number. */
   readonly draws: Draws
   items: number
   readonly crashDraws: Draws
@@ -60,26 +57,24 @@ export type DiskState = {
   fault: ((operation: DiskOperation, path: string) => FailureCode | undefined) | undefined
   hasFailed: boolean
   losses: number
-  /** True if some files were taken, while the others show that there must have been more. */
+  /** True if a fault deleted files whose absence the server can detect. */
   lacksFiles: boolean
   fullAtMs: number
-  /** Each function brings back what a lying disk has after a loss of power. The first one counts. */
+  /** Restores the disk's state from when fsync began to lie. The earliest applies at a power loss. */
   readonly lies: Set<() => void>
   readonly directories: Set<string>
   readonly files: Map<string, SimInode>
   readonly durableFiles: Map<string, SimInode>
-  /** Names whose latest change is not durable yet, with the number of that change. */
+  /** Paths whose latest directory change is not durable, with that change's number. */
   readonly unsyncedNames: Map<string, number>
-  /**
-   * The durable change of each name. A sync that began before it and ends after it must not bring back anything older.
-   */
+  /** Each path's latest durable change, which an earlier, slower sync must not undo. */
   readonly durableChanges: Map<string, number>
   changes: number
   readonly replacements: Set<FileReplacement>
   /** When the latest replacement of each path ends, because replacements of the same path keep their order. */
   readonly replacedAtMs: Map<string, number>
   readonly locked: Set<string>
-  /** How many files the present life of the process has open. */
+  /** The number of files open in the current incarnation. */
   openFiles: number
 }
 
@@ -114,7 +109,7 @@ export function emptyDisk(core: SimCore, seed: Seed, owner: Traced, profile: Dis
   }
 }
 
-/** Draws what a crash leaves: a number below `below`. */
+/** Draws an integer below `below` for a crash's outcome. */
 export function drawLeft(disk: DiskState, below: number): number {
   return disk.crashDraws.integer(disk.crashItems++, below)
 }
@@ -125,25 +120,24 @@ export function usedBytes({ files }: DiskState): number {
   return sum
 }
 
-/** Returns how many more bytes fit, which may be none. */
+/** The free space in bytes. */
 export function roomBytes(disk: DiskState): number {
   const capacityBytes = disk.effects.capacityBytes(disk.ownCapacityBytes)
   return capacityBytes === Number.POSITIVE_INFINITY ? capacityBytes : Math.max(0, capacityBytes - usedBytes(disk))
 }
 
-/** Returns whether there is no room for this many more bytes. */
 export function isFullFor(disk: DiskState, moreBytes: number): boolean {
   return moreBytes > 0 && moreBytes > roomBytes(disk)
 }
 
-/** Makes or removes a name. A crash may still undo that. */
+/** Creates or removes a directory entry, not yet durably. */
 export function setName(disk: DiskState, path: string, inode: SimInode | undefined): void {
   if (inode === undefined) disk.files.delete(path)
   else disk.files.set(path, inode)
   disk.unsyncedNames.set(path, ++disk.changes)
 }
 
-/** Makes durable what a name stands for now, or an earlier state of it that is given. */
+/** Makes a directory entry durable, in its current or a given earlier state. */
 export function setDurable(
   disk: DiskState,
   path: string,
@@ -154,11 +148,11 @@ export function setDurable(
   durableChanges.set(path, change)
   if (inode === undefined) durableFiles.delete(path)
   else durableFiles.set(path, inode)
-  // If the name has changed since that state, it is as uncertain as before.
+  // A later change of the entry remains unsynced.
   if ((unsyncedNames.get(path) ?? 0) <= change) unsyncedNames.delete(path)
 }
 
-/** Leaves what a loss of power leaves. */
+/** Simulates a power loss: each unsynced change is kept or lost at random. */
 export function crash(disk: DiskState): void {
   const { files, durableFiles, unsyncedNames } = disk
   for (const replacement of disk.replacements) {

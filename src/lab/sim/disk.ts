@@ -1,7 +1,6 @@
 /**
- * A simulated disk, which outlives the process that uses it. After a crash it has everything that the contract in
- * `world/disk.ts` promises to keep, and draws decide about the rest. If a name was made or removed since the last sync
- * of its directory, that may be undone. A `replace` that was under way has happened or not.
+ * A simulated disk, which outlives its process. A crash preserves what `world/disk.ts` guarantees, and randomly keeps
+ * or drops the rest, including unsynced directory entries and a `replace` in progress.
  */
 import type { FailureCode } from '../../base/index.ts'
 import type { Disk } from '../../world/index.ts'
@@ -34,8 +33,8 @@ export interface SimDisk {
   /** Begins an effect. The returned function ends it. */
   impair(effect: DiskEffect): () => void
   /**
-   * True if a fault has made an operation fail, or a read wrong, in the present life of the process, or in the last one
-   * while it is down.
+   * True if an operation failed or returned corrupt data in the current incarnation, or the last one if the process is
+   * down.
    */
   readonly hasFailed: boolean
   /** When an operation last found the disk full. It is -Infinity before the first time. */
@@ -45,52 +44,44 @@ export interface SimDisk {
    * whether the data is durable.
    */
   fault: ((operation: DiskOperation, path: string) => FailureCode | undefined) | undefined
-  /** Returns the disk for a new life of the process. */
+  /** Returns the disk for a new incarnation of the process. */
   join(host: SimHost): Disk
-  /**
-   * Called when a life has ended. With `keepWrites` only the process has ended, and not the machine, so the operating
-   * system still has every write.
-   */
+  /** Called when the process exits. `keepWrites` means no power loss, so the page cache survives. */
   leave(keepWrites: boolean): void
   /** The size of all files, as `capacityBytes` counts them. */
   readonly usedBytes: number
-  /** How many files the present life of the process has open. */
+  /** The number of files open in the current incarnation. */
   readonly openFiles: number
   files(): readonly { readonly path: string; readonly size: number }[]
   /**
-   * Damages a file below the directory, as happens at rest: one bit has flipped, or an earlier write had gone to the
-   * wrong sector. It chooses only damage that a server can notice: see `SimInode.isNoticeable`. Returns the file's
-   * path, or undefined if there is nothing to damage.
+   * Corrupts a file below the directory with a bit flip or a misdirected write, detectably (see
+   * `SimInode.isNoticeable`). Returns its path, if any.
    */
   damage(how: 'flip' | 'misdirect', directory: string): string | undefined
-  /** True if some file contains bytes that nobody has written, or if files are missing. */
+  /** True if a file is corrupt or missing. */
   readonly isDamaged: boolean
   /** How often durable data was lost or damaged. */
   readonly losses: number
   /**
-   * Remembers what is on the disk now. The returned function brings that back, and nothing else. Only to be called
-   * between two lives. With a directory, only the files below it are rolled back.
+   * Snapshots the disk, or one directory. The returned function restores it, and may be called only while the process
+   * is down.
    */
   image(directory?: string): () => void
   /**
-   * Makes every sync report success without storing anything. After a loss of power, the disk has its present contents.
-   * The returned function ends that, and makes everything durable that was reported to be.
+   * Makes fsync a no-op, so a power loss reverts to the current contents. The returned function ends this and makes
+   * synced data durable.
    */
   lie(): () => void
-  /**
-   * Deletes every file below the directory for good, as if the disk had been replaced. Only to be called between two
-   * lives.
-   */
+  /** Deletes all files below the directory, like a disk replacement. The process must be down. */
   lose(directory: string): void
   /**
-   * Deletes every file below the directory while a server needs them: until everything is lost, the disk counts as
-   * damaged. With `newest`, only the newest segment of the log goes, if there are others. Returns false if nothing
-   * was deleted.
+   * Deletes the files below the directory, or only the `newest` WAL segment if there are several. The disk counts as
+   * damaged until `lose`. Returns false if nothing was deleted.
    */
   misplace(directory: string, newest?: boolean): boolean
-  /** Returns what a read would find now, or undefined if there is no such file. This is for checks. */
+  /** A file's current contents, for invariant checks. Undefined if it does not exist. */
   peek(path: string): Uint8Array | undefined
-  /** Returns whether a loss of power would leave the file as it is, with its name. This is for checks. */
+  /** Whether the file and its directory entry would survive a power loss. For invariant checks. */
   isDurable(path: string): boolean
 }
 

@@ -1,7 +1,4 @@
-/**
- * Imitates hashes of passwords. Nobody attacks them in the simulated world, so they are short, and take only simulated
- * time.
- */
+/** Fake password hashing for the simulator: insecure, and costing only simulated time. */
 import { crc32, utf8 } from '../../base/index.ts'
 import type { PasswordHashes } from '../../world/index.ts'
 

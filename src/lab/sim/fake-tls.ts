@@ -1,6 +1,6 @@
 /**
- * Imitates certificates. In the simulator a certificate is the text `sim-cert:NAME` or `sim-cert:NAME;ALT;ALT`, and the
- * other side believes it.
+ * Fake certificates for the simulator: the strings `sim-cert:NAME` or `sim-cert:NAME;ALT;ALT`, which are always
+ * trusted.
  */
 import type { CertificateRules, TlsIdentity } from '../../world/index.ts'
 

@@ -1,7 +1,6 @@
 /**
- * One life of a simulated process, from its start to its crash. All code of the process is called through `enter`. Each
- * call is a turn, and the callbacks of `endOfTurn` run at its end. An exception ends the life, and is reported as a
- * finding.
+ * One incarnation of a simulated process. All its code runs through `enter`, each call being a turn followed by its
+ * `endOfTurn` callbacks. An exception kills it and is reported as a finding.
  */
 import { asViolation, invariant, type InvariantViolation, type Writable } from '../../base/index.ts'
 import type { Pace } from './pace.ts'
@@ -22,7 +21,7 @@ export interface SimCore {
    * run.
    */
   mayAwait(): void
-  /** Returns whether the process's machine answers at all, even if only with a refusal. */
+  /** Whether the process's machine responds at all, if only with a reset. */
   isReachable(process: Traced): boolean
 }
 
@@ -34,15 +33,15 @@ export interface SimHost {
   readonly pace: Pace
   readonly endOfTurn: (callback: () => void) => void
   readonly fail: (violation: InvariantViolation) => void
-  /** Ends the life. Nothing is delivered to the process any more. */
+  /** Kills the incarnation. Nothing more is delivered to it. */
   die(): void
 }
 
 export type HostOptions = {
-  /** Whether the code of the process never awaits, so that nothing has to wait for it. */
+  /** True if the process uses no promises, so the simulator need not yield for its continuations. */
   readonly callbacksOnly: boolean
   readonly onFail: (violation: InvariantViolation) => void
-  /** It is called with each turn, and must run it. */
+  /** Wraps each turn, and must run it. */
   readonly within: ((turn: () => void) => void) | undefined
 }
 
@@ -111,7 +110,7 @@ export function createHost(
     endOfTurn(callback) {
       if (!host.alive) return
       waiting.push(callback)
-      // Code of a scenario has asked for this outside of any turn, so the end of the turn becomes an event of its own.
+      // If called outside a turn, as by a scenario, schedule an empty turn to run the callback.
       if (depth > 0 || scheduled) return
       scheduled = true
       core.scheduler.at(core.scheduler.nowMs, () => {

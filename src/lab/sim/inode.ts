@@ -16,8 +16,8 @@ export interface CrashDraw {
 const MOST_SIZES = 16
 
 /**
- * What a write has replaced in a sector, from the byte `from` up to `to`. `bytes` is undefined if there were only zeros.
- * So an append, which is what logs do, copies nothing.
+ * The undo record of a write to bytes `from` to `to` of a sector. `bytes` is undefined for zeros, so appends copy
+ * nothing.
  */
 type Replaced = { readonly from: number; readonly to: number; readonly bytes: Uint8Array | undefined }
 
@@ -25,21 +25,18 @@ export class SimInode {
   /** The sectors by their numbers. A missing sector is all zeros, and so is everything beyond the size. */
   readonly #sectors: (Uint8Array | undefined)[] = []
   #size = 0
-  /** What each write since the last sync has replaced, by the sector's number. Without them all, a sector is durable. */
+  /** Undo records of unsynced writes, by sector. A sector without any is durable. */
   readonly #versions = new Map<number, Replaced[]>()
   /** The size before each change since the last sync. The first one is durable. */
   #sizes: number[] = []
   /**
-   * Sectors that a failed sync left in doubt. Reads still show them, and the operating system believes that they are on
-   * disk. So no later sync makes them durable, unless they are written again (Rebello et al., ATC 2020).
+   * Sectors marked clean by a failed fsync. They stay readable, but are not persisted unless rewritten (Rebello et al.,
+   * ATC 2020).
    */
   readonly #dropped = new Set<number>()
   /** True if a failed sync left the size in doubt in the same way. */
   #isSizeDropped = false
-  /**
-   * The sectors of the newest durable write. A server cannot notice if they are damaged, because nothing that was
-   * written later refers to them.
-   */
+  /** The sectors of the last durable write. Their corruption is undetectable, because nothing later refers to them. */
   #latest: readonly number[] = []
   /** The bytes that faults have put into sectors, by the sectors' numbers. */
   readonly #damaged = new Map<number, Uint8Array>()
@@ -50,9 +47,7 @@ export class SimInode {
     this.#isWhole = isWhole
   }
 
-  /**
-   * The file has got its name only when it was complete. Its server knows what belongs into it, and notices any damage.
-   */
+  /** Marks a file as complete when it is renamed into place, which makes any corruption detectable. */
   complete(): void {
     this.#isWhole = true
     this.#latest = []
@@ -126,9 +121,8 @@ export class SimInode {
   }
 
   /**
-   * Returns whether a server can notice that this byte is damaged. It can if the byte is durable and something was
-   * written and synced after it, or if the file is always read as a whole. If the very last write of a log is damaged,
-   * nothing else tells that it was there.
+   * Whether corruption of this byte is detectable: it is durable and precedes a later synced write, or the file is
+   * always read whole. A log's corrupt tail is not.
    */
   isNoticeable(offset: number): boolean {
     const sector = Math.floor(offset / SECTOR_BYTES)
@@ -168,7 +162,7 @@ export class SimInode {
     return true
   }
 
-  /** Decides what is left after a loss of power. Some of what was not synced is gone, and the rest is durable. */
+  /** Simulates a power loss: each unsynced write is lost or becomes durable. */
   crash(draw: CrashDraw): void {
     // Independent choices seldom keep everything or nothing, but these cases reveal the most. So each of them is chosen
     // in a quarter of the crashes.
@@ -183,8 +177,7 @@ export class SimInode {
     }
     this.#clearFrom(size)
     this.#size = size
-    // The write that was under way may be whole or gone. If it is gone, the one before it is the last one again, so
-    // both count as the last.
+    // The write in flight may or may not have survived, so both it and its predecessor count as the last.
     if (!this.#isWhole) this.#latest = [...new Set([...this.#latest, ...this.#versions.keys()])]
     this.#versions.clear()
     this.#sizes = []
@@ -215,7 +208,7 @@ export class SimInode {
     return undefined
   }
 
-  /** Keeps what a crash may bring back, before the bytes in [from, to) change. */
+  /** Records undo data before the bytes in [from, to) change. */
   #remember(from: number, to: number): void {
     this.#isSizeDropped = false
     for (let sector = Math.floor(from / SECTOR_BYTES); sector * SECTOR_BYTES < to; sector++) {
@@ -255,7 +248,7 @@ export class SimInode {
       const sector = (offset + from - within) / SECTOR_BYTES
       const count = Math.min(SECTOR_BYTES - within, content.length - from)
       const piece = count === content.length ? content : content.subarray(from, from + count)
-      // Logs write zeros ahead of their entries, and these should take no memory.
+      // The WAL preallocates with zeros, which should take no memory.
       if (count === SECTOR_BYTES && isZeros(piece, 0, count)) this.#sectors[sector] = undefined
       else (this.#sectors[sector] ??= new Uint8Array(SECTOR_BYTES)).set(piece, within)
       from += count

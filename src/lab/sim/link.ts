@@ -46,9 +46,8 @@ export type Tampered = {
 }
 
 /**
- * Changes a piece of a stream on its way, as an attacker or a broken router would. `opening` are the first bytes of the
- * side that dialled, and `draws` belong to this piece alone. The function returns undefined if the piece goes on as it
- * is. It must not change `piece` itself.
+ * Alters a chunk in transit, or returns undefined to leave it. Must not mutate `piece`. `opening` is the dialler's
+ * first bytes, and `draws` is this chunk's random stream.
  */
 export type Tamper = (piece: Uint8Array, opening: Uint8Array, draws: (item: number) => number) => Tampered | undefined
 
@@ -63,7 +62,7 @@ export type LinkEffect = {
    * 10,000 is 99 times the mean.
    */
   readonly tailMs?: number
-  /** The largest bandwidth. What is sent faster waits in line. */
+  /** The bandwidth limit. Excess traffic queues. */
   readonly bytesPerMs?: number
   readonly tamper?: Tamper
 }
@@ -76,21 +75,18 @@ export interface SimLink {
   profile: LinkProfile
   /** True while nothing passes. */
   readonly blocked: boolean
-  /** Returns the number of the next thing that this link carries. It is the key of that thing's draws. */
+  /** The sequence number of the next transmission, which keys its random draws. */
   nextItem(): number
   /** Returns when something of this size arrives if it is sent now. It takes its share of the bandwidth. */
   arrivalMs(item: number, sizeBytes: number): number
   /**
-   * Runs `arrive` at that time. If a fault slows the link and ends earlier, everything that is still on its way arrives
-   * soon after, in the order in which it was sent, because real systems send again what has not arrived.
+   * Runs `arrive` at that time. If a latency fault is healed earlier, data in flight arrives soon after, in order, as
+   * with TCP retransmission.
    */
   at(atMs: number, arrive: () => void): void
-  /**
-   * The time at which late data arrived after the end of the last fault that slowed the link, or -Infinity if there was
-   * none.
-   */
+  /** When delayed data arrived after the last latency fault was healed, or -Infinity. */
   readonly easedMs: number
-  /** Returns what a fault makes of this piece of a stream, or undefined if it goes on as it is. */
+  /** Applies tampering faults to a chunk. Undefined if it is unchanged. */
   tamper(item: number, piece: Uint8Array, opening: Uint8Array): Tampered | undefined
   /**
    * Runs `arrive` after the link's latency. If the link is blocked by then, `arrive` runs some time after it has
@@ -100,7 +96,7 @@ export interface SimLink {
   /** Calls `again` as soon as the link has healed. */
   hold(again: () => void): void
   block(): void
-  /** Ends what `block` began. */
+  /** Undoes `block`. */
   heal(): void
   /** Begins an effect. The returned function ends it. */
   impair(effect: LinkEffect): () => void
@@ -120,7 +116,7 @@ function longTail(u: number, meanMs: number): number {
 /** The number of draws that a `Tamper` may make for one piece. */
 const TAMPER_DRAWS = 8
 
-/** Draws of different kinds about one item must differ, so each kind has its own place in the key. */
+/** Each kind of draw for an item has its own key offset. */
 const KINDS = 4
 export const DRAW = { latency: 0, tail: 1, split: 2, merge: 3 } as const
 
@@ -146,7 +142,7 @@ export function createSimLink(
   const late = new Set<{ event: SimEvent; readonly arrive: () => void }>()
   const isSlow = (): boolean => addedMs > 0 || longTailMs > 0 || widestBytesPerMs < Number.POSITIVE_INFINITY
 
-  /** Called when no fault slows the link any more: everything that is late arrives soon. */
+  /** Delivers delayed data promptly once no fault slows the link. */
   function ease(): void {
     link.easedMs = scheduler.nowMs + link.profile.typicalMs
     busyUntilMs = Math.min(busyUntilMs, scheduler.nowMs)
@@ -156,7 +152,7 @@ export function createSimLink(
     }
   }
 
-  /** Computes the sum of all effects again. If the link has healed by that, the data that it kept goes on. */
+  /** Recomputes the combined effects, and releases held data if the link is no longer blocked. */
   function settle(): void {
     const was = link.blocked
     const wasSlow = isSlow()
@@ -242,7 +238,7 @@ export function createSimLink(
   return link
 }
 
-/** Returns the fraction that is drawn for one kind of question about an item of the link. */
+/** Draws a fraction of the given kind for one of the link's items. */
 export function linkDraw(link: SimLink, item: number, kind: keyof typeof DRAW): number {
   return link.draws.fraction(item * KINDS + DRAW[kind])
 }

@@ -17,9 +17,9 @@ type Dialling = {
   readonly address: Address
   readonly opened: Opened
   readonly back: SimLink
-  /** It was refused, or it has come about. */
+  /** True once the dial has succeeded or failed. */
   isSettled: boolean
-  /** Ends the wait for an answer. */
+  /** Cancels the connect timeout. */
   readonly answered: () => void
 }
 
@@ -53,7 +53,7 @@ export function dial(
   const dialling: Dialling = { network, station, address, opened, back, isSettled: false, answered }
   const ways = [`${name}:${station.nextPort++}`, `${target}:${where.port}`] as const
   there.carry(0, () => {
-    // A machine that is off does not answer. A machine that is on refuses the connection if nobody listens.
+    // A powered-off machine does not respond; a running one refuses if nothing listens.
     if (!network.silent.has(target)) arrive(dialling, there, options, ways, { target, port: where.port })
   })
 }
@@ -68,7 +68,7 @@ function refuse(dialling: Dialling, why: string): void {
   host.enter(opened, err(failure('unreachable', `cannot connect to ${address}: ${why}`, { address })))
 }
 
-/** The call has come to the other process. `ways` has the addresses of both ends, the nearer one first. */
+/** Handles the SYN at the target. `local` is the dialler's address. */
 function arrive(
   dialling: Dialling,
   there: SimLink,
@@ -100,7 +100,7 @@ function arrive(
   }, far)
 }
 
-/** The answer has come back. */
+/** Handles the SYN-ACK at the dialler. */
 function ready(dialling: Dialling, near: SimEnd): void {
   const { network, station, address, opened } = dialling
   const { host } = station

@@ -14,7 +14,7 @@ const LOOPBACK_FACTOR = 0.05
 type Accept = (connection: Connection) => ConnectionHandlers
 export type SimListener = { readonly options: ListenOptions; readonly accept: Accept }
 
-/** One life of a process, as the network sees it. */
+/** The network state of one process incarnation. */
 export type Station = {
   readonly host: SimHost
   readonly listeners: Map<number, SimListener>
@@ -57,7 +57,7 @@ export function emptyNetwork(core: SimCore, options: NetworkOptions): NetworkSta
   }
 }
 
-/** Begins a new life of a process. */
+/** Registers a new incarnation of a process. */
 export function addStation({ stations, names, silent }: NetworkState, host: SimHost): Station {
   const { name } = host.process
   const station: Station = { host, listeners: new Map(), ends: new Set(), nextPort: FIRST_EPHEMERAL_PORT }
@@ -79,7 +79,7 @@ export function isSelf(host: string): boolean {
   return host === 'localhost' || host === '[::1]' || /^127(\.\d+){3}$/.test(host)
 }
 
-/** Returns the way of bytes from one process to another. */
+/** Returns the one-way link between two processes, creating it on first use. */
 export function linkOf({ core, options, names, links }: NetworkState, from: string, to: string): SimLink {
   const key = `${from}>${to}`
   const known = links.get(key)
@@ -101,7 +101,7 @@ export function linkOf({ core, options, names, links }: NetworkState, from: stri
   return made
 }
 
-/** Makes one end of a connection. `out` is the way on which it sends. */
+/** Creates one end of a connection, which sends on the link `out`. */
 export function makeEnd(
   network: NetworkState,
   station: Station,

@@ -23,12 +23,9 @@ import {
 } from './network-state.ts'
 
 export interface SimNetwork {
-  /** Returns the network of a new life of a process. */
+  /** Returns the network for a new incarnation of a process. */
   join(host: SimHost): Network
-  /**
-   * Called when a life of a process has ended. Unless `silent` is true, its operating system resets its connections and
-   * refuses new ones.
-   */
+  /** Called when a process exits. Unless `silent`, its kernel resets its connections and refuses new ones. */
   leave(name: string, silent: boolean): void
   isReachable(name: string): boolean
   /** Returns how many connections the process has open. */

@@ -1,4 +1,4 @@
-/** Observes a run, so that it can be shown afterwards. This changes nothing in it: the run leaves the same trace. */
+/** Hooks that record a run for the viewer, without affecting its trace. */
 import type { Told } from '../../health/index.ts'
 import type { ReplicaObserver } from '../../replica/index.ts'
 import type { World } from '../../world/index.ts'
@@ -9,18 +9,16 @@ export type Mishap = { readonly kind: string; readonly params: object }
 export interface Onlooker {
   /** Called before anything happens in the run. `nowMs` returns the simulated time. */
   begins(nowMs: () => number): void
-  /**
-   * Called when a life of a process begins. The process gets the returned world, which must behave like the given one.
-   */
+  /** Called when a process starts. It gets the returned `World`, which must behave like the given one. */
   lives(process: string, world: World): World
   dies(process: string): void
-  /** Returns an observer for one life of a server. */
+  /** Returns an observer for one incarnation of a server. */
   observer(server: string): ReplicaObserver
   /** Called when a fault begins that affects these processes. The returned function is called when it ends. */
   fault(fault: Mishap, on: readonly string[]): () => void
   /** Called as soon as a check finds a problem. */
   problem(problem: string): void
-  /** Called at the end of the run with what its servers remember, in simulated time and the newest first. */
+  /** Called at the end of the run with the servers' event history, in simulated time, newest first. */
   told(sentences: readonly Told[]): void
 }
 

@@ -1,7 +1,6 @@
 /**
- * Decides when the code of a simulated process runs. A paused process (SIGSTOP) does not run at all. A slow processor
- * runs one turn after the other, and each takes some time. Events that would begin a turn meanwhile wait in line. The
- * operating system still receives bytes, ends disk operations and counts time, and the process is told later.
+ * Simulates CPU scheduling: a paused process (SIGSTOP) runs no turns, and a slow one takes time per turn. Turns queue
+ * meanwhile, while the kernel's I/O and timers continue.
  */
 import type { Scheduler } from './scheduler.ts'
 
@@ -25,7 +24,7 @@ export interface Pace {
    * What a turn sends leaves at its beginning.
    */
   slow(turnMs: number): () => void
-  /** Called when the process has ended. What waited is dropped and pauses end, but the processor stays slow. */
+  /** Called when the process exits. Drops queued turns and pauses, but the CPU stays slow. */
   clear(): void
 }
 

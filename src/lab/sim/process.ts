@@ -1,4 +1,4 @@
-/** A simulated process: one life after the other on one disk, each with doors of its own. */
+/** A simulated process: successive incarnations on one disk, each with its own `World`. */
 import { crc32, invariant, type InvariantViolation } from '../../base/index.ts'
 import type { LogFields, LogLevel, ProbeName, World } from '../../world/index.ts'
 import { createClockState, createSimClock, type SimClockState } from './clock.ts'
@@ -17,7 +17,7 @@ export type Finding = {
   readonly process: string
   readonly atMs: number
   readonly violation: InvariantViolation
-  /** True if a fault had made its disk fail in that life, or had damaged the disk: see `SimDisk`. */
+  /** True if a fault had failed or corrupted the disk in that incarnation: see `SimDisk`. */
   readonly hadDiskFailure: boolean
 }
 
@@ -27,17 +27,14 @@ export type ProcessOptions = {
    * False by default.
    */
   readonly callbacksOnly?: boolean
-  /** Wraps each turn of the process's code. It gets the doors of the present life. */
+  /** Wraps each turn of the process, and receives the current incarnation's `World`. */
   readonly within?: (world: World, turn: () => void) => void
   /** Called after the process has failed by itself and has ended. */
   readonly onFail?: (finding: Finding) => void
 }
 
 export type CrashOptions = {
-  /**
-   * If true, the machine goes down too, and others hear nothing until they give up. If left out, this happens in one of
-   * five crashes.
-   */
+  /** If true, the machine goes down too, so peers notice only by timeout. By default one crash in five is silent. */
   readonly silent?: boolean
   /**
    * If true, only the process ends (SIGKILL), and the operating system keeps every write. If false or left out, the
@@ -49,7 +46,7 @@ export type CrashOptions = {
 export interface SimProcess {
   readonly name: string
   readonly running: boolean
-  /** The doors of the present life, or of the last one while the process is down. */
+  /** The `World` of the current incarnation, or of the last one while the process is down. */
   readonly world: World
   readonly disk: SimDisk
   readonly clock: SimClockState
@@ -58,15 +55,14 @@ export interface SimProcess {
    * system goes on: peers stay connected, and what they send waits.
    */
   pause(): () => void
-  /** Whether it stands still because of a pause. */
   readonly paused: boolean
   /** Makes each turn of the process take this long until the returned function is called. A crash does not end that. */
   slow(turnMs: number): () => void
-  /** What the process has asked its world for, and has not given back. */
+  /** The numbers of pending timers, open connections and open files. */
   held(): { readonly timers: number; readonly connections: number; readonly files: number }
   /** Ends the process between two turns. Does nothing while it is down. */
   crash(options?: CrashOptions): void
-  /** Begins a new life on the same disk. The process must be down. */
+  /** Starts a new incarnation on the same disk. The process must be down. */
   restart(): World
 }
 

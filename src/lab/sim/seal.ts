@@ -1,14 +1,13 @@
 /**
- * Authenticates records between simulated members in place of HMAC-SHA256. This keyed digest of 64 bits is about fifty
- * times as cheap. It still reveals what a fault changes on the way, because nobody in a simulation computes forgeries.
+ * A fast 64-bit keyed digest that replaces HMAC-SHA256 in simulations. It is about 50 times cheaper, and detects
+ * corruption but not forgery.
  */
 
-/** Links compare this many bytes. */
+/** The tag length that peer links compare. */
 const SEAL_BYTES = 16
 
 export function seal(key: Uint8Array, parts: readonly Uint8Array[]): Uint8Array {
-  // The loop is not split into functions: shared numbers of 32 bits would become objects, and each new value would
-  // allocate one.
+  // Kept inline: 32-bit values shared between functions would be boxed, allocating on each update.
   let a = 0x243f6a88
   let b = 0x13198a2e
   for (let part = -1; part < parts.length; part++) {

@@ -76,18 +76,16 @@ export interface Simulation {
   /** Resets every connection between the two. */
   resetConnections(one: string, other: string): void
   /**
-   * Makes the process leave all data in its connections, so that everybody who sends to it must wait. When the returned
-   * function is called, the process reads at once what has arrived. So do not call that function in a turn of the
-   * process.
+   * Stops the process from reading its sockets, which causes backpressure. The returned function resumes reading at
+   * once, so do not call it within that process's turn.
    */
   stopReading(process: string): () => void
-  /** Returns draws for a purpose that nothing else in this run draws for. */
+  /** Returns a random stream. `purpose` must be unique in the run. */
   draws(purpose: string, subject: string): Draws
   /** Returns the link in one direction, whose profile can be changed. */
   link(from: string, to: string): SimLink
   /**
-   * Returns whether a fault has changed the beginning of a connection between this process and `address`. Then one end
-   * may refuse the other. Each connection excuses one refusal at each end.
+   * Whether a fault corrupted a handshake between this process and `address`, which explains one rejection at each end.
    */
   excusesRefusal(process: string, address: Address): boolean
   run(limits?: RunLimits): RunEnd

@@ -1,7 +1,7 @@
 /**
- * One end of a simulated TCP connection. It behaves like a socket of the Node.js world. If the other side ends, this
- * end sends what is queued and ends as well. A close sends what is queued and then waits for a bounded time. A reset
- * drops everything. Bytes keep their order but not their boundaries, and a window bounds what is on the way.
+ * One end of a simulated TCP connection, with the semantics of the Node.js `World`. A FIN or a close flushes the queue,
+ * and lingers for a bounded time; a reset drops it. Bytes keep their order but not their boundaries, under a
+ * flow-control window.
  */
 import { failure, type Failure } from '../../base/index.ts'
 import type { CertificateRules, Connection, ConnectionHandlers, TlsIdentity } from '../../world/index.ts'
@@ -151,7 +151,7 @@ export class SimEnd implements Connection {
     this.#soon(() => this.#tellClosed(why))
   }
 
-  /** Delivers what has arrived before. Call it when the handlers are in place. */
+  /** Delivers buffered data. Call it once the handlers are set. */
   open(): void {
     this.#open = true
     this.#deliver()
@@ -162,7 +162,7 @@ export class SimEnd implements Connection {
     this.#deliver()
   }
 
-  /** Ends this end because the connection is lost, and tells the owner the reason. */
+  /** Closes this end with a `connection-lost` error. */
   lose(why: string): void {
     if (this.gone) return
     this.#leave()
@@ -173,13 +173,13 @@ export class SimEnd implements Connection {
     )
   }
 
-  /** Ends this end because its process has ended. The handlers are not called. */
+  /** Closes this end because its process died, without calling handlers. */
   vanish(): void {
     this.#closed = true
     this.#leave()
   }
 
-  /** Tells the other end that this end is gone. */
+  /** Sends a TCP reset to the peer. */
   sendReset(): void {
     const { other, link } = this
     if (other === undefined || link.blocked) return
@@ -254,7 +254,7 @@ export class SimEnd implements Connection {
     }
     const u = linkDraw(this.link, item, 'split')
     if (bytes.length > 1 && u < splitChance) {
-      // The same draw also decides where the piece is cut.
+      // The same draw also picks the split point.
       const cut = 1 + Math.floor((u / splitChance) * (bytes.length - 1))
       this.#launch(bytes.subarray(0, cut), isEnd, item)
       this.#launch(bytes.subarray(cut), isEnd, this.link.nextItem())
@@ -270,7 +270,7 @@ export class SimEnd implements Connection {
     } else {
       const { pieces, breaks } = tampered
       if (!breaks) this.#options.onTampered(this, this.sentBytes)
-      // The receiver takes what a fault has put in out of the window like everything else.
+      // Bytes added by a fault count against the window too.
       this.#unreadBytes += lengthOf(pieces) - bytes.length
       for (const [i, piece] of pieces.entries())
         this.#carry({ bytes: piece, isEnd, breaks: breaks && i === pieces.length - 1, joinNext: false }, item)
@@ -383,7 +383,7 @@ export class SimEnd implements Connection {
       this.other?.consumed(bytes.length, this.link)
     }
     if (!this.#endReceived || this.#inbox.length > 0 || this.#paused || this.gone) return
-    // The other side sends nothing more, so this end ends as well, behind what is queued.
+    // The peer sent FIN, so close this end too after flushing the queue.
     this.#ending = true
     this.#transmit()
     this.#closeIfBothEnded()
@@ -406,7 +406,7 @@ export class SimEnd implements Connection {
     this.#soon(() => this.#finish())
   }
 
-  /** Ends the connection in order. The operating system still delivers what is on its way. */
+  /** Closes gracefully. Data in flight is still delivered. */
   #finish(): void {
     if (this.gone) return
     const onTheWay = this.#onTheWay
@@ -415,10 +415,10 @@ export class SimEnd implements Connection {
     this.#tellClosed(undefined)
   }
 
-  /** Called when the other end has taken `count` bytes out of its buffer. The news comes back over `link`. */
+  /** Called when the peer has read `count` bytes. The window update travels over `link`. */
   consumed(count: number, link: SimLink): void {
     this.#unreadBytes -= count
-    // Only a sender that waits needs to be told.
+    // Only a blocked sender needs a window update.
     if (this.#ackScheduled || this.gone || (this.#queue.length === 0 && !this.#wantsDrain)) return
     this.#ackScheduled = true
     link.carry(0, () => {

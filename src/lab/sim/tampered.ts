@@ -1,13 +1,11 @@
 /**
- * Remembers connections whose beginning a fault has changed on the way. Members rightly refuse each other there. A run
- * excuses only these refusals, and only one at each end.
+ * Tracks connections whose handshake a fault corrupted. Each explains one peer rejection per end, which would otherwise
+ * fail the run.
  */
 
-/**
- * The handshake between members is shorter than this. A change behind it ends the connection, but causes no refusal.
- */
+/** An upper bound on the peer handshake. Later corruption closes the connection without a rejection. */
 const BEGINNING_BYTES = 1_024
-/** A refusal never comes later than this after the change, even if messages are late and clocks are slow. */
+/** An upper bound on the time from corruption to rejection, even with delays and slow clocks. */
 const REMEMBERED_MS = 10_000
 
 type Connected = { readonly localAddress: string; readonly remoteAddress: string }
@@ -16,7 +14,7 @@ type Changed = Connected & { readonly atMs: number; readonly excusedAt: Set<stri
 export interface TamperedEnds {
   /** Called when a fault has changed bytes from this end. `sentBytes` is how many had been sent before them. */
   note(end: Connected, sentBytes: number, nowMs: number): void
-  /** Returns whether a refusal between this process and `address` is excused. Each excuse counts only once. */
+  /** Whether a rejection between this process and `address` is explained. Each corruption counts once. */
   excuses(process: string, address: string, nowMs: number): boolean
 }
 

@@ -77,7 +77,7 @@ export function createTrace(
     a = Math.imul(a ^ word, 0x9e3779b1)
     a ^= a >>> 15
     b = Math.imul(b ^ word, 0x85ebca6b)
-    // A number beyond 32 bits would become an object.
+    // `| 0` keeps the value an unboxed 32-bit integer.
     b = (((b << 13) | (b >>> 19)) + a) | 0
   }
 
