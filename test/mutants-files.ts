@@ -190,7 +190,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/shards/records.ts', text: 'return count(having) >=', replacement: 'return having.length >=' }],
     test: {
       file: 'src/shards/leaving-servers.long.test.ts',
-      name: 'an object is on two staying servers although its receivers were drained',
+      name: 'an object survives the drain of its receivers',
     },
   },
   {

@@ -66,16 +66,12 @@ async function uploadWhileDraining(b: Bench, path: string, body: Uint8Array): Pr
 
 const BODY = contentOf(100_000, 1)
 
-story(
-  'an object is on two staying servers although its receivers were drained',
-  { servers: 5, seed: 32 },
-  async (b) => {
-    await uploadWhileDraining(b, '/photos/a', BODY)
-    assert.deepEqual((await b.ask(0, { method: 'GET', path: '/photos/a' })).body, BODY)
-  },
-)
+story('an object survives the drain of its receivers', { servers: 5, seed: 32 }, async (b) => {
+  await uploadWhileDraining(b, '/photos/a', BODY)
+  assert.deepEqual((await b.ask(0, { method: 'GET', path: '/photos/a' })).body, BODY)
+})
 
-story('a part is on two staying servers although its receivers were drained', { servers: 5, seed: 33 }, async (b) => {
+story('a part survives the drain of its receivers', { servers: 5, seed: 33 }, async (b) => {
   const found = async (name: string, method: string, path: string): Promise<string> =>
     new RegExp(`<${name}>(.*?)</`).exec(text((await b.ask(0, { method, path })).body))?.[1] ?? assert.fail(name)
   const path = `/photos/a?uploadId=${await found('UploadId', 'POST', '/photos/a?uploads')}`
