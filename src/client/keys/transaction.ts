@@ -1,10 +1,9 @@
 /**
- * Transactions in the form `txn().if(…).do(…).else(…).commit()`. Views make the comparisons (`view.when`) and
- * operations (`view.op`) with their codec and prefix, so one transaction may use several views. The results are typed
- * and in the order of the operations.
+ * The transaction builder: `txn().if(…).do(…).else(…).commit()`. Views build the compares (`view.when`) and operations
+ * (`view.op`), so one transaction can span several views. Results are typed and in operation order. Values are decoded
+ * lazily, so a codec error never fails a commit.
  *
- * The method is called `do`, because JavaScript takes every object with a method `then` for a promise.
- * Never: fails because a value in the result cannot be decoded. Values are decoded when they are read.
+ * The method is `do` rather than etcd's `then`, which would make the builder a thenable.
  */
 import { EMPTY, failure, SkeinError } from '../../base/index.ts'
 import type { Compare, RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../messages/index.ts'
@@ -14,22 +13,22 @@ import { encodeValue } from '../codec.ts'
 import type { Entry } from './entry.ts'
 import type { CallOptions } from '../types.ts'
 
-/** A condition of a transaction. `view.when(key)` makes them. */
+/** A transaction compare, built by `view.when(key)`. */
 export type Comparison = { readonly compare: Compare }
 
-/** An operation of a transaction. `view.op` makes them. `R` is the type of its result. */
+/** A transaction operation with result type `R`, built by `view.op`. */
 export type Operation<R> = { readonly request: RequestOp; readonly read: (response: ResponseOp | undefined) => R }
 
 export type ResultsOf<Operations extends readonly Operation<unknown>[]> = {
   readonly [I in keyof Operations]: Operations[I] extends Operation<infer R> ? R : never
 }
 
-/** `succeeded` is true if all conditions held, so that the operations of `do` ran, and false if those of `else` ran. */
+/** A transaction's result. `succeeded` is true if the `do` branch ran, false if `else` ran. */
 export type Outcome<Done, Otherwise> =
   | { readonly succeeded: true; readonly revision: number; readonly results: Done }
   | { readonly succeeded: false; readonly revision: number; readonly results: Otherwise }
 
-/** An Outcome without a revision, because a nested transaction runs at the revision of the whole one. */
+/** The result of a nested transaction, which has no revision of its own. */
 export type NestedOutcome<Done, Otherwise> =
   | { readonly succeeded: true; readonly results: Done }
   | { readonly succeeded: false; readonly results: Otherwise }
@@ -37,20 +36,20 @@ export type NestedOutcome<Done, Otherwise> =
 export interface Transaction<Done = readonly [], Otherwise = readonly []> {
   /** Adds conditions. All of them must hold. Without any, `do` always runs. */
   if(...comparisons: readonly Comparison[]): Transaction<Done, Otherwise>
-  /** Sets what is done if the conditions hold. A second call replaces the first. */
+  /** Sets the operations to run if all conditions hold. A second call replaces the first. */
   do<const Operations extends readonly Operation<unknown>[]>(
     ...operations: Operations
   ): Transaction<ResultsOf<Operations>, Otherwise>
-  /** Sets what is done if they do not hold. A second call replaces the first. */
+  /** Sets the operations to run if a condition fails. A second call replaces the first. */
   else<const Operations extends readonly Operation<unknown>[]>(
     ...operations: Operations
   ): Transaction<Done, ResultsOf<Operations>>
-  /** Returns this transaction as an operation of another one. */
+  /** Returns this transaction as an operation, for nesting in another transaction. */
   nested(): Operation<NestedOutcome<Done, Otherwise>>
   /**
-   * Runs the transaction at one revision, completely or not at all. A branch has at most 128 operations and the whole
-   * at most 1.5 MiB, unless the servers say otherwise. Rejects with `outcome-unknown` if it may have taken effect, with
-   * `invalid-request` if the servers refuse it (a key put twice), with `request-too-large`, and as every call does.
+   * Commits the transaction atomically, at one revision. Default limits: 128 operations per branch and 1.5 MiB in
+   * total. Besides the usual errors, rejects with `outcome-unknown` if it may have been applied, `invalid-request` (for
+   * example, a key put twice) or `request-too-large`.
    *
    * ```ts
    * const { succeeded } = await client
@@ -110,10 +109,7 @@ const KINDS: Readonly<Record<RequestOp['type'], true>> = {
   none: true,
 }
 
-/**
- * Returns whether something that an application has given is an operation. Answers of HTTP clients have a `request`
- * too, so this alone does not tell. Never throws, whatever it is given.
- */
+/** Type guard for untrusted input; never throws. Checks more than `request`, which HTTP responses also have. */
 export function isOperation(given: unknown): given is Operation<unknown> {
   try {
     const { request, read } = (given ?? {}) as Partial<Operation<unknown>>
@@ -123,7 +119,7 @@ export function isOperation(given: unknown): given is Operation<unknown> {
   }
 }
 
-/** Throws `invalid-request` unless an application has given a list of operations. */
+/** Throws `invalid-request` unless `given` is an array of operations. */
 export function checkOperations(given: readonly Operation<unknown>[]): void {
   if (!Array.isArray(given))
     throw new SkeinError(failure('invalid-request', 'operations are given as a list: [view.op.put(key, value)]'))
@@ -136,7 +132,7 @@ function requestOf(operation: Operation<unknown>): RequestOp {
   throw new SkeinError(failure('invalid-request', message))
 }
 
-/** Returns the response if it is of this kind. Throws `protocol-error` if not, because the server is broken then. */
+/** Narrows a response to the expected kind, or throws `protocol-error`. */
 export function expected<Kind extends ResponseOp['type']>(
   response: ResponseOp | undefined,
   kind: Kind,
@@ -149,12 +145,12 @@ export function expected<Kind extends ResponseOp['type']>(
 export interface Relations<V> {
   equals(operand: V): Comparison
   notEquals(operand: V): Comparison
-  /** Values are compared by the unsigned order of their bytes. */
+  /** Values compare in unsigned byte order. */
   greaterThan(operand: V): Comparison
   lessThan(operand: V): Comparison
 }
 
-/** The conditions on one key. A key that does not exist has version, revisions and lease 0, and no value. */
+/** Compares on one key. A missing key has no value, and its version, revisions and lease are 0. */
 export interface When<T> {
   exists(): Comparison
   missing(): Comparison

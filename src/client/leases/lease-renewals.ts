@@ -1,6 +1,6 @@
 /**
- * Renews a lease once, each time that it is asked to, whether this client holds the lease or not. Calls for the same
- * lease share a renewal if it was asked for after they began. Calls that come during a renewal share the next one.
+ * One-off lease renewals (etcd's KeepAliveOnce), for any lease. Concurrent calls for a lease share a keep-alive, but
+ * only one that was sent after they began.
  */
 import type { Failure } from '../../base/index.ts'
 import { failure, SkeinError } from '../../base/index.ts'
@@ -11,23 +11,20 @@ import type { Signals } from '../calls/signals.ts'
 import type { CallOptions } from '../types.ts'
 
 const TIMEOUT_MS = 10_000
-/**
- * The assumed time to live of a lease, until the first answer says the real one. A server that has not answered within
- * a third of it is given up, and the next one is asked.
- */
+/** The TTL assumed until the first response. A server that is silent for a third of it triggers a failover. */
 const PATIENCE_MS = 3_000
 
 type Caller = { readonly sinceMs: number; readonly settle: (result: number | SkeinError) => void }
 
-/** The result of a renewal: the lease's new time, or why it is lost. */
+/** When the keep-alive was sent and the renewed TTL, or why the lease is lost. */
 export type Renewed = { readonly askedMs: number; readonly ttlMs: number } | Failure
 
 export interface LeaseRenewals {
-  /** Resolves with the time of the lease in seconds. */
+  /** Resolves with the lease's TTL in seconds. */
   renew(id: bigint, clusterId: bigint, options: CallOptions | undefined): Promise<number>
 }
 
-/** `stream` must not be shared with leases that are kept alive. `onRenewed` is called after each renewal. */
+/** `stream` must not be the one used for automatic keep-alives. `onRenewed` gets the result of each renewal. */
 export function createLeaseRenewals(
   { clock }: Pick<World, 'clock'>,
   signals: Signals,
@@ -43,7 +40,7 @@ export function createLeaseRenewals(
       ttlMs: PATIENCE_MS,
       askedMs: undefined,
       isKept: true,
-      // Each caller has a time limit of its own, so the renewal itself has none.
+      // No deadline for the renewal itself: each caller has its own timeout.
       dueMs: clock.monotonicMs(),
       validUntilMs: Number.POSITIVE_INFINITY,
       lose(why) {

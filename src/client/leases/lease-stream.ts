@@ -1,11 +1,10 @@
 /**
- * Keeps leases alive: all of a client share one stream, which moves to another server if one fails
- * (failover-stream.ts). Each lease is renewed when a third of its time is over. If there is no answer within another
- * third, the stream moves on.
+ * Sends the keep-alives of all of a client's leases over one stream with failover (`failover-stream.ts`). A lease is
+ * renewed after a third of its TTL; no response within another third triggers a failover.
  *
- * Promises: (1) a lease counts as valid for its time from the moment at which the last confirmed renewal was asked for,
- * so a late answer does not make it last longer here than in the cluster; (2) it is reported as lost once, when a
- * server says so or when that time is over; (3) a renewal costs one message, and there is one timer for all leases.
+ * Guarantees: (1) validity is counted from when the last acknowledged keep-alive was sent, so a lease never lasts
+ * longer here than in the cluster; (2) a loss is reported once, on the server's word or on local expiry; (3) one
+ * message per renewal, one timer for all leases.
  * Source: etcd 3.4 `clientv3/lease.go`.
  */
 import type { Failure } from '../../base/index.ts'
@@ -17,9 +16,9 @@ import type { FailoverStream, StreamServers } from '../calls/failover-stream.ts'
 import { createFailoverStream } from '../calls/failover-stream.ts'
 import { isOtherCluster, otherCluster } from '../calls/known-cluster.ts'
 
-/** The part of a lease's time after which it is renewed again, and for which an answer is waited for. */
+/** The fraction of the TTL used both as keep-alive interval and as response timeout. */
 const RENEWAL_PART = 1 / 3
-/** The timer runs four times between two renewals of the shortest lease. */
+/** Timer ticks per keep-alive interval of the shortest lease. */
 const CHECKS_PER_RENEWAL = 4
 const LONGEST_CHECK_MS = 500
 const SHORTEST_CHECK_MS = 20
@@ -28,19 +27,16 @@ const LONGEST_PATIENCE_MS = 4_000
 
 export type KnownLease = {
   readonly id: bigint
-  /**
-   * The cluster that granted it. Another cluster may have a lease of the same id, but not the keys that were put with
-   * this one.
-   */
+  /** The granting cluster. A lease with the same id in another cluster is a different lease. */
   readonly clusterId: bigint
   ttlMs: number
-  /** A time of this client's monotonic clock, as all times here. */
+  /** Local expiry time. All times here are on the client's monotonic clock. */
   validUntilMs: number
-  /** When it is to be renewed next. */
+  /** When the next keep-alive is due. */
   dueMs: number
-  /** When its renewal was asked for on this stream; undefined if no answer is due. */
+  /** When the outstanding keep-alive was sent on this stream, if there is one. */
   askedMs: number | undefined
-  /** If false, it is not renewed, and only its end is reported. */
+  /** If false, the lease is not renewed, but its expiry is still reported. */
   isKept: boolean
   /** Called once, when the lease is lost. */
   readonly lose: (why: Failure) => void
@@ -51,11 +47,11 @@ export type KnownLease = {
 export interface LeaseStream {
   has(id: bigint): boolean
   add(lease: KnownLease): void
-  /** Stops renewing the lease, and does not report its end. */
+  /** Stops tracking the lease without reporting it as lost. */
   remove(id: bigint): void
-  /** Another call has renewed the lease. It was asked for at `askedMs`. */
+  /** Extends the lease after a renewal that was sent outside this stream at `askedMs`. */
   confirm(id: bigint, askedMs: number, ttlMs: number): void
-  /** Another call was told that the lease is gone. */
+  /** Reports the lease as lost, after another call found it gone. */
   fail(id: bigint, why: Failure): void
   /** Reports all leases as lost. */
   close(why: Failure): void
@@ -65,12 +61,9 @@ type KeptLeases = {
   readonly clock: Clock
   readonly stream: FailoverStream
   readonly all: Map<bigint, KnownLease>
-  /** These are in the order in which the server was asked, which is the order of its answers. */
+  /** Leases with an outstanding keep-alive, in send order, which is also response order. */
   readonly unanswered: Set<KnownLease>
-  /**
-   * How many answers are due for leases that were removed. They must not count for a lease of the same id that was
-   * added since.
-   */
+  /** Outstanding responses for removed leases, by id. They must not renew a lease re-added under that id. */
   readonly ignored: Map<bigint, number>
   timer: { readonly atMs: number; readonly handle: Timer } | undefined
   isClosed: boolean
@@ -155,7 +148,7 @@ function lose(all: KeptLeases['all'], lease: KnownLease, why: Failure): void {
   lease.lose(why)
 }
 
-/** Prepares the next stream after one was lost: what was asked there is asked again at once. */
+/** Handles a lost stream: outstanding keep-alives become due at once on the next one. */
 function askAgain({ clock, stream, all, unanswered, ignored }: KeptLeases, refusal: Failure | undefined): void {
   const [first] = unanswered
   unanswered.clear()
@@ -167,8 +160,7 @@ function askAgain({ clock, stream, all, unanswered, ignored }: KeptLeases, refus
   }
   if (refusal === undefined) return
   if (refusal.code === 'permission-denied' && first !== undefined) {
-    // etcd ends the whole stream if the user may not write the keys of one lease. It is the first one without an
-    // answer.
+    // etcd fails the whole stream if the user cannot write one lease's keys. That is the first unanswered lease.
     lose(all, first, refusal)
     stream.reopen()
   } else for (const lease of Array.from(all.values())) if (lease.isKept) lose(all, lease, refusal)
@@ -201,7 +193,7 @@ function take({ stream, all, unanswered, ignored }: KeptLeases, answer: LeaseKee
   lease.onKept?.(askedMs)
 }
 
-/** Reports leases whose time is over, renews those that are due, and leaves a server that does not answer. */
+/** Timer tick: reports expired leases, sends due keep-alives, and fails over from a silent server. */
 function check(kept: KeptLeases): void {
   const { clock, stream, all } = kept
   const nowMs = clock.monotonicMs()
@@ -222,7 +214,7 @@ function check(kept: KeptLeases): void {
   schedule(kept)
 }
 
-/** The next check is earlier than usual if a lease expires before. */
+/** Schedules the next tick, no later than the earliest lease expiry. */
 function schedule(kept: KeptLeases): void {
   const { clock, all, timer } = kept
   if (kept.isClosed || all.size === 0) return unschedule(kept)

@@ -1,4 +1,4 @@
-/** The client's calls about leases. It keeps the granted ones alive through lease-stream.ts. */
+/** The client's lease calls. Granted leases are kept alive by `lease-stream.ts`. */
 import { EMPTY, failure, SkeinError } from '../../base/index.ts'
 import type { Failure, FailureCode } from '../../base/index.ts'
 import type { LeaseTimeToLiveResponse } from '../../messages/index.ts'
@@ -20,7 +20,7 @@ import type { Lease, LeaseCalls } from '../lease.ts'
 import type { Signals } from '../calls/signals.ts'
 import type { CallOptions } from '../types.ts'
 
-/** If any call fails with one of these, the lease is gone for its holder as well. */
+/** A one-off renewal that fails with one of these codes also aborts the holder's `Lease`. */
 const GONE: ReadonlySet<FailureCode> = new Set<FailureCode>(['lease-not-found', 'wrong-cluster'])
 const SERVICE = '/etcdserverpb.Lease'
 
@@ -38,7 +38,7 @@ export function createLeases(
     else if (GONE.has(renewed.code)) stream.fail(id, renewed)
   })
 
-  /** Makes the lease that the application gets, and keeps it alive if it should be. */
+  /** Creates the public `Lease` and registers it with the keep-alive stream. */
   const held = (about: Pick<KnownLease, 'id' | 'clusterId' | 'ttlMs' | 'validUntilMs' | 'dueMs' | 'isKept'>): Lease => {
     const { id } = about
     const controller = new AbortController()
@@ -75,10 +75,7 @@ export function createLeases(
     }
   }
 
-  /**
-   * The answer's time is below zero if there is no such lease. etcd also answers so if the lease has expired and is not
-   * revoked yet.
-   */
+  /** The response's TTL is negative if the lease does not exist, or (etcd) has expired but is not yet revoked. */
   const timesOf = (
     id: bigint,
     options?: CallOptions & { readonly keys?: boolean },

@@ -1,8 +1,7 @@
 /**
- * Deletes the keys of locks, candidacies and claims that are given up, also if no server answers at first. A key on a
- * lease that the caller keeps alive would stay as long as that lease, and hold up all who wait behind it. So the
- * deletion is repeated until it succeeds or the lease ends. A new attempt to create the same key waits for that,
- * because the old deletion would hit the new key.
+ * Deletes the keys of released locks, candidacies and job claims, retrying until it succeeds or the lease expires.
+ * Otherwise a key on a long-lived lease would block all waiters. Recreating the key waits for a pending deletion, which
+ * would otherwise delete the new key.
  */
 import { latin1 } from '../../base/index.ts'
 import type { Lease } from '../lease.ts'
@@ -10,9 +9,9 @@ import type { Surroundings } from '../scope.ts'
 import { createScope } from '../scope.ts'
 
 export interface Leaving {
-  /** Resolves after the first attempt, even if that failed. `giveUp` is called again until it succeeds. */
+  /** Runs the deletion `giveUp`, retrying in the background. Resolves after the first attempt, even a failed one. */
   leave(key: Uint8Array, lease: Lease, giveUp: () => Promise<void>): Promise<void>
-  /** Resolves when no deletion of this key is under way any more, or when the signal is aborted. */
+  /** Resolves once no deletion of this key is pending, or the signal aborts. */
   left(key: Uint8Array, signal: AbortSignal): Promise<void>
 }
 

@@ -1,23 +1,22 @@
 /**
- * Remembers leases that other clients have made for keys with a limited time. Instances of an application use the same
- * login sessions in turns. If a session has a lease of another instance, and enough of that lease is left, the session
- * need not be written again.
+ * Caches the expiry of TTL leases granted by other clients. When instances of an application share login sessions,
+ * `touch` can then skip the write if another instance's lease has enough time left.
  */
 import type { Lease, LeaseCalls } from '../lease.ts'
 import type { Clock } from '../../world/index.ts'
 
 export interface OthersLeases {
   /**
-   * Returns whether this lease was made for keys of the same time as `own`, and lasts for this many seconds from now. A
-   * lease that was granted for another time may belong to a process, and end with it.
+   * Whether lease `id` has the same granted TTL as `own` and at least `ttlSeconds` left. A lease with another TTL may
+   * belong to a process and be revoked when that exits.
    */
   isAsGood(id: bigint, own: Lease, ttlSeconds: number): Promise<boolean>
 }
 
-/** What is known of a lease. The time of its end is one of the monotonic clock, and undefined if it is not known. */
+/** A lease's granted TTL and its expiry on the monotonic clock; undefined if unknown. */
 type TimesOfOther = { readonly grantedSeconds: number; readonly endMs: number } | undefined
 
-/** The largest number of leases that are remembered. Each may have many keys. */
+/** Cache size, in leases. The cache is cleared when full. */
 const MOST_KNOWN = 1_000
 
 export function createOthersLeases(

@@ -1,26 +1,25 @@
 /**
- * Keeps the leases of released locks for a while. The next lock of the same client takes one of them, and so costs two
- * writes instead of three.
+ * A pool of the leases of released locks. Reusing one cuts a lock cycle from three writes to two.
  *
- * Promises: (1) a lease is given to one lock at a time; (2) it is only kept if nothing stands on it any more, and
- * nobody else knows it. Its keeper says so by giving it here.
+ * A lease serves one lock at a time. Callers pool a lease only if it has no keys and the application has never seen its
+ * id.
  */
 import type { Timer } from '../../world/index.ts'
 import type { Lease } from '../lease.ts'
 import type { Surroundings } from '../scope.ts'
 
 const KEPT_MS = 10_000
-/** If there are more, a lease is ended when its lock is released. */
+/** Pool size. Leases beyond it are revoked on release. */
 const MOST = 100
-/** A longer lease would stay for long if the client ended before it could revoke it. */
+/** Longer leases are not pooled: they would linger if the client exited before revoking them. */
 const LONGEST_SECONDS = 60
-/** A lease that was not renewed for so long that less than this part of its time is left is not used again. */
+/** A pooled lease with less than this fraction of its TTL left is not reused. */
 const LEAST_LEFT = 0.5
 
 export interface SpareLeases {
-  /** Returns a lease that was granted for this time, or undefined if there is none. */
+  /** Removes and returns a pooled lease with this TTL, if any. */
   take(ttlSeconds: number): Lease | undefined
-  /** Whether a lease that was granted for this time would be kept now. */
+  /** Whether the pool would accept a lease with this TTL now. */
   wants(ttlSeconds: number): boolean
   keep(ttlSeconds: number, lease: Lease): void
 }
@@ -37,7 +36,7 @@ export function createSpareLeases({ clock, signals }: Pick<Surroundings, 'clock'
   }
   const end = (lease: Lease): void => {
     lease.letGo()
-    // If no server answers, the lease expires by itself.
+    // If the revocation fails, the lease simply expires.
     void lease.revoke().catch(() => undefined)
   }
   const wants = (ttlSeconds: number): boolean => spares.size < MOST && ttlSeconds <= LONGEST_SECONDS
@@ -64,7 +63,7 @@ export function createSpareLeases({ clock, signals }: Pick<Surroundings, 'clock'
           remove(spare)
           end(lease)
         }),
-        // Leases are also lost when the client is closed. No timer may keep the process from ending then.
+        // Closing the client aborts the lease. Cancel the timer then, so that the process can exit.
         off: signals.on(lease.signal, () => remove(spare)),
       }
       spares.add(spare)

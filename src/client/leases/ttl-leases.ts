@@ -1,24 +1,20 @@
 /**
- * Grants leases for keys that end after a time. Keys that are put within a tenth of that time share a lease, so that
- * putting them hardly costs more than any other put. So a key lives for its time at least, and for up to a tenth of it
- * and a second longer.
+ * Shared leases for keys with a TTL. Keys put within a tenth of the TTL share one lease, so such a put costs about as
+ * much as a plain one. A key outlives its TTL by up to a tenth plus one second.
  */
 import { failure, SkeinError } from '../../base/index.ts'
 import type { Lease, LeaseCalls } from '../lease.ts'
 import { checkTypes } from '../option-types.ts'
 
 export type TtlOptions = {
-  /**
-   * The key is deleted this many seconds after the put, or up to a tenth of that and a second later. `touch` extends
-   * it.
-   */
+  /** The key expires this many seconds after the put, or up to 10% plus one second later. `touch` extends it. */
   readonly ttlSeconds?: number
 }
 
 export interface TtlLeases {
   /** Resolves with a lease that lasts for at least this many seconds from now. */
   leaseFor(ttlSeconds: number): Promise<Lease>
-  /** Calls `put` with a lease, and once more with a new one if the cluster does not know the first any more. */
+  /** Calls `put` with a lease, and retries once with a new lease on `lease-not-found`. */
   withLease<T>(ttlSeconds: number, put: (lease: Lease) => Promise<T>): Promise<T>
 }
 

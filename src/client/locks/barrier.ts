@@ -1,6 +1,5 @@
 /**
- * Barriers. A barrier is one key, and clients wait until it is deleted. A double barrier lets a number of clients begin
- * together and end together.
+ * Barriers (one key; clients wait for its deletion) and double barriers (N clients enter and leave together).
  * Source: etcd `contrib/recipes/barrier.go`, `double_barrier.go`.
  */
 import { concatBytes, EMPTY, failure, SkeinError, text, utf8 } from '../../base/index.ts'
@@ -21,7 +20,7 @@ import type { CallOptions } from '../types.ts'
 
 export interface Barrier {
   /**
-   * Puts the barrier up. Resolves with false if it was up already. With `lease` it is lifted when that lease ends.
+   * Raises the barrier. Resolves with false if it was already raised. With `lease`, it lifts when the lease expires.
    *
    * ```ts
    * const barrier = client.barrier('migration')
@@ -31,9 +30,9 @@ export interface Barrier {
    * ```
    */
   raise(options?: CallOptions & { readonly lease?: LeaseName }): Promise<boolean>
-  /** Removes the barrier, so that all who wait go on. */
+  /** Lifts the barrier, releasing all waiters. */
   lift(options?: CallOptions): Promise<void>
-  /** Resolves when the barrier is not up. */
+  /** Resolves once the barrier is not raised. */
   wait(options?: WaitOptions): Promise<void>
 }
 
@@ -67,9 +66,9 @@ export function createBarrier(world: Surroundings, client: StoreCalls, name: Byt
   }
 }
 
-/** One client's time between entering and leaving a double barrier. */
+/** A client's participation in a double barrier, from `enter` to `leave`. */
 export interface Stay {
-  /** Aborted if this client's lease was lost. The others do not wait for it any more. */
+  /** Aborted if this client's lease is lost; the other parties then stop waiting for it. */
   readonly signal: AbortSignal
   /** Resolves when all clients have called `leave`, or have lost their leases. */
   leave(options?: WaitOptions): Promise<void>
@@ -77,7 +76,7 @@ export interface Stay {
 
 export interface DoubleBarrier {
   /**
-   * Resolves when as many clients as the barrier is for have entered. A client that gives up waiting does not count.
+   * Resolves once all parties have entered. A client that cancels its wait does not count.
    *
    * ```ts
    * const stay = await client.doubleBarrier('load-test', 3).enter()
@@ -112,7 +111,7 @@ export function createDoubleBarrier(
     return { count: places.length, isReady, revision }
   }
 
-  /** Returns whether a client is still inside whose key was created at revision `until` or before. */
+  /** Whether any party that entered at or before revision `until` has not left yet. */
   const isAnyLeft = async (until: number, signal: AbortSignal): Promise<{ isAny: boolean; revision: number }> => {
     const { places, revision } = await placesIn([waiters], async (ranges) => readRanges(client, ranges, { signal }))
     return { isAny: places.some(({ createRevision }) => createRevision <= until), revision }
@@ -123,13 +122,13 @@ export function createDoubleBarrier(
     deleteRange: { key, rangeEnd: EMPTY, prevKv: false },
   })
 
-  /** Deletes the key `ready` if all clients have died inside. Otherwise it would let in the next clients one by one. */
+  /** Deletes a stale `ready` key left by crashed parties, which would let the next round pass without waiting. */
   const clean = async (signal: AbortSignal): Promise<void> => {
     const compare = [absent(line.key, line.rangeEnd)]
     await client.txn({ compare, success: [remove(ready)], failure: [] }, { signal })
   }
 
-  /** Creates `ready`, but only while this client's own key exists: the last client that leaves deletes both. */
+  /** Creates `ready` only while this client's key exists, so that the last party to leave cleans it up. */
   const begin = async (place: Place, signal: AbortSignal): Promise<void> => {
     const success: readonly RequestOp[] = [{ type: 'put', put: { ...PUT_DEFAULTS, key: ready } }]
     const { succeeded } = await client.txn({ compare: [stillThere(place).compare], success, failure: [] }, { signal })
@@ -137,7 +136,7 @@ export function createDoubleBarrier(
       throw new SkeinError(failure('lease-lost', 'the place at the barrier is gone, and its lease with it'))
   }
 
-  /** The last client to leave deletes `ready` as well, so that it does not let in the next clients. */
+  /** Deletes this client's key. The last party also deletes `ready`, to reset the barrier. */
   const withdraw = async (key: Uint8Array): Promise<void> => {
     const others = [absent(line.key, key), absent(keyAfter(key), line.rangeEnd)]
     await client.txn({ compare: others, success: [remove(key), remove(ready)], failure: [remove(key)] })
@@ -149,7 +148,7 @@ export function createDoubleBarrier(
       const { scope, ground } = await startHold(world, client, what, options)
       const key = placeKey(waiters, ground.lease.id)
       const goAway = async (): Promise<void> => {
-        // The key may exist even if its creation was not answered.
+        // The key may exist even if the response to its creation was lost.
         await leaving.leave(key, ground.lease, async () => withdraw(key))
         await ground.giveBack()
       }
@@ -164,7 +163,7 @@ export function createDoubleBarrier(
           else await nextChange(client, everything, revision, scope.signal)
         }
       } catch (error) {
-        // Leaving ends the lease, and that must not be reported as the reason of the failure.
+        // Capture the cause first: cleanup revokes the lease, which would mask it.
         const why = scope.explain(error)
         await goAway()
         throw why
@@ -172,8 +171,8 @@ export function createDoubleBarrier(
         scope.end()
       }
       /**
-       * The store's revision before this client left. A client that entered later belongs to the next round, where it
-       * waits for this one, so this one must not wait for it here.
+       * The revision just before this client left. Later entrants are in the next round and wait for this client, so
+       * waiting for them would deadlock.
        */
       let lastOfRound: number | undefined
       return {
@@ -204,7 +203,7 @@ export function createDoubleBarrier(
   }
 }
 
-/** A condition that holds if none of these keys exists. */
+/** A compare that holds if the range has no keys. */
 function absent(key: Uint8Array, rangeEnd: Uint8Array): Compare {
   const operand = { type: 'version', revision: 0 } as const
   return { key, rangeEnd, result: COMPARE_RESULT.equal, target: COMPARE_TARGET.version, operand }

@@ -1,6 +1,6 @@
 /**
- * Elections, compatible with `etcdctl elect`. Each candidate has a key, and the one with the oldest key leads. The
- * value of that key is what the leader wants others to know, for instance its address.
+ * Leader election, compatible with `etcdctl elect`. The candidate with the oldest key leads, and publishes that key's
+ * value, such as its address.
  */
 import { concatBytes, failure, SkeinError, text, utf8 } from '../../base/index.ts'
 import type { KeyValue } from '../../messages/index.ts'
@@ -17,15 +17,15 @@ import type { WaitOptions } from '../scope.ts'
 import { createScope, nextChange } from '../scope.ts'
 import type { CallOptions } from '../types.ts'
 
-/** This client leads until it resigns or loses its lease. */
+/** A won election, held until this client resigns or loses its lease. */
 export interface Leadership extends Held {
-  /** Changes the value that others see. Rejects with `lease-lost` if this client does not lead any more. */
+  /** Updates the leader's published value. Rejects with `lease-lost` if this client is no longer the leader. */
   proclaim(value: Bytes, options?: CallOptions): Promise<void>
-  /** Lets the next candidate lead. The same as `release`. */
+  /** Gives up leadership. Alias of `release`. */
   resign(): Promise<void>
 }
 
-/** The leader of an election as others see it. `token` is its fencing token. */
+/** An election's current leader. `token` is its fencing token. */
 export type Leader = {
   readonly key: string
   readonly token: number
@@ -38,11 +38,11 @@ export type Leader = {
 export interface Election {
   /** Makes this client a candidate with this value, and resolves when it leads. */
   campaign(value: Bytes, options?: LockOptions): Promise<Leadership>
-  /** Resolves with undefined if nobody leads. */
+  /** Resolves with the current leader, or undefined if there is none. */
   leader(options?: CallOptions): Promise<Leader | undefined>
   /**
-   * Yields the leader at once and after each change of the leader or its value, and undefined while nobody leads. If
-   * changes follow each other closely, only the last one may be yielded. Throws `cancelled` when the signal is aborted.
+   * Yields the current leader (undefined if none), then each change of leader or value. Rapid changes may be coalesced.
+   * Throws `cancelled` when the signal aborts.
    *
    * ```ts
    * for await (const leader of client.election('scheduler').observe()) console.log(leader?.text ?? 'nobody')
@@ -57,7 +57,7 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
   const interval = lineInterval(prefix)
   const what = `the election ${text(prefix)}`
 
-  /** Reads the oldest key of the candidates. Usually it is the oldest of all keys that begin with the prefix. */
+  /** Reads the oldest candidate key. Fast path: the oldest key under the prefix is a candidate's. */
   const readOldest = async (options?: CallOptions): Promise<{ kv: KeyValue | undefined; revision: number }> => {
     const oldest = { limit: 1, sortOrder: SORT_ORDER.ascend, sortTarget: SORT_TARGET.create }
     const { kvs, header } = await client.range({ ...interval, ...oldest }, options)
@@ -102,8 +102,7 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
         value: bytes,
         options,
         waits: true,
-        // The caller's lease may have been a candidate before. Then its key keeps its place, but may have another
-        // value.
+        // A caller's lease may already have a candidate key, which keeps its position but needs the new value.
         onTurn: async (place, signal) => proclaim(place, options.lease?.id ?? 0n, bytes, { signal }),
       })
       if (held === undefined) throw new SkeinError(failure('internal', 'a candidate that waits was sent away'))

@@ -1,4 +1,4 @@
-/** What a client holds: a lock or a leadership, from its turn until its release. */
+/** The handle of an acquired lock or leadership, and its release. */
 import { failure, SkeinError, text, DEFAULT_TTL_SECONDS } from '../../base/index.ts'
 import type { Comparison, Operation, ResultsOf } from '../keys/transaction.ts'
 import { checkOperations } from '../keys/transaction.ts'
@@ -8,30 +8,29 @@ import { willPass } from '../scope.ts'
 import type { CallOptions } from '../types.ts'
 import { deletionOf, leave, stillThere } from './line.ts'
 
-/** Something that a client holds until it releases it or loses its lease. */
+/** A lock or leadership, held until it is released or its lease is lost. */
 export interface Held {
   /** The holder's own key in the store. */
   readonly key: string
   /** The fencing token. It is greater than that of every earlier holder of the same name. */
   readonly token: number
   /**
-   * Aborted when the lease is lost by this client's own clock, and on release. The reason is a SkeinError. Then stop
-   * the work that the lock protects, because another client may hold the lock.
+   * Aborted with a `SkeinError` on release, or when the lease expires by this client's clock. Stop the protected work
+   * then: another client may hold the lock.
    */
   readonly signal: AbortSignal
-  /** The lease of the holder's key. Keys that are put with the same lease are deleted when it ends. */
+  /** The id of the holder's lease. Keys attached to it are deleted when it expires or is revoked. */
   readonly lease: bigint
-  /** A condition for transactions: they run only while this is held. Unlike `signal` it does not depend on clocks. */
+  /** A compare that fences a transaction: it holds only while the lock is held. Unlike `signal`, it needs no clock. */
   readonly held: Comparison
   /**
-   * Lets the next client have it. Resolves also if it was lost already, or if no server answers. In that case the lease
-   * expires by itself, unless the caller gave the lease. Then the client goes on trying to delete the holder's key.
+   * Releases the lock. Also resolves if it was already lost or no server responds. The lease then expires; if it is the
+   * caller's lease, the client keeps retrying the key's deletion.
    */
   release(): Promise<void>
   /**
-   * Runs the operations and releases in one transaction, which saves a write. They run only if this is still held, and
-   * otherwise it rejects with `lease-lost`. It also rejects as `Transaction.commit` does, and then releases as `release`
-   * does. The release counts as one more operation, so there is room for 127.
+   * Runs up to 127 operations and releases the lock in one transaction, saving a write. Rejects with `lease-lost` if
+   * the lock is no longer held. If it rejects like `Transaction.commit`, the lock is still released.
    *
    * ```ts
    * const lock = await client.lock('ada')
@@ -48,8 +47,8 @@ export interface Held {
 }
 
 /**
- * Makes the object that the application gets once a client is first in the line. A release costs one write: it deletes
- * the key and keeps the lease for the next lock, or ends the lease, which deletes the key.
+ * Creates the handle for an acquired lock. Releasing takes one write: either delete the key and pool the lease, or
+ * revoke the lease.
  */
 export function heldOf(
   host: CoordinationHost,
@@ -62,10 +61,7 @@ export function heldOf(
   const onLost = (): void => controller.abort(lease.signal.reason)
   const off = world.signals.on(lease.signal, onLost)
   if (lease.signal.aborted) onLost()
-  /**
-   * True once the application has read the id of the lease. It may have put keys with it, which must end together with
-   * the lock.
-   */
+  /** Once the application has read the lease id it may have attached keys, so the lease must be revoked, not pooled. */
   let isShown = false
 
   /** Deletes only the key, so that the next lock can use the lease. */
@@ -78,22 +74,22 @@ export function heldOf(
     }
     spares.keep(ttlSeconds, lease)
   }
-  /** `deleting` resolves with whether a transaction that is under way has deleted the key. */
+  /** `deleting` resolves with whether an in-flight `releaseWith` transaction deleted the key. */
   const leaveAll = async (deleting?: Promise<boolean>): Promise<void> => {
     off()
     const isSpare = isOwn && !isShown && place.isDoubtful !== true && !lease.signal.aborted && spares.wants(ttlSeconds)
     if (!controller.signal.aborted) controller.abort(new SkeinError(failure('cancelled', 'it was released')))
     let attempts = 0
-    // That transaction is awaited in here, so that the next lock with the same key waits for it.
+    // Await that transaction inside the cleanup, so that reacquiring the same key waits for it.
     await leaving.leave(place.key, lease, async () => {
       const isDeleted = deleting !== undefined && (await deleting)
       if (!isOwn) return isDeleted ? undefined : leave(client, place)
       if (isDeleted && isSpare) return spares.keep(ttlSeconds, lease)
-      // If there was no answer to the deletion, ending the lease makes sure that the key is deleted.
+      // If the first deletion fails, revoke the lease to be sure that the key is gone.
       return isSpare && attempts++ === 0 ? leaveLease() : lease.revoke()
     })
   }
-  /** After the first release the lease may belong to another lock, so a second release must do nothing. */
+  /** Release only once: afterwards the pooled lease may belong to another lock. */
   let released: Promise<void> | undefined
   const release = (): Promise<void> => (released ??= leaveAll())
   const releaseWith = async (operations: readonly Operation<unknown>[], options?: CallOptions): Promise<Committed> => {

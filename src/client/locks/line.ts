@@ -1,12 +1,11 @@
 /**
- * The queue behind locks and elections. Each client that wants to hold something creates a key under a common prefix,
- * with its lease. The client with the oldest key holds it, and the others wait until all older keys are gone. This is
- * etcd's recipe with the same keys, so clients of etcd (etcdctl lock, etcdctl elect, clientv3/concurrency) can wait in
- * the same queue.
+ * The wait queue behind locks and elections, following etcd's recipe: each contender creates a leased key under a
+ * common prefix, and the oldest key holds the lock. `etcdctl lock`, `etcdctl elect` and `clientv3/concurrency` can
+ * share the queue.
  *
- * Promises: (1) the revision at which a holder's key was created is its fencing token, which grows from holder to
- * holder; (2) a client counts as holder only if one read shows that its own key exists and that no older one does; (3)
- * if the creation of a key got no answer, it is repeated, which is safe because the lease names the key.
+ * Guarantees: (1) the holder key's create revision is a monotonic fencing token; (2) a client holds the lock only if
+ * one read shows its own key and no older one; (3) creating the key is idempotent, as it is named after the lease, and
+ * is retried if the outcome is unknown.
  * Source: etcd 3.4 `clientv3/concurrency/key.go`, `mutex.go`; Kleppmann, "How to do distributed locking" (2016).
  */
 import { EMPTY, equalBytes, failure, SkeinError } from '../../base/index.ts'
@@ -21,7 +20,7 @@ import type { Comparison } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 
-/** What locks, elections and barriers need of their client. */
+/** The dependencies of locks, elections and barriers. */
 export type CoordinationHost = {
   readonly world: Surroundings
   readonly client: StoreCalls
@@ -29,32 +28,28 @@ export type CoordinationHost = {
   readonly spares: SpareLeases
 }
 
-/** A creation of unknown outcome is repeated this often. */
+/** Maximum attempts to create the waiter's key when outcomes are unknown. */
 const MAX_CREATIONS = 5
-/** The number of keys that a client reads when it enters a line. Usually that is enough to see that it is alone. */
+/** Keys read in the transaction that joins the wait queue; usually enough to see that the lock is uncontended. */
 const FEW = 8
 
 export type Place = {
   readonly key: Uint8Array
   readonly token: number
-  /** The transaction that created the key saw no older one, so nobody has to be waited for. */
+  /** The creating transaction saw no older key, so there is no need to wait. */
   readonly isFirst?: boolean
-  /**
-   * True if an attempt to create the key had no answer. On etcd it may still take effect, and create the key a second
-   * time.
-   */
+  /** An attempt to create the key had an unknown outcome. On etcd it may still apply and recreate the key. */
   readonly isDoubtful?: boolean
 }
 
-/** A condition for transactions: it holds while the key exists and is the one that was created at revision `token`. */
+/** A compare that holds while the key exists with create revision `token`. */
 export function stillThere({ key, token }: Place): Comparison {
   return { compare: createdAt(key, token) }
 }
 
 /**
- * Creates the key, or finds the one that this lease has already. If the caller gave the lease, the creation is waited
- * for even if `signal` is aborted: it could otherwise take effect after the key was given up, and hold up all others
- * for as long as the caller keeps the lease alive. `before` has the lines in which older keys would be.
+ * Joins the wait queue: creates the key, or finds this lease's existing one. With a caller's lease, ignores `signal`
+ * during the write: a late creation after cleanup would block the queue for as long as that lease lives.
  */
 export async function enter(
   client: StoreCalls,
@@ -94,10 +89,7 @@ function asked(range: RangeRequest): RequestOp {
   return { type: 'range', range }
 }
 
-/**
- * Returns whether nobody else stands in these lines, and the answers contain all keys. The first answer is that of the
- * put.
- */
+/** Whether the range responses are complete and show no other waiter. Skips the first response, the put's. */
 function isAlone(key: Uint8Array, before: Before, [, ...responses]: readonly ResponseOp[]): boolean {
   return before.every((prefix, i) => {
     const response = responses[i]
@@ -107,14 +99,12 @@ function isAlone(key: Uint8Array, before: Before, [, ...responses]: readonly Res
 }
 
 /**
- * The prefixes of the lines in which no older key may be left. A shared lock does not wait for other shared ones. Keys
- * that begin with a prefix but do not belong to its line do not count.
+ * The prefixes of the wait queues whose older keys block a contender. Shared holders do not block each other. Keys
+ * under a prefix that are not its waiter keys are ignored.
  */
 export type Before = readonly Uint8Array[]
 
-/**
- * Returns everybody who stands in these lines, in any order. No client that came earlier can appear after `revision`.
- */
+/** Lists all waiter keys under these prefixes, unordered. No older waiter can appear after `revision`. */
 export async function placesIn(
   prefixes: Before,
   read: (ranges: readonly RangeRequest[]) => Promise<Read>,
@@ -137,7 +127,7 @@ export async function placesIn(
 
 type Read = { readonly found: readonly Pick<RangeResponse, 'kvs' | 'count'>[]; readonly revision: number }
 
-/** Reads these ranges at one revision. Rejects with `lease-lost` if `place` is given and gone. */
+/** Reads these ranges at one revision. Rejects with `lease-lost` if `place` is given and its key is gone. */
 export async function readRanges(
   client: StoreCalls,
   ranges: readonly RangeRequest[],
@@ -154,7 +144,7 @@ export async function readRanges(
   return { found, revision: header?.revision ?? 0 }
 }
 
-/** Resolves when no older key is left. Rejects with `lease-lost` if this client's own key is gone. */
+/** Waits until no older waiter is left. Rejects with `lease-lost` if this client's key is gone. */
 export async function awaitTurn(client: StoreCalls, place: Place, before: Before, scope: Scope): Promise<void> {
   for (;;) {
     const found = await scope.persist(() => readLastBefore(client, place, before, scope.signal))
@@ -163,7 +153,7 @@ export async function awaitTurn(client: StoreCalls, place: Place, before: Before
   }
 }
 
-/** Returns whether no older key is left now. */
+/** Whether no older waiter is left, without waiting. */
 export async function isTurn(client: StoreCalls, place: Place, before: Before, signal: AbortSignal): Promise<boolean> {
   return (await readLastBefore(client, place, before, signal)).kv === undefined
 }
@@ -178,15 +168,12 @@ async function readLastBefore(
   return { kv: lastBefore(places, place.token), revision }
 }
 
-/** Returns the store's present revision. A key that is created after this call has a higher one. */
+/** Returns the store's current revision. Any key created later has a higher one. */
 export async function revisionNow(client: StoreCalls, key: Uint8Array, signal: AbortSignal): Promise<number> {
   return (await client.range({ key, countOnly: true }, { signal })).header?.revision ?? 0
 }
 
-/**
- * Deletes the key if it was created after `revision`, even if its creation got no answer. An older key belongs to
- * another call with the same lease.
- */
+/** Deletes the key if it was created after `revision`. An older key belongs to another call with the same lease. */
 export async function leaveSince(client: StoreCalls, key: Uint8Array, revision: number): Promise<void> {
   const operand = { type: 'create', revision } as const
   await client.txn({
@@ -196,7 +183,7 @@ export async function leaveSince(client: StoreCalls, key: Uint8Array, revision: 
   })
 }
 
-/** Deletes the key, unless another one was created in its place. */
+/** Deletes the waiter's key, unless it has been recreated since. */
 export async function leave(client: StoreCalls, place: Place): Promise<void> {
   await client.txn({
     compare: [stillThere(place).compare],

@@ -1,6 +1,6 @@
 /**
- * Lists who holds each lock and who waits for it, for people who look after a store. Nobody keeps a list of locks: they
- * are recognised by the form of their keys, each of which ends with the id of its lease. Elections have the same form.
+ * Lists the holders and waiters of locks and elections, for operators. There is no registry: lock keys are recognised
+ * by ending in their lease id.
  */
 import { EMPTY, fromLatin1, latin1, SkeinError, text } from '../../base/index.ts'
 import { RANGE_DEFAULTS } from '../../messages/index.ts'
@@ -14,18 +14,18 @@ import { expected } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 
-/** One client in the line for a lock or an election. */
+/** A holder or waiter of a lock or election. */
 export type Contender = {
   readonly key: Uint8Array
   readonly lease: bigint
   /** The fencing token, if it holds the lock. */
   readonly token: number
   readonly isShared: boolean
-  /** When it asked for the lock, by its own clock. Only Skein's client tells it. */
+  /** When the lock was requested, by the contender's clock. Only Skein's client records this. */
   readonly sinceMs: number | undefined
-  /** The name that Skein's client wrote with the time, or what a candidate proposes. */
+  /** The client name stored in the lock key's value, or an election candidate's value. */
   readonly by: string | undefined
-  /** The name of the client that was granted the lease, if `by` does not have it. */
+  /** The client name recorded with the lease, if `by` does not name the client. */
   readonly holder: string | undefined
 }
 
@@ -36,25 +36,25 @@ export type LockLine = {
 }
 
 export type LockLines = {
-  /** In the order of their names. */
+  /** Sorted by name. */
   readonly lines: readonly LockLine[]
   /** The number of leases whose keys this user may not read. */
   readonly hidden: number
-  /** There was more to look at than `most`. */
+  /** The listing was truncated at `most`. */
   readonly more: boolean
 }
 
 type ContenderKeys = Omit<LockLines, 'lines'> & { readonly keys: readonly Uint8Array[] }
 
-/** Clients that share a lock have their keys in this folder below the lock's name. */
+/** Shared holders' keys have this suffix after the lock's name. */
 const SHARED = '/read'
 const SLASH = 0x2f
 const AT_ONCE = 16
 const KEYS_AT_ONCE = 100
 
 /**
- * Looks at the keys that begin with `prefix`, or at those on leases if it is empty, so that a large store need not be
- * read. `most` limits how many keys or leases are looked at.
+ * Lists locks under `prefix`. With no prefix, walks the leases instead of the whole store. `most` limits the keys or
+ * leases examined.
  */
 export async function lockLines(
   client: StoreCalls,
@@ -67,7 +67,7 @@ export async function lockLines(
   for (let i = 0; i < found.keys.length; i += KEYS_AT_ONCE) {
     const reads = found.keys.slice(i, i + KEYS_AT_ONCE).map(readKey)
     const { results } = await together(client, reads, options)
-    // What is missing was released meanwhile.
+    // Missing keys were released in the meantime.
     kvs.push(...results.flatMap((kv) => (kv === undefined ? [] : [kv])))
   }
   const lines = new Map<string, Contender[]>()
@@ -77,7 +77,7 @@ export async function lockLines(
   return { lines: names.map((name) => lineOf(name, lines.get(name) ?? [])), hidden: found.hidden, more: found.more }
 }
 
-/** Whether it is the key of a client in some line. */
+/** Whether the key has the form of a lock or election key. */
 function isContender(kv: Pick<KeyValue, 'key' | 'lease'>): boolean {
   const { key } = kv
   return isPlace(key.subarray(0, key.lastIndexOf(SLASH) + 1), kv) && key.lastIndexOf(SLASH) > 0
@@ -130,7 +130,7 @@ function readKey(key: Uint8Array): Operation<KeyValue | undefined> {
   }
 }
 
-/** `lock` has one character for each byte of the name. */
+/** `lock` is the lock's name in Latin-1. */
 async function contenderOf(
   client: StoreCalls,
   { key, lease, createRevision, value }: KeyValue,
@@ -139,7 +139,7 @@ async function contenderOf(
   const whole = latin1(key.subarray(0, key.lastIndexOf(SLASH)))
   const isShared = whole.endsWith(SHARED)
   const said = readValue(text(value))
-  // Only new locks of Skein's client name their holder in their value.
+  // Only locks from Skein 0.3.0 and later have the client's name in their value.
   const isNamed = said.sinceMs !== undefined && said.by !== undefined
   const holder = isNamed ? undefined : (await client.leaseTimeToLive(lease, options))?.name
   return {
@@ -149,8 +149,8 @@ async function contenderOf(
 }
 
 /**
- * Skein's client writes when it asked for the lock, and since version 0.3.0 its name. Other clients write nothing, and
- * a candidate writes its proposal.
+ * Parses a lock key's value. Skein writes the request time and, since 0.3.0, the client's name. Other clients write
+ * nothing, and election candidates write their own value.
  */
 function readValue(value: string): Pick<Contender, 'sinceMs' | 'by'> {
   const [, ms, name] = /^(\d{13})(?: (.+))?$/s.exec(value) ?? []
@@ -158,10 +158,7 @@ function readValue(value: string): Pick<Contender, 'sinceMs' | 'by'> {
   return { sinceMs: Number(ms), by: name }
 }
 
-/**
- * Parts those who hold the lock from those who wait. The first of the line holds it, and if that one shares it, so do
- * all who came before the next one that does not.
- */
+/** Splits contenders into holders and waiters. The holder is the first one, or the leading run of shared ones. */
 function lineOf(name: string, all: readonly Contender[]): LockLine {
   const line = all.toSorted((a, b) => a.token - b.token)
   const alone = line.findIndex(({ isShared }) => !isShared)

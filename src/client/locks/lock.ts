@@ -1,10 +1,8 @@
 /**
- * Exclusive and shared locks. Their keys follow etcd's recipe, so clients of etcd can wait for the same locks.
+ * Exclusive and shared locks, compatible with etcd's lock recipe.
  *
- * A lock alone protects nothing: its holder may be paused while its lease expires and the next one begins to work. So a
- * lock has a fencing token. Whatever the lock protects must refuse a token that is older than one it has seen. If the
- * protected data is in the same store, add `lock.held` to the transaction that writes it: it runs only while the lock
- * is held.
+ * A holder can be paused past its lease's expiry, so a lock alone protects nothing. The protected resource must reject
+ * fencing tokens older than one it has seen. For data in the same store, add `lock.held` to the transaction's compares.
  */
 import { concatBytes, failure, SkeinError, text, utf8, DEFAULT_TTL_SECONDS } from '../../base/index.ts'
 import { toBytes } from '../bytes.ts'
@@ -22,17 +20,17 @@ export type LockOptions = HoldOptions & WaitOptions
 
 export type Lock = Held
 
-/** A lock by its name. Shared ones exclude only the exclusive one. */
+/** A lock's name and mode. Shared holders exclude only exclusive holders. */
 export type LockName = { readonly name: Bytes; readonly isShared: boolean }
 
-/** Waits until the lock is free. */
+/** Acquires the lock, waiting if necessary. */
 export async function lock(host: CoordinationHost, wanted: LockName, options: LockOptions = {}): Promise<Lock> {
   const held = await hold(host, { ...contestOf(host, wanted), options, waits: true })
   if (held === undefined) throw new SkeinError(failure('internal', 'a lock that was waited for was not taken'))
   return held
 }
 
-/** Resolves with undefined if the lock is not free. */
+/** Acquires the lock if it is free, else resolves with undefined. */
 export async function tryLock(
   host: CoordinationHost,
   wanted: LockName,
@@ -43,14 +41,14 @@ export async function tryLock(
 
 const SHARED = 'read/'
 
-/** Shared holders have their keys under a prefix of their own, so that they can wait for all but each other. */
+/** Shared holders use their own key prefix, so that they wait for exclusive holders only. */
 function contestOf(
   { world }: CoordinationHost,
   { name, isShared }: LockName,
 ): Pick<Wanted, 'what' | 'prefix' | 'before' | 'value'> {
   const nameBytes = toBytes('the name', name)
   if (nameBytes.length === 0 && !isShared) throw new SkeinError(failure('invalid-request', 'a lock needs a name'))
-  // The value says who asks, and since when, for people who list the locks. No client decides by it.
+  // The value (request time and client name) is only informational, for listing locks.
   const since = String(Math.round(world.clock.wallMs()))
   const value = utf8(world.name === undefined ? since : `${since} ${world.name}`)
   const contest = { what: `waiting for the lock ${text(nameBytes)}`, value }
@@ -64,28 +62,25 @@ export type Wanted = {
   readonly what: string
   /** The holder's key is created under this prefix. */
   readonly prefix: Uint8Array
-  /** The holder waits for all who came earlier into these lines. */
+  /** The wait queues whose older keys must be gone before the lock is acquired. */
   readonly before: Before
   /** The value of the holder's key. */
   readonly value: Uint8Array
   readonly options: LockOptions
   /** If false, `hold` resolves with undefined instead of waiting. */
   readonly waits: boolean
-  /**
-   * Called before `hold` resolves if the caller gave a lease, which may have had the key before. If it rejects, so does
-   * `hold`.
-   */
+  /** Runs on acquisition if the caller gave the lease, whose key may predate this call. A rejection fails `hold`. */
   readonly onTurn?: (place: Place, signal: AbortSignal) => Promise<void>
 }
 
-/** Creates the holder's key and waits until no older one is left. If it fails, it deletes the key. */
+/** Joins the wait queue and waits until no older key is left. Deletes its key on failure. */
 export async function hold(host: CoordinationHost, wanted: Wanted): Promise<Held | undefined> {
   const { lease, ttlSeconds = DEFAULT_TTL_SECONDS } = wanted.options
   const spare = lease === undefined ? host.spares.take(ttlSeconds) : undefined
   try {
     return await holdWith(host, wanted, spare)
   } catch (error) {
-    // The cluster has ended the lease since, and this client has not heard of it.
+    // The pooled lease was revoked or expired unnoticed: retry with a new one.
     const isGone = error instanceof SkeinError && error.code === 'lease-not-found'
     if (spare === undefined || !isGone) throw error
     return holdWith(host, wanted, undefined)
@@ -97,10 +92,7 @@ async function holdWith(host: CoordinationHost, wanted: Wanted, spare: Lease | u
   const { what, options } = wanted
   const { scope, ground } = await startHold(world, client, what, options, spare)
   const key = placeKey(wanted.prefix, ground.lease.id)
-  /**
-   * Set if the caller gave the lease. A key that is older than this revision belongs to another call with the same
-   * lease.
-   */
+  /** The revision when this call began, set only with a caller's lease. An older key belongs to another call. */
   let beganAt: number | undefined
   const giveUp = async (): Promise<void> => {
     const since = beganAt
@@ -111,7 +103,7 @@ async function holdWith(host: CoordinationHost, wanted: Wanted, spare: Lease | u
     await leaving.left(key, scope.signal)
     if (options.lease !== undefined) beganAt = await scope.persist(() => revisionNow(client, key, scope.signal))
     const place = await enter(client, { key, value: wanted.value, before: wanted.before }, ground, scope.signal)
-    // The wait may have been given up while the key was made.
+    // The caller may have aborted while the key was being created.
     if (scope.signal.aborted) throw scope.signal.reason
     if (place.isFirst !== true) {
       if (wanted.waits) await awaitTurn(client, place, wanted.before, scope)
@@ -123,7 +115,7 @@ async function holdWith(host: CoordinationHost, wanted: Wanted, spare: Lease | u
     if (options.lease !== undefined) await wanted.onTurn?.(place, scope.signal)
     return heldOf(host, place, ground, options.ttlSeconds)
   } catch (error) {
-    // Giving up ends the lease, which must not be taken for the reason.
+    // Capture the cause first: cleanup revokes the lease, which would mask it.
     const why = aboutKey(scope.explain(error), key)
     await giveUp()
     throw why
@@ -132,7 +124,7 @@ async function holdWith(host: CoordinationHost, wanted: Wanted, spare: Lease | u
   }
 }
 
-/** Names the key to whoever may not write it. */
+/** Adds the lock's key to a `permission-denied` error. */
 function aboutKey(error: unknown, key: Uint8Array): unknown {
   if (!(error instanceof SkeinError) || error.code !== 'permission-denied') return error
   const { code, message, hint, details } = error

@@ -1,4 +1,4 @@
-/** Takes back a job that no worker has: one that waits, or one that comes later. */
+/** Cancels a waiting or delayed job. */
 import { failure, SkeinError } from '../../base/index.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
@@ -7,7 +7,7 @@ import { dueKey } from './records.ts'
 
 const ATTEMPTS = 16
 
-/** Resolves with false if a worker has the job, or if it neither waits nor comes later. */
+/** Resolves with false if the job is claimed, or is neither waiting nor delayed. */
 export async function cancelJob(
   client: StoreCalls,
   { jobs, claims, later, due, about }: Records,
@@ -16,7 +16,7 @@ export async function cancelJob(
 ): Promise<boolean> {
   let known = await about.get(id, options)
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
-    // The record tells under which time a delayed job is listed.
+    // A delayed job's metadata has the time in its `due/` key.
     const atMs = known?.value.atMs
     const outcome = await client
       .txn()

@@ -1,24 +1,23 @@
 /**
- * What a client remembers to get jobs. The servers of Skein choose them (served.ts). Plain etcd cannot, nor can a
- * cluster whose upgrade is not finished, so there the client chooses by itself: it reads a list of free jobs and claims
- * some of them (free-jobs.ts).
+ * Per-client state for job dispatch. Skein servers assign jobs (`served.ts`). On etcd, or before a cluster's upgrade is
+ * finalized, the client reads the free jobs and claims them itself (`free-jobs.ts`).
  */
 
-/** What a client remembers of jobs that the servers choose for it. */
+/** Client state for server-side job dispatch. */
 export type Served = {
-  /** Whether the servers' last answer shows that they can choose jobs. */
+  /** Whether the last response showed that the servers can dispatch jobs. */
   isOn: boolean
-  /** Until this time of the monotonic clock the client chooses jobs by itself. */
+  /** Use client-side dispatch until this monotonic time. */
   notBeforeMs: number
-  /** Whether the servers have said that no job was free. */
+  /** Whether the last response said that no job was free. */
   isEmpty: boolean
-  /** The number of further jobs that were free then. Servers do not count beyond twenty. */
+  /** How many more jobs were free at the last response, capped at 20. */
   waiting: number
-  /** Until this time each job is ended in a transaction of its own, because several could not be ended together. */
+  /** Complete jobs one per transaction until this time, because a batched completion failed. */
   aloneUntilMs: number
-  /** The number of requests so far. It makes the mark of each request's claims unique. */
+  /** Request counter, which makes each request's claim marker unique. */
   asked: number
-  /** The marks of requests that had no answer, and until when their claims may still appear. */
+  /** Claim markers of requests with an unknown outcome, each with the time until which its claims may appear. */
   readonly lost: Map<string, number>
 }
 
@@ -26,32 +25,29 @@ export function createServed(): Served {
   return { isOn: false, notBeforeMs: 0, isEmpty: false, waiting: 0, aloneUntilMs: 0, asked: 0, lost: new Map() }
 }
 
-/** What a client remembers of the free jobs while it chooses by itself. */
+/** Client state for client-side job dispatch: the cached list of free jobs. */
 export type FreeList = {
-  /** Jobs to try, in this order. */
+  /** Ids of the jobs to try to claim, in order. */
   free: Set<string>
-  /** Jobs that a transaction which is under way may take. */
+  /** Jobs that an in-flight transaction may claim. */
   readonly asked: Set<string>
-  /** Jobs that this client has taken since it last began to read the list. */
+  /** Jobs that this client has claimed since the last read of the list began. */
   readonly recent: Set<string>
-  /** The list is being read anew while the old one is in use. */
+  /** The background refresh of the list, if one is running. */
   reading: Promise<void> | undefined
-  /** When the list was read, by the monotonic clock, and at which revision. */
+  /** The monotonic time and the revision at which the list was read. */
   readMs: number
   revision: number
-  /** The revision at which the queue's settings were last changed then. */
+  /** The mod revision of the queue's settings at that read. */
   setAt: number
-  /** When to read the whole queue again, and the id from which on it is read until then. */
+  /** When the next full read is due, and the id from which partial reads start until then. */
   readonly whole: { againMs: number; first: string }
-  /** The number of claims at the last look, and the number of other clients that were taking jobs. */
+  /** The number of claims, and of other active clients, seen at the last read. */
   claims: number
   rivals: number
-  /** When the next delayed job may begin, by the wall clock. */
+  /** Wall-clock time at which the next delayed job is due. */
   nextDueMs: number | undefined
-  /**
-   * The longest random pause before this client reads a queue that has changed. It grows with the number of waiting
-   * clients.
-   */
+  /** Maximum jitter before re-reading a changed queue. It grows with the number of waiting clients. */
   crowdMs: number
 }
 

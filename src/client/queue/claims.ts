@@ -1,7 +1,6 @@
 /**
- * Takes jobs for workers. A worker takes a job by creating its claim, a key with the worker's lease. One transaction
- * tries several jobs one after the other and takes the first that is free, so that a worker need not ask again if
- * others were quicker.
+ * Job claims. A worker claims a job by creating a key with its lease. One nested transaction tries several jobs and
+ * claims the first free one, which saves a round trip under contention.
  */
 import { EMPTY, text, utf8 } from '../../base/index.ts'
 import type { Compare, RequestOp, ResponseOp, TxnRequest } from '../../messages/index.ts'
@@ -16,36 +15,32 @@ import { keyIn, SETTINGS, USUAL } from './records.ts'
 
 const USUAL_BYTES = codecs.json<About>().encode(USUAL)
 
-/** A job, as it was when the transaction took it. */
+/** A claimed job, as read by the claiming transaction. */
 export type Taken = {
   readonly job: Entry<Uint8Array>
-  /** The record about the job. Undefined if there is none. */
+  /** The job's metadata, if it has any. */
   readonly about: Entry<About> | undefined
 }
 
 export type Claimant = {
-  /** Tells this worker's claims from those of others on the same lease. */
+  /** Distinguishes this worker's claims from others on the same lease. */
   readonly mark: string
   readonly lease: Lease
   readonly nowMs: number
-  /**
-   * The revision at which the queue's settings were last changed. If they have changed since, no job is taken, because
-   * the queue may be paused.
-   */
+  /** The mod revision of the queue's settings. The claim fails if they have changed, as the queue may be paused. */
   readonly setAt: number
 }
 
-/** Operations of a transaction that takes jobs. Either `settle` or `giveUp` must be called afterwards. */
+/** The operations that claim jobs in a transaction. Call either `settle` or `giveUp` afterwards. */
 export type Taking = {
-  /** The lease of the claims. */
   readonly lease: Lease
   readonly operations: readonly Operation<unknown>[]
-  /** Returns the jobs that were taken. `results` are those of the operations. */
+  /** Returns the claimed jobs, given the operations' results. */
   settle(results: readonly unknown[]): readonly Taken[]
   giveUp(): void
 }
 
-/** Takes the first of these jobs that is still there and free. There must be at least one. */
+/** Claims the first of these jobs that still exists and is free. The list must not be empty. */
 export function claimFirst(
   records: Records,
   claimant: Claimant,
@@ -65,10 +60,7 @@ export function claimFirst(
   }
 }
 
-/**
- * The request is written out instead of built from smaller parts, because a client may make thousands of these in a
- * second.
- */
+/** Builds the raw claim transaction by hand, because this path runs thousands of times a second. */
 function claiming(
   records: Records,
   { mark, lease, nowMs, setAt }: Claimant,
@@ -95,8 +87,8 @@ function claiming(
 }
 
 /**
- * Writes the record about the job once more, because its version counts the attempts. So an attempt counts even if it
- * ends the worker's process. A job without a record gets the usual one.
+ * Rewrites the job's metadata key (or creates the default), whose version counts attempts. An attempt thus counts even
+ * if it crashes the worker.
  */
 function counting(key: Uint8Array): TxnRequest {
   return {
@@ -116,7 +108,7 @@ function countOf(response: ResponseOp | undefined): ResponseOp | undefined {
   return expected(response, 'txn').txn.responses.at(-1)
 }
 
-/** Compares whether a key exists (`greater`) or does not (`equal`). */
+/** A compare on whether a key exists (`greater`) or is missing (`equal`). */
 function versionOf(key: Uint8Array, result: number): Compare {
   return {
     key,
@@ -127,22 +119,18 @@ function versionOf(key: Uint8Array, result: number): Compare {
   }
 }
 
-/** Servers refuse marks of more than 256 characters. */
+/** Servers reject claim markers longer than 256 characters. */
 const LONGEST_NAME = 64
 
-/**
- * Makes the text that tells the claims of one worker from all others. It contains the worker's name for people, and no
- * spaces.
- */
+/** Builds a worker's unique claim marker. It includes the worker's name and has no spaces. */
 export function markOf(name: string | undefined, random: string): string {
   if (name === undefined) return random
-  // If a character outside the basic plane is cut in two, UTF-8 replaces its half. The mark has to contain what will be
-  // read back.
+  // `slice` can split a surrogate pair, which UTF-8 turns into U+FFFD. Round-trip so the marker reads back equal.
   const short = text(utf8(name.slice(0, LONGEST_NAME)))
   return `${short.replaceAll('%', '%25').replaceAll(' ', '%20')}/${random}`
 }
 
-/** Returns the name in a mark. Returns undefined if it has none, as in clients before version 0.3.0. */
+/** Extracts the worker's name from a claim marker. Clients before 0.3.0 write none. */
 function nameIn(mark: string): string | undefined {
   const end = mark.lastIndexOf('/')
   return end < 0 ? undefined : mark.slice(0, end).replaceAll('%20', ' ').replaceAll('%25', '%')
@@ -158,14 +146,14 @@ function unchanged({ all }: Records, setAt: number): Compare {
   }
 }
 
-/** Makes the value of a claim, as JSON: whose it is, since when by its worker's clock, and how far the work is. */
+/** Formats a claim's value: marker, claim time by the worker's clock, and optional progress JSON. */
 export function claimText(mark: string, sinceMs: number, progressJson?: string): string {
   const said = [mark, String(Math.round(sinceMs))]
   if (progressJson !== undefined) said.push(progressJson)
   return said.join(' ')
 }
 
-/** Claims of clients of version 0.1.0 have a mark and nothing else. */
+/** Parses a claim's value. Claims from 0.1.0 clients have only the marker. */
 export function readClaim(claim: string): {
   readonly mark: string
   readonly worker: string | undefined
@@ -174,7 +162,7 @@ export function readClaim(claim: string): {
 } {
   const [mark = '', since, ...rest] = claim.split(' ')
   const said = rest.join(' ')
-  // Clients before version 0.4.0 write an empty text for a value that JSON does not have.
+  // Clients before 0.4.0 write an empty string for progress that JSON cannot represent.
   const progress: unknown = said === '' ? undefined : JSON.parse(said)
   return { mark, worker: nameIn(mark), sinceMs: since === undefined ? undefined : Number(since), progress }
 }

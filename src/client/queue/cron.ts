@@ -1,7 +1,6 @@
 /**
- * Cron expressions: minute, hour, day of the month, month and day of the week, with a field for seconds before them if
- * there are six. A field is `*`, a number, a range such as `1-5`, either of them with a step, as in `0-30/10`, or a
- * list of these. Times are UTC here, without hours that a clock skips or repeats: see `zone.ts`.
+ * Cron expressions: five fields, or six with seconds first. A field is `*`, a number, a range (`1-5`), a step
+ * (`0-30/10`) or a list of these. All times are UTC; `zone.ts` handles time zones and DST.
  */
 import { failure, SkeinError } from '../../base/index.ts'
 
@@ -16,10 +15,7 @@ type Fields = readonly [
 
 export type Cron = {
   readonly fields: Fields
-  /**
-   * True if the days of the month and of the week are both restricted. Then a day needs to match only one of them, as
-   * in cron.
-   */
+  /** Day of month and day of week are both restricted, so, as in cron, either may match. */
   readonly isEitherDay: boolean
 }
 
@@ -45,13 +41,10 @@ const SECOND_MS = 1_000
 const MINUTE_MS = 60_000
 const HOUR_MS = 3_600_000
 const DAY_MS = 86_400_000
-/**
- * The longest time that can pass until the next tick: 29 February comes after eight years at the latest, and on a
- * certain day of the week after forty.
- */
+/** Bounds the search for the next tick: 29 February on a given weekday recurs within 40 years. */
 const LONGEST_MS = 41 * 366 * DAY_MS
 
-/** Throws `invalid-request` if the expression cannot be read. */
+/** Throws `invalid-request` if the expression is malformed. */
 export function parseCron(expression: string): Cron {
   const bad = (why: string): never => {
     const form = 'an expression has five fields, for instance "0 9 * * mon-fri", or six with seconds first'
@@ -89,7 +82,7 @@ function numbersOf(field: string, { first, last, names }: (typeof BOUNDS)[number
   return numbers
 }
 
-/** Returns the first moment after `afterMs` that the expression names, in milliseconds since 1970. */
+/** Returns the first matching time after `afterMs`, in Unix milliseconds. */
 export function nextTick({ fields, isEitherDay }: Cron, afterMs: number): number | undefined {
   const [seconds, minutes, hours, days, months, weekdays] = fields
   let atMs = Math.floor(afterMs / SECOND_MS) * SECOND_MS + SECOND_MS
@@ -111,8 +104,8 @@ export function nextTick({ fields, isEitherDay }: Cron, afterMs: number): number
 }
 
 /**
- * Returns the date of a day, which is given as the number of days since 1970-01-01. Years are counted from March, so
- * that a leap day comes last. Source: Hinnant, "chrono-Compatible Low-Level Date Algorithms".
+ * Converts days since 1970-01-01 to month and day. Years start in March, so that the leap day comes last.
+ * Source: Hinnant, "chrono-Compatible Low-Level Date Algorithms".
  */
 function dateOf(dayNumber: number): { readonly month: number; readonly day: number } {
   const sinceYearZero = dayNumber + 719_468

@@ -1,6 +1,6 @@
 /**
- * Keeps finished jobs for as long as the queue's settings say. The transaction that ends a job writes it to `done/ID`
- * with a limited time to live. The record is one line of JSON, followed by the job's value.
+ * Retention of completed jobs. If the queue's settings ask for it, the completing transaction writes `done/ID` with a
+ * TTL: one line of JSON, then the job's value.
  */
 import { concatBytes, SkeinError, text, utf8 } from '../../base/index.ts'
 import type { Codec } from '../codec.ts'
@@ -15,26 +15,20 @@ import { secondsOf } from './settings.ts'
 
 export type DoneJob<T> = {
   readonly id: string
-  /**
-   * Undefined if the value has more than 256 KiB. Such values are not kept. Throws `codec-failed` if the codec cannot
-   * read it.
-   */
+  /** Undefined for values over 256 KiB, which are not retained. Throws `codec-failed` if decoding fails. */
   readonly value: T | undefined
-  /** When it was completed, by its worker's clock, and at which attempt. */
+  /** The completion time by the worker's clock, and the number of attempts. */
   readonly doneMs: number
   readonly attempts: number
 }
 
-/** The value is written in the same request as the application's own writes, and the size of a request is limited. */
+/** The retained value shares a size-limited request with the application's own writes. */
 const MOST_KEPT_BYTES = 262_144
 const LINE_END = 0x0a
-/**
- * With these errors a job cannot be kept, but is completed nevertheless. For example, a full store becomes emptier by
- * completing jobs.
- */
+/** On these errors, complete the job without retaining it. Completing jobs frees space in a full store. */
 const CANNOT_KEEP: readonly string[] = ['quota-exceeded', 'request-too-large', 'lease-not-found', 'permission-denied']
 
-/** Ends jobs with `commit`, which gets one operation for each job that removes it from the queue. */
+/** Completes jobs through `commit`, which gets one operation per job that removes (and maybe retains) it. */
 export async function removeWith<T>(
   session: Session,
   holds: readonly Hold[],
@@ -49,8 +43,7 @@ export async function removeWith<T>(
   try {
     return await ttlLeases.withLease(seconds, async (lease) => {
       isSent = true
-      // Removing and keeping a job are joined into one operation, because the application may need all others that a
-      // transaction can have.
+      // Nest removal and retention in one operation, to leave the rest of the per-transaction limit to the application.
       const keepOne = (hold: Hold, removal: Operation<unknown>): Operation<unknown> =>
         client
           .txn()
@@ -92,7 +85,7 @@ export async function* doneJobs<T>(
   }
 }
 
-/** Reads a record. Returns undefined if an application has written something else under its key. */
+/** Parses a `done/` record. Returns undefined if the key holds unrelated data. */
 function readDone<T>(codec: Codec<T>, entry: Entry<Uint8Array>): DoneJob<T> | undefined {
   const { bytes } = entry
   const end = bytes.indexOf(LINE_END)

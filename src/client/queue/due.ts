@@ -1,7 +1,4 @@
-/**
- * Keeps jobs that wait for their time. Once that has come, the next client that looks at the queue moves them to the
- * free jobs.
- */
+/** Delayed jobs. Once a job is due, the next client that reads the queue promotes it from `later/` to `jobs/`. */
 import type { Operation } from '../keys/transaction.ts'
 import { together } from '../keys/together.ts'
 import type { StoreCalls } from '../store-calls.ts'
@@ -9,12 +6,12 @@ import type { Due } from './look.ts'
 import type { Records } from './records.ts'
 import { dueKey } from './records.ts'
 
-/** The largest size of the values that one transaction moves. It is well below what a request may have. */
+/** Value bytes moved per transaction, well below the request limit. */
 const MOST_BYTES = 524_288
-/** The pause before a delayed job is tried again whose id another job is using. */
+/** Retry delay for promoting a delayed job whose id is in use by another job. */
 const TAKEN_MS = 1_000
 
-/** Moves jobs whose time has come to the free ones. Several clients may do this at once. */
+/** Promotes the jobs that are due. Safe to run from several clients at once. */
 export async function moveDue(client: StoreCalls, records: Records, due: readonly Due[], nowMs: number): Promise<void> {
   const { later } = records
   const ready = due.filter(({ atMs }) => atMs <= nowMs)
@@ -44,8 +41,7 @@ function moveOne(
 ): Operation<unknown> {
   const key = dueKey(atMs, id)
   if (value === undefined) return client.txn().if(later.when(id).missing()).do(due.op.delete(key)).nested()
-  // A client of version 0.1.0 does not see jobs that wait for their time, and may have added another one of the same
-  // id.
+  // A 0.1.0 client cannot see delayed jobs, and may have pushed another job with the same id.
   const again = client
     .txn()
     .if(due.when(key).exists())
@@ -58,7 +54,7 @@ function moveOne(
     .nested()
 }
 
-/** Returns the operations that let a job wait until `atMs`. */
+/** Returns the operations that delay a job until `atMs`. */
 export function wait(
   { later, due }: Records,
   id: string,

@@ -1,7 +1,6 @@
 /**
- * Records that a job has failed, and repeats that until the store accepts it, for example after an election or when the
- * store is not full any more. The claim of a failed job has a lease that is kept alive for the client's other jobs. So
- * without repetition nobody could take the job until the client ends.
+ * Records a job's failure, retrying until the store accepts it (after an election or a full store, say). The claim's
+ * lease is kept alive for other jobs, so without retries the job would stay claimed until the client exits.
  */
 import type { Hold, Session } from './session.ts'
 import { fail } from './hold.ts'
@@ -10,17 +9,14 @@ import { pauseAfter } from './session.ts'
 export type Hearing = {
   /** Called once the failure is recorded. */
   readonly ended: (isDead: boolean) => void
-  /** Called with the reason if the failure could not be recorded at first, or if another worker has the job by now. */
+  /** Called if the first attempt to record the failure fails, including when the claim was lost. */
   readonly refused?: (why: unknown) => void
 }
 
-/**
- * While fewer failures than this wait to be recorded, the client's workers go on with other jobs, which make a full
- * store emptier.
- */
+/** Workers continue while at most this many failures are unrecorded, since completing jobs frees a full store. */
 const MOST_UNWRITTEN = 100
 
-/** Resolves once the worker can go on. The failure may not be recorded by then. */
+/** Resolves once the worker may continue, which can be before the failure is recorded. */
 export async function failSurely(session: Session, hold: Hold, error: unknown, hearing: Hearing): Promise<void> {
   try {
     return hearing.ended(await fail(session, hold, error))

@@ -1,7 +1,4 @@
-/**
- * Says where a single job stands, and lists waiting jobs, for people who look after a queue. Values are read only of
- * finished jobs.
- */
+/** Looks up one job's state and lists waiting jobs, for operators. Reads values only for completed jobs. */
 import type { Bytes } from '../bytes.ts'
 import { codecs } from '../codec.ts'
 import { together } from '../keys/together.ts'
@@ -16,17 +13,13 @@ import { pushedMs, recordsOf, SETTINGS, triesOf, USUAL } from './records.ts'
 import { settingsOf } from './settings.ts'
 
 export type FoundJob = {
-  /** True if the queue is paused, so that no worker gets a job. */
   readonly isPaused: boolean
 } & (
   | {
       readonly state: 'waiting'
-      /**
-       * The number of free jobs before this one. Undefined if the application has chosen the job's id, which does not
-       * tell its place.
-       */
+      /** The number of free jobs ahead of this one. Undefined for caller-chosen ids, which do not sort by position. */
       readonly before: number | undefined
-      /** The number of jobs of the queue that workers have now. */
+      /** The number of active jobs in the queue. */
       readonly atWork: number
     }
   | {
@@ -37,15 +30,15 @@ export type FoundJob = {
       readonly attempt: number
       readonly attempts: number
     }
-  /** The job waits for its time. `error` is the reason of its last failure, if there was one. */
+  /** The job is delayed. `error` is from its last failed attempt, if any. */
   | { readonly state: 'delayed'; readonly atMs: number | undefined; readonly error: string | undefined }
   | { readonly state: 'dead'; readonly error: string; readonly attempts: number }
   | { readonly state: 'done'; readonly doneMs: number }
-  /** The queue does not have the job: it is done and was not kept, or it was never pushed. */
+  /** The job was never pushed, or was completed and not retained. */
   | { readonly state: 'unknown' }
 )
 
-/** Ids that clients make. They sort in the order in which the jobs are to be done. */
+/** Matches generated job ids, which sort in processing order. */
 const IN_ORDER = /^([!~]\d)?\d{16}-[0-9a-f]{16}/
 
 export async function findJob(client: StoreCalls, queue: Bytes, id: string, options?: CallOptions): Promise<FoundJob> {
@@ -82,7 +75,7 @@ function countBefore<T>(view: View<T>, id: string): Operation<number> {
   return counted(view.op.list({ to: id }))
 }
 
-/** Returns the same read, except that it only counts what it finds. */
+/** Turns a range operation into a count-only one. */
 function counted({ request }: Operation<unknown>): Operation<number> {
   return {
     request: request.type === 'range' ? { type: 'range', range: { ...request.range, countOnly: true } } : request,
@@ -92,11 +85,11 @@ function counted({ request }: Operation<unknown>): Operation<number> {
 
 export type WaitingJob = {
   readonly id: string
-  /** When the job was pushed, by the clock of the client that pushed it. Undefined if its id does not tell. */
+  /** When the job was pushed, by the producer's clock. Undefined if its id has no timestamp. */
   readonly sinceMs: number | undefined
 }
 
-/** Returns the first free jobs. Those whose ids the application has chosen are sorted by id. */
+/** Returns the first unclaimed jobs, in id order. */
 export async function waitingJobs(
   client: StoreCalls,
   queue: Bytes,

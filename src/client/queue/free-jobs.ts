@@ -1,6 +1,6 @@
 /**
- * Decides which free jobs a client tries to take, and in which order. Clients that take jobs at the same time divide
- * the list among themselves. So they seldom try to take the same job, and jobs still begin nearly in order.
+ * Client-side job dispatch: picks which free jobs to claim. Competing clients partition the list among themselves, so
+ * they rarely collide and jobs still start roughly in order.
  */
 import { text } from '../../base/index.ts'
 import type { Taking, Taken } from './claims.ts'
@@ -13,20 +13,17 @@ import { isOwnPart } from './parts.ts'
 import type { Session } from './session.ts'
 import { standing } from './session-lease.ts'
 
-/** After this time the list is read again, because more urgent jobs may have come. */
+/** Re-read the free-job list after this time, since higher-priority jobs may have arrived. */
 const OLD_MS = 1_000
-/** The shortest pause between two reads of the whole queue, as a multiple of the time that one takes. */
+/** The minimum interval between full reads of the queue, as a multiple of one read's duration. */
 const WHOLE_PAUSE = 20
-/**
- * The number of jobs to read: for the client itself, and for each other client, in addition to the jobs that are being
- * done.
- */
+/** Jobs to read beyond the claimed ones: a base number, plus some for each competing client. */
 const FIRST_JOBS = 64
 const JOBS_PER_RIVAL = 16
 const MOST_JOBS = 1_024
-/** If the list has fewer jobs than this, it is read again. */
+/** Refresh the free-job list when it is shorter than this. */
 const FEW_JOBS = 4
-/** The number of jobs that a transaction tries for each one that it is to take. */
+/** Candidate jobs per claim in one transaction. */
 const TRIES = 2
 const TRIES_WITH_RIVALS = 3
 
@@ -34,16 +31,13 @@ export function isOld({ list, world }: Session): boolean {
   return list.free.size === 0 || world.clock.monotonicMs() - list.readMs > OLD_MS
 }
 
-/**
- * Returns whether the list has a job to try. If the list is old or short, it is read again in the background, so that a
- * busy worker does not have to wait for it.
- */
+/** Whether the list has a job to try. Refreshes a stale or short list in the background. */
 export function hasFreeJobs(session: Session): boolean {
   const { list } = session
   const { free, asked } = list
   if (list.reading === undefined && (isOld(session) || free.size - asked.size < FEW_JOBS)) {
     list.reading = readFreeJobs(session)
-      // A worker that finds the list empty reads it by itself, and gets the error then.
+      // Ignore errors: a worker that finds the list empty reads it itself and sees them then.
       .catch(() => undefined)
       .finally(() => (list.reading = undefined))
   }
@@ -74,9 +68,8 @@ export async function readFreeJobs(session: Session): Promise<void> {
 }
 
 /**
- * Reads the queue from the first job of the last look on. Everything before it is deleted keys, of which the store may
- * have any number, and reading has to pass them. From time to time, and before the client decides that nothing is free,
- * the whole queue is read: a more urgent job, or one that is tried again, may stand before that place.
+ * Reads from the first job seen last time, to skip the tombstones of completed jobs. A full read runs periodically and
+ * before concluding that nothing is free, since higher-priority or retried jobs may sort earlier.
  */
 async function lookOn(session: Session, want: number): Promise<Look> {
   const { client, records, world, list } = session
@@ -97,26 +90,22 @@ async function lookAtAll(session: Session, want: number): Promise<Look> {
   return seen
 }
 
-/** Returns this client's part of the free jobs. If there are more clients than jobs, it returns all of them. */
+/** Returns this client's share of the free jobs, or all of them if its share is empty. */
 function shareOf({ ground, list, world }: Session, { free: all, claims }: Look): Set<string> {
   const own = ground?.lease.id ?? 0n
   const others = new Set<bigint>()
-  // A client that has claimed nothing since the last look is busy. It gets no part, because the jobs in it would have
-  // to wait.
+  // A client with no new claim since the last read is busy. Give it no share, or those jobs would wait.
   for (const { lease, createRevision } of claims) if (createRevision > list.revision && lease !== own) others.add(lease)
   list.rivals = others.size
   const free = all.filter((id) => !list.recent.has(id))
   const part = free.filter(isOwnPart(own, [...others]))
   if (part.length > 0) return new Set(part)
-  // Without a random start, all clients without a part would try the same job first.
+  // Start at a random job, or all clients without a share would contend for the first.
   const first = Math.floor(world.random.fraction() * free.length)
   return new Set([...free.slice(first), ...free.slice(0, first)])
 }
 
-/**
- * Deletes claims of this client that it does not know. The transaction that made them took effect, but its answer was
- * lost, so nobody works at their jobs.
- */
+/** Releases this client's orphaned claims: their transaction applied, but the response was lost. */
 async function dropStrays(session: Session, claims: readonly SeenClaim[]): Promise<void> {
   const { client, records, ground, mark, list } = session
   for (const { id, lease, createRevision, value } of claims) {
@@ -131,7 +120,7 @@ async function dropStrays(session: Session, claims: readonly SeenClaim[]): Promi
   }
 }
 
-/** Makes the operations that take up to `count` jobs of the list, which must not be empty. */
+/** Builds the operations that claim up to `count` jobs from the list, which must not be empty. */
 export async function attempt(session: Session, count: number): Promise<Taking> {
   const { records, list, mark, world } = session
   const { asked } = list
@@ -160,11 +149,11 @@ export async function attempt(session: Session, count: number): Promise<Taking> 
           break
         }
       const all = results.filter((taken) => taken !== undefined)
-      // Other clients have taken jobs of this client's part, so they were not considered when the list was divided.
+      // Unknown competitors took jobs from this client's share, so the list must be re-read and re-partitioned.
       if (all.length < groups.length) list.free.clear()
       return all
     },
-    // If the claims were made although no answer came, the next look at the queue finds them.
+    // If the claims were applied despite the error, the next read of the queue releases them.
     giveUp() {
       for (const id of ids) asked.delete(id)
     },

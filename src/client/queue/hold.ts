@@ -1,7 +1,6 @@
 /**
- * Ends a job that a worker has: it is done, given back, or has failed. Each of these is one transaction that has an
- * effect only while the worker's claim exists. So a worker that was paused for too long cannot end a job that another
- * worker has by now.
+ * Completes, requeues or fails a claimed job. Each is one transaction fenced by the claim, so a worker that was paused
+ * past its lease cannot affect a job that another worker now has.
  */
 import { failure, messageOf, SkeinError } from '../../base/index.ts'
 import type { Entry } from '../keys/entry.ts'
@@ -23,7 +22,7 @@ const LONGEST_ERROR = 1_000
 export function holdOf(session: Session, { job, about }: Taken, revision: number, lease: Lease): Hold {
   const { world, records, inHand, endings } = session
   const place = { key: keyIn(records.claims, job.key), token: revision }
-  /** The controller is made only when somebody asks for the signal, because most jobs are done without it. */
+  /** Created lazily, because most handlers never read the signal. */
   let controller: AbortController | undefined
   let ended: unknown
   const end = (reason: unknown): void => {
@@ -65,17 +64,17 @@ export function holdOf(session: Session, { job, about }: Taken, revision: number
   return hold
 }
 
-/** Returns the number of this attempt. The first one is 1. */
+/** The number of this attempt, starting at 1. */
 export function attemptOf({ about }: Hold): number {
   return about === undefined ? 1 : triesOf(about)
 }
 
-/** A job whose work is done, and the operations that belong into the transaction that ends it. */
+/** A job whose handler has finished, with the operations to commit on its completion. */
 export type FinishedJob = { readonly hold: Hold; readonly operations: readonly Operation<unknown>[] }
 
 /**
- * Ends jobs in one transaction, and takes the next ones in it if `next` is given. Rejects with `lease-lost` if another
- * worker has one of the jobs by now. Then nothing was written.
+ * Completes jobs in one transaction, which also claims the next ones if `next` is given. Rejects with `lease-lost`,
+ * writing nothing, if any claim was lost.
  */
 export async function complete(session: Session, all: readonly FinishedJob[], next?: Taking): Promise<readonly Hold[]> {
   const writes = all.flatMap((done) => endOf(session.records, done))
@@ -88,7 +87,7 @@ export async function complete(session: Session, all: readonly FinishedJob[], ne
       .commit()
   try {
     const { succeeded, results, revision } = await removeWith(session, holds, commit)
-    // If one of several jobs was lost, the answer does not say which.
+    // If a batch fails, the response does not say which claim was lost, so keep them all open.
     if (succeeded || all.length === 1) for (const { hold } of all) hold.end('the job is done')
     if (!succeeded) throw lost(all.map(({ hold }) => hold.job.key).join(', '))
     if (next === undefined) return []
@@ -100,7 +99,7 @@ export async function complete(session: Session, all: readonly FinishedJob[], ne
   }
 }
 
-/** Returns what is written in addition to the removal of the job. */
+/** The writes that accompany a job's removal: claim and metadata deletion, and the application's operations. */
 function endOf({ claims, about }: Records, { hold, operations }: FinishedJob): readonly Operation<unknown>[] {
   const id = hold.job.key
   const known = hold.about === undefined ? [] : [about.op.delete(id)]
@@ -108,26 +107,22 @@ function endOf({ claims, about }: Records, { hold, operations }: FinishedJob): r
 }
 
 /**
- * Returns the operations that end a claim without counting an attempt, because the job was not tried. A job may be
- * given back any number of times. Taking the job has written its record once, and this writes it again, so two versions
- * of the record are no attempts.
+ * Operations that release a claim without counting an attempt. Claiming and this write each bump the metadata's
+ * version, hence `writes + 2`.
  */
 export function letGo({ claims, about }: Records, id: string, known: About | undefined): readonly Operation<unknown>[] {
   const uncounted = known && about.op.put(id, { ...known, writes: known.writes + 2 })
   return [claims.op.delete(id), ...(uncounted === undefined ? [] : [uncounted])]
 }
 
-/** How a job is given back. `interruptions` is noted if its worker was stopped. */
+/** Options for requeuing a job. `interruptions` is set if its worker was stopped. */
 export type Return = { readonly delayMs?: number | undefined; readonly interruptions?: number }
 
-/**
- * Gives a job back, so that the next worker takes it. With a delay the job waits that long, and is then last in the
- * queue.
- */
+/** Requeues a job. With `delayMs` it waits that long and then goes to the back of the queue. */
 export async function giveBack(session: Session, hold: Hold, how: Return = {}): Promise<void> {
   const { client, leaving, records, world } = session
   const { delayMs, interruptions } = how
-  // If the job has no record, taking it has not written one, and the first version of a new record is no attempt.
+  // Without metadata the claim bumped no version, so start `writes` at -1 to offset the 2 added below.
   const known =
     interruptions === undefined
       ? hold.about?.value
@@ -142,54 +137,46 @@ export async function giveBack(session: Session, hold: Hold, how: Return = {}): 
       .if(hold.held)
       .do(...writes)
       .commit()
-  // The given-back job may come before all jobs on the list, which was read while it was not free. So the list has to
-  // be read again.
+  // Invalidate the free-job list: the requeued job is not on it, and may precede all that are.
   session.list.free.clear()
   hold.end('the job was given back')
   await leaving.leave(hold.place.key, hold.lease, async () => {
     try {
       await end(operations)
     } catch (error) {
-      // A full store only accepts deletions. In that case only the claim is deleted, so this counts as an attempt, and
-      // there is no delay.
+      // A full store accepts only deletions. Just delete the claim: the attempt counts and the delay is lost.
       if (!(error instanceof SkeinError) || error.code !== 'quota-exceeded') throw error
       await end([records.claims.op.delete(hold.job.key)])
     }
   })
 }
 
-/**
- * Returns the operations that let a job wait and then put it last in the queue, because it gets a new key. This does
- * not count as an attempt.
- */
+/** Operations that delay a job without counting an attempt. Its key is recreated, so it goes to the back. */
 function putBehind(
   records: Records,
   { key: id, bytes }: Entry<Uint8Array>,
   known: About | undefined,
   atMs: number,
 ): readonly Operation<unknown>[] {
-  // If the job has no record, taking it has not written one, so only the first version of the new record is no attempt.
+  // Without metadata the claim bumped no version, so only this first write is discounted.
   const about = known === undefined ? { ...USUAL, writes: 1, atMs } : { ...known, writes: known.writes + 2, atMs }
   const removal = [records.jobs.op.delete(id), records.claims.op.delete(id)]
   return [...removal, records.about.op.put(id, about), ...wait(records, id, bytes, atMs)]
 }
 
-/**
- * Ends an attempt that has failed. The job waits until it may be tried again, or becomes a dead job. Resolves with true
- * if it is dead.
- */
+/** Fails the current attempt: schedules a retry with backoff, or dead-letters the job and resolves with true. */
 export async function fail(session: Session, hold: Hold, error: unknown): Promise<boolean> {
   const { client, world, records } = session
   const { jobs, claims, about, dead, why } = records
   const { key: id, bytes } = hold.job
   const known = hold.about?.value ?? USUAL
-  // If all attempts are used up, taking the job was not a further attempt, and only serves to make it a dead job.
+  // A claim made after all attempts are used up only serves to dead-letter the job, and does not count.
   const tries = Math.min(attemptOf(hold), known.attempts)
   const isDead = tries >= known.attempts
   const failedMs = world.clock.wallMs()
   const told = { ...known, error: messageOf(error).slice(0, LONGEST_ERROR), failedMs }
   const atMs = failedMs + Math.min(LONGEST_BACKOFF_MS, known.backoffMs * known.backoffFactor ** (tries - 1))
-  // This write makes a version of the record that is not an attempt.
+  // This write bumps the metadata's version, but is not an attempt.
   const again = { ...told, atMs, writes: hold.about === undefined ? 0 : known.writes + 1 }
   const next = isDead
     ? [about.op.delete(id), dead.op.put(id, bytes), why.op.put(id, { ...told, tries })]
@@ -204,10 +191,7 @@ export async function fail(session: Session, hold: Hold, error: unknown): Promis
   return isDead
 }
 
-/**
- * Lets a job wait because its time has not come. Another client, whose clock is ahead, had moved it to the free jobs.
- * This does not count as an attempt.
- */
+/** Re-delays a job that a client with a fast clock promoted too early. Does not count as an attempt. */
 export async function postpone(session: Session, hold: Hold, about: About, atMs: number): Promise<void> {
   const { client, records } = session
   const { key: id, bytes } = hold.job
@@ -220,7 +204,7 @@ export async function postpone(session: Session, hold: Hold, about: About, atMs:
   hold.end('the time of the job has not come')
 }
 
-/** Writes how far the work is into the claim, for people who list the jobs. */
+/** Writes the job's progress into its claim, where job listings show it. */
 export async function tellProgress(session: Session, hold: Hold, progressJson: string | undefined): Promise<void> {
   const { client, mark, records } = session
   const said = claimText(mark, hold.sinceMs, progressJson)

@@ -1,6 +1,6 @@
 /**
- * Shows who waits for jobs. An empty queue has no keys, so nobody could see it, or whether anybody would do its jobs. A
- * client whose workers wait notes that under the lease that it has for its jobs, so the note goes with the workers.
+ * Makes idle workers visible to operators, since an empty queue has no keys. A client with waiting workers writes a
+ * `workers/` key under its session lease, so the key expires with them.
  */
 import { together } from '../keys/together.ts'
 import { createScope } from '../scope.ts'
@@ -13,29 +13,29 @@ import { restLater, standing } from './session-lease.ts'
 const ID_DIGITS = 16
 
 export type IdleWorker = {
-  /** The name of the worker's client. Undefined if it has none. */
+  /** The name of the worker's client, if it has one. */
   readonly worker: string | undefined
   readonly lease: bigint
 }
 
-/** Writes the note if the client has none. The workers do not wait for that, and nothing depends on it. */
+/** Writes the `workers/` key once, in the background, on a best-effort basis. */
 export function showIdle(session: Session): void {
   const { records, world, options } = session
   if (session.isIdleShown || options.lease !== undefined) return
   session.isIdleShown = true
   const note = async (): Promise<void> => {
-    // The workers may have gone before the servers could be reached.
+    // The workers may have stopped while this was being retried.
     if (session.waiters.size === 0) return void (session.isIdleShown = false)
     const { lease } = await standing(session)
     world.signals.on(lease.signal, () => {
       session.isIdleShown = false
-      // The lease has ended because the client reached no server for long. Its workers go on waiting.
+      // The lease expired during an outage, but workers are still waiting: register again.
       if (session.waiters.size > 0) showIdle(session)
     })
     await records.workers.put(lease.id.toString(16).padStart(ID_DIGITS, '0'), world.name ?? '', { lease })
   }
   const scope = createScope(world, `showing that workers wait for jobs of ${records.name}`, {})
-  // If the client may not write here, it is not tried again, because the servers would only refuse it again.
+  // Permanent errors, such as a missing permission, are ignored and not retried.
   void scope
     .persist(note)
     .catch(() => undefined)

@@ -1,22 +1,22 @@
 /**
- * Does several short jobs of one worker one after the other, and ends them together. If one of them takes long, the
- * finished ones are ended without waiting for it, and those that have not begun are given back for other workers.
+ * Runs a worker's batch of short jobs sequentially, to be completed in one transaction. If the batch runs long,
+ * finished jobs are completed at once and unstarted ones are requeued.
  */
 import type { FinishedJob } from './hold.ts'
 import type { Hold, Session } from './session.ts'
 import { attemptOf, giveBack } from './hold.ts'
 
 export type Ways = {
-  /** Does a job. Resolves with undefined if the job has already been ended. */
+  /** Runs a job's handler. Resolves with undefined if the job is already settled. */
   readonly work: (hold: Hold) => Promise<FinishedJob | undefined>
-  /** Ends a single job. It must not reject. */
+  /** Completes one job. Must not reject. */
   readonly end: (done: FinishedJob) => Promise<void>
 }
 
-/** If a job takes longer than this, the worker gives back the ones that it has not begun. */
+/** Once a batch has run this long, the worker requeues its unstarted jobs. */
 const LONG_MS = 100
 
-/** Does the jobs, and resolves with those that are done but have yet to be ended. */
+/** Runs the jobs, and resolves with those that succeeded and still need completing. */
 export async function inTurn(
   session: Session,
   holds: readonly Hold[],
@@ -27,7 +27,8 @@ export async function inTurn(
   const done: FinishedJob[] = []
   const parting: Promise<void>[] = []
   const giveBackLeft = (): void => void parting.push(...left.splice(0).map(async (hold) => giveBack(session, hold)))
-  // Perhaps the first job has ended its last worker. If it does so again, the others would wait for the lease to end.
+  // A retried job may have crashed its last worker. Run it alone, or a new crash would strand the others until the
+  // lease expires.
   const [first] = left
   if (first !== undefined && attemptOf(first) > 1)
     await Promise.all(left.splice(1).map(async (hold) => giveBack(session, hold)))
@@ -40,10 +41,10 @@ export async function inTurn(
       parting.push(...done.splice(0).map(end))
     })
   for (let hold = left.shift(); hold !== undefined; hold = left.shift()) {
-    // If the claim was lost before the job began, another worker has it by now.
+    // Skip a job whose claim was lost before it started.
     const one = hold.isOver() ? undefined : await work(hold)
     if (one !== undefined) done.push(one)
-    // While jobs only compute, no timer runs.
+    // Check the deadline here too: CPU-bound handlers keep the timer from firing.
     if (stopping.aborted || clock.monotonicMs() > untilMs) giveBackLeft()
   }
   if (timer !== false) timer.cancel()

@@ -1,10 +1,8 @@
 /**
- * Ends the attempts of jobs that are not done when their worker has to stop. Another worker can begin them at once, and
- * the attempt does not count, because the job has not failed.
+ * Requeues jobs that are still running when their worker stops, without counting an attempt.
  *
- * There is a limit to that. A job that may be tried once must not be begun twice, and one that ends its machines, so
- * that each of its workers is stopped, must not go on to the next machine for ever. So a job can be interrupted one
- * time less than it may be tried. After that each interruption is a failure.
+ * A job may be interrupted `attempts - 1` times; further interruptions count as failures. So a single-attempt job never
+ * starts twice, and a poison job that stops its machines cannot move on for ever.
  */
 import { failure, SkeinError } from '../../base/index.ts'
 import type { Signals } from '../calls/signals.ts'
@@ -12,10 +10,10 @@ import { giveBack } from './hold.ts'
 import { USUAL } from './records.ts'
 import type { Hold, Session } from './session.ts'
 
-/** Stands for the result of a function that was not waited for. */
+/** Returned by `orLate` when the signal aborted before the work settled. */
 export const LATE: unique symbol = Symbol('late')
 
-/** Resolves as `work` does, or with LATE when the signal is aborted before. */
+/** Settles like `work`, or resolves with `LATE` if the signal aborts first. */
 export async function orLate<T>(work: Promise<T>, signals: Signals, late: AbortSignal): Promise<T | typeof LATE> {
   if (late.aborted) {
     work.catch(() => undefined)
@@ -27,7 +25,7 @@ export async function orLate<T>(work: Promise<T>, signals: Signals, late: AbortS
   })
 }
 
-/** Gives the job back. Resolves with the reason if it has to count as failed instead. */
+/** Requeues an interrupted job, or resolves with an error if it must count as failed instead. */
 export async function interrupt(session: Session, hold: Hold): Promise<SkeinError | undefined> {
   const { attempts, interruptions = 0 } = hold.about?.value ?? USUAL
   if (interruptions + 1 < attempts) {

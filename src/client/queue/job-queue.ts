@@ -1,12 +1,9 @@
 /**
- * A queue of jobs. Each job is done by one worker at a time and completed once.
+ * Job queues with at-least-once execution and exactly-once completion.
  *
- * A worker takes a job by creating its claim, a key with the worker's lease. While the claim exists, no other worker
- * takes the job. If the worker is lost, the claim ends with its lease and the next worker takes the job, so a job may
- * be begun more than once. But it is completed once: the transaction that completes it runs only while the worker's own
- * claim exists, deletes the job, and may write the job's results with it.
- *
- * `queue/records.ts` lists what is kept in the store, and how clients of version 0.1.0 share a queue with this one.
+ * A worker claims a job by creating a key with its lease. If the worker dies, the claim expires and another worker runs
+ * the job. The completing transaction is fenced by the claim, deletes the job, and can write the job's results
+ * atomically. `queue/records.ts` has the key layout.
  * Source: Kleppmann, "How to do distributed locking" (2016), fencing; etcd's `contrib/recipes/queue.go` has no claims.
  */
 import type { OptionNames, Warn } from '../../base/index.ts'
@@ -59,7 +56,7 @@ import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import { newName } from '../whole-names.ts'
 
-/** What all queues of a client share. */
+/** The dependencies shared by all of a client's queues. */
 export type QueueParts = {
   readonly world: Surroundings
   readonly client: StoreCalls
@@ -70,26 +67,23 @@ export type QueueParts = {
   readonly time: CommonTime
   /** Aborted when the client is closed. */
   readonly closed: AbortSignal
-  /** Returns the last revision that an answer to this client has named, and when. */
+  /** Returns the latest revision that this client has seen in a response, and when. */
   readonly heard: () => Heard
   readonly awaitJob: AwaitJob
 }
 
-/** What a client remembers of a queue. The application may ask for the same queue many times. */
+/** Cached per-queue state, shared by all handles for the same queue name. */
 type KnownQueue = {
   readonly records: Records
   readonly pusher: Pusher
-  /** The sessions by the lease that their jobs use. */
+  /** Sessions, keyed by lease id or TTL. */
   readonly sessions: Map<string, Session>
 }
 
-/** If a client uses more queues than this, those without a job in hand are forgotten. */
+/** Beyond this many cached queues, those without a session are evicted. */
 const MOST_KNOWN = 1_000
 const MARK_BYTES = 8
-/**
- * The default age up to which a missed tick is made up for. It is longer than a deployment takes, but short enough that
- * a morning's job is not done in the evening.
- */
+/** Default catch-up window for a missed tick: longer than a deployment, but a morning job will not run at night. */
 const MAKE_UP_MS = 3_600_000
 
 const GIVE_BACK: OptionNames<NonNullable<Parameters<Job<unknown>['giveBack']>[0]>> = { delayMs: true }
@@ -113,10 +107,7 @@ export function createQueues(given: QueueParts): Queues {
   }
 }
 
-/**
- * Returns the client with the time on which the servers agree. So a wrong clock of the client that pushes a job, or of
- * the one that takes it, does not matter.
- */
+/** Replaces the wall clock with cluster time, so that producers' and workers' clock skew does not matter. */
 function onCommonTime({ world, time }: QueueParts): Surroundings {
   const { clock } = world
   return {
@@ -134,10 +125,7 @@ function knownOf({ world, client, heard }: QueueParts, name: Bytes): KnownQueue 
   return { records, pusher: createPusher(world, client, records, heard), sessions: new Map() }
 }
 
-/**
- * Returns the session for a kind of lease. Workers of this client that need the same kind share it. If the caller gave
- * a lease, that one has a session of its own.
- */
+/** Returns the session shared by this client's workers with the same lease TTL, or the same caller-supplied lease. */
 function sessionFor(parts: QueueParts, { records, sessions }: KnownQueue, options: HoldOptions): Session {
   const { world, client, leaving, ttlLeases, awaitJob } = parts
   checkHold(options)

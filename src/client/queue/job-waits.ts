@@ -1,4 +1,4 @@
-/** Lets a client wait at a server until it is worth asking for a job. The server wakes one client for each job. */
+/** Long-polls a server until a queue may have a job. The server wakes one client per job. */
 import { SkeinError } from '../../base/index.ts'
 import { AWAIT_JOB_PATH, encodeAwaitJobRequest } from '../../wire/index.ts'
 import { CLOSED } from '../calls/cancellation.ts'
@@ -8,13 +8,10 @@ import type { Signals } from '../calls/signals.ts'
 
 const OPEN_TIMEOUT_MS = 2_000
 
-/**
- * Resolves when there may be a job, or when the signal is aborted. Rejects if every server refuses, or the client
- * is closed.
- */
+/** Resolves when there may be a job or the signal aborts. Rejects if the servers reject it or the client closes. */
 export type AwaitJob = (queue: Uint8Array, signal: AbortSignal) => Promise<void>
 
-/** `closed` is aborted when the client is closed. Without it the stream would look for another server for ever. */
+/** `closed` aborts when the client closes, which stops the stream from failing over for ever. */
 export function createJobWaits(servers: StreamServers, signals: Signals, closed: AbortSignal): AwaitJob {
   return async (queue, signal) =>
     new Promise((resolve, reject) => {

@@ -1,7 +1,6 @@
 /**
- * Finds the queues of a store. No list of them is kept: they are recognised by their keys, so it works with etcd's
- * store as well. Each section of a queue is skipped in one step, however many jobs it has. All other keys are read,
- * without their values.
+ * Lists the queues in a store by recognising their keys, which also works on etcd. Skips each queue section in one
+ * step, and reads all other keys without their values.
  */
 import { EMPTY, latin1, text } from '../../base/index.ts'
 import type { Bytes } from '../bytes.ts'
@@ -10,19 +9,16 @@ import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 
 export type QueuesOptions = CallOptions & {
-  /** Finds only queues whose names begin with this. Without it all keys of the store are read. */
+  /** Lists only queues whose names have this prefix. Without it, every key in the store is scanned. */
   readonly prefix?: Bytes
 }
 
 const FIRST_PAGE = 16
 const LARGEST_PAGE = 8_192
-/**
- * Matches keys that only a queue has, and captures the queue's name. A queue with keys in any other section has at
- * least one of these.
- */
+/** Matches queue keys and captures the queue's name. Any queue with keys in other sections has one of these too. */
 const OF_QUEUE = /^(?:(.*?)\/(?:jobs|why|ticks|done)\/|(.*?)\/(?:due\/(?=\d{15}-)|workers\/(?=[0-9a-f]{16}$)))./s
 
-/** Resolves with the names in the order of their keys. */
+/** Resolves with the queue names, in key order. */
 export async function listQueues(client: StoreCalls, options: QueuesOptions = {}): Promise<readonly string[]> {
   const { prefix = EMPTY, ...others } = options
   const names = new Set<string>()
@@ -39,7 +35,7 @@ export async function listQueues(client: StoreCalls, options: QueuesOptions = {}
       if (found === null) continue
       const [section, plain, delayed] = found
       const { length } = plain ?? delayed ?? ''
-      // The prefix may reach into the keys of a queue whose own name is shorter than the prefix.
+      // Skip a queue whose name is shorter than the prefix: only its keys match.
       if (length >= begin.length) names.add(text(kv.key.subarray(0, length)))
       next = prefixEnd(kv.key.subarray(0, section.length - 1))
       limit = FIRST_PAGE

@@ -1,4 +1,4 @@
-/** Reads which jobs of a queue are free, in the order in which they are to be done, and which delayed ones are due. */
+/** Reads a queue's free jobs in processing order, its claims, and its next delayed jobs. */
 import type { SkeinError } from '../../base/index.ts'
 import { text } from '../../base/index.ts'
 import type { KeyValue, RangeRequest } from '../../messages/index.ts'
@@ -26,30 +26,30 @@ export type SeenClaim = {
 
 export type Look = {
   readonly revision: number
-  /** The smallest of the ids that clients have made, also if the job is being done. Undefined if there is none. */
+  /** The smallest generated job id, claimed or not. */
   readonly first: string | undefined
-  /** Ids of jobs without a claim. There is at least one if any job is free, but not all of them are listed. */
+  /** Ids of some unclaimed jobs; non-empty if any job is free. */
   readonly free: readonly string[]
   readonly claims: readonly SeenClaim[]
-  /** The first delayed jobs. */
+  /** The earliest delayed jobs. */
   readonly due: readonly Due[]
   readonly settings: QueueSettings
-  /** The revision at which the settings were changed last, or 0. */
+  /** The mod revision of the queue's settings, or 0. */
   readonly setAt: number
 }
 
-/** Matches a job that belongs to another queue, whose name begins like the keys of this queue's jobs. */
+/** Matches a job of another queue whose name lies under this queue's `jobs/` prefix. */
 const NESTED = /(^|\/)jobs\/([!~]\d)?\d{16}-[0-9a-f]{16}(-[0-9a-z]{1,10})?$/
 
 const DUE_AT_ONCE = 16
 const BY_CREATION = { sortOrder: SORT_ORDER.ascend, sortTarget: SORT_TARGET.create } as const
 
 /**
- * Reads the keys of about `want` jobs, without their values. Reads none if the queue is paused. Jobs are sorted by
- * priority, and then by the revision at which their keys were created, which is the order in which they became ready.
+ * Reads the keys of about `want` jobs (none if paused), ordered by priority and then by create revision, which is when
+ * they became ready.
  *
- * `from` leaves out jobs whose ids sort before it. A store keeps deleted keys until it is compacted, and passes them in
- * each read. All deleted keys of a queue come before its first job.
+ * `from` skips smaller ids. Until compaction, a range read has to step over the tombstones of completed jobs, which
+ * precede the first live one.
  */
 export async function look(client: StoreCalls, records: Records, want: number, from: string): Promise<Look> {
   const { all, jobs, claims, due } = records
@@ -57,11 +57,10 @@ export async function look(client: StoreCalls, records: Records, want: number, f
     const reads = [
       listing(claims, { from }, {}, claimOf),
       listing(due, {}, { limit: DUE_AT_ONCE, keysOnly: true }, (id) => readDueKey(id)),
-      // Ids that clients make begin with `!`, `0` or `~`, and sort almost in the order in which the jobs are to be
-      // done.
+      // Generated ids start with `!`, `0` or `~`, and sort roughly in processing order.
       listing(jobs, { from, to: '1' }, { limit, keysOnly: true }, jobOf),
       listing(jobs, { from: '~' }, { limit, keysOnly: true }, jobOf),
-      // Ids that the application has chosen sort in any way, so the server has to find the oldest jobs.
+      // Caller-chosen ids have no useful order, so the server sorts them by create revision.
       listing(jobs, { from: '1', to: '~' }, { limit, keysOnly: true, ...BY_CREATION }, jobOf),
       all.op.get(SETTINGS),
     ] as const
@@ -77,11 +76,11 @@ export async function look(client: StoreCalls, records: Records, want: number, f
     if (nested !== undefined) throw nestedIn(records, nested.id)
     const free = found
       .filter(({ id }) => !taken.has(id))
-      // Jobs never have a lease. A key with a lease is the lock of a client that has given it a name like a job's.
+      // Jobs never have a lease. A leased key here is a lock whose name looks like a job's key.
       .filter(({ lease }) => lease === 0n)
       .toSorted((a, b) => b.priority - a.priority || a.created - b.created)
       .map(({ id }) => id)
-    // If all jobs that were read are being done, free ones may come after them.
+    // Every job read is claimed, but free ones may follow: retry with a larger limit.
     if (free.length === 0 && pages.some(({ more }) => more)) continue
     return { ...known, first: first.found[0]?.id, free, due: dues.found }
   }
@@ -103,16 +102,13 @@ export function isNested(id: string): boolean {
   return NESTED.test(id)
 }
 
-/** Makes the error for a queue whose jobs would be taken for jobs of another queue. */
+/** The error for a queue whose key prefix overlaps another queue's. */
 export function nestedIn({ name }: Records, id: string): SkeinError {
   const inner = `${name}/jobs/${id}`.replace(NESTED, '')
   return meeting(`the queue ${name}`, `the queue ${inner}`)
 }
 
-/**
- * Makes the operation that reads a range. The server does not count what is beyond the limit, because it would have to
- * read all of it. The result has plain keys instead of entries, because few of hundreds are used.
- */
+/** Builds a lean range read: no total count, which would scan the whole range, and no `Entry` objects. */
 function listing<Value, T>(
   view: View<Value>,
   range: ViewRange,

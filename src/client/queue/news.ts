@@ -1,4 +1,4 @@
-/** Waits until there may be a job to take. */
+/** Watches a queue until a job may be free, for client-side dispatch. */
 import { SkeinError } from '../../base/index.ts'
 import type { ViewEvent } from '../watches/view.ts'
 import { SETTINGS } from './records.ts'
@@ -6,12 +6,12 @@ import type { Session } from './session.ts'
 import { pause } from './session.ts'
 
 const LONGEST_CROWD_MS = 32
-/** A timer never runs for longer than this. */
+/** Upper bound for the wake-up timer. */
 const LONGEST_WAIT_MS = 3_600_000
 
 /**
- * Resolves when a job may have become free since the last look, when a delayed job is due, or when another worker of
- * this client asks for a job. Rejects if the queue cannot be watched.
+ * Resolves when a job may have become free, a delayed job is due, or another local worker asks for a job. Rejects if
+ * the watch fails.
  */
 export async function somethingNew(session: Session): Promise<void> {
   const { world, records, list } = session
@@ -26,7 +26,7 @@ export async function somethingNew(session: Session): Promise<void> {
     for await (const { events } of watch) if (isNews(events)) break
     await letOthersPass(session)
   } catch (error) {
-    // If the history was compacted, or another cluster answers, the queue has to be read again.
+    // After a compaction or a change of cluster, return so that the caller re-reads the queue.
     const isNew = error instanceof SkeinError && ['compacted', 'wrong-cluster'].includes(error.code)
     if (!isNew && !controller.signal.aborted) throw error
   } finally {
@@ -37,19 +37,15 @@ export async function somethingNew(session: Session): Promise<void> {
 }
 
 /**
- * Waits for a random time. All waiting clients are told of a new job at the same moment, and only one of them can have
- * it. The time grows while a client finds nothing and shrinks when it gets a job, so that the first client takes the
- * job before most others ask.
+ * Jitter against the thundering herd: every waiting client sees a new job at once. The jitter grows while this client
+ * finds nothing, and shrinks when it gets a job.
  */
 async function letOthersPass({ world, list }: Session): Promise<void> {
   if (list.crowdMs > 0) await pause(world, list.crowdMs * world.random.fraction())
   list.crowdMs = Math.min(LONGEST_CROWD_MS, list.crowdMs * 2 + 1)
 }
 
-/**
- * Returns whether a job may have become free: it was added, given back, or lost by its worker, or a paused queue goes
- * on. Taking and completing jobs does not count.
- */
+/** Whether these events may free a job: a push, requeue, expired claim or settings change, but no completion. */
 function isNews(events: readonly ViewEvent<Uint8Array>[]): boolean {
   const completed = new Set<string>()
   for (const { type, entry } of events)

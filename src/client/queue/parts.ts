@@ -1,11 +1,11 @@
 /**
- * Divides jobs among clients without any communication between them: each job belongs to the client for which a hash of
- * both is highest. If clients disagree about whether another client exists, they disagree only about the jobs of that
- * one. Source: Thaler and Ravishankar, "A name-based mapping scheme for rendezvous" (1996).
+ * Rendezvous hashing, which divides jobs among clients without coordination. Clients that disagree on whether another
+ * client exists disagree only on that client's jobs.
+ * Source: Thaler and Ravishankar, "A name-based mapping scheme for rendezvous" (1996).
  */
 import { crc32, utf8 } from '../../base/index.ts'
 
-/** Returns a function that says which jobs belong to the client with the lease `own`. */
+/** Returns a predicate for the jobs assigned to the client with lease `own`. */
 export function isOwnPart(own: bigint, others: readonly bigint[]): (id: string) => boolean {
   const ownSeed = seedOf(own)
   const otherSeeds = others.map(seedOf)
@@ -20,7 +20,7 @@ function seedOf(lease: bigint): number {
   return crc32(utf8(String(lease)))
 }
 
-/** Returns a hash of two numbers in 32 bits, which differs much between neighbouring numbers. */
+/** Mixes two numbers into a 32-bit hash with good avalanche. */
 function mix(a: number, b: number): number {
   let mixed = Math.imul(a ^ b, 0x9e3779b1)
   mixed = Math.imul(mixed ^ (mixed >>> 15), 0x85ebca6b)

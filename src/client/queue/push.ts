@@ -1,4 +1,4 @@
-/** Adds jobs to a queue: at once, for later, or as part of a transaction. */
+/** Pushes jobs to a queue: immediately, delayed, or as part of a transaction. */
 import { failure, SkeinError } from '../../base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../messages/index.ts'
 import { createGatherer } from '../keys/gather.ts'
@@ -13,35 +13,35 @@ import type { About, Records } from './records.ts'
 import { keyIn, makeId, MOST_PRIORITY, orderOf, USUAL } from './records.ts'
 
 export type PushOptions = {
-  /** An id of the caller's choice. As long as a job with this id exists, further calls add nothing. */
+  /** A custom job id, for deduplication: while a job with this id exists, further pushes add nothing. */
   readonly id?: string
-  /** The job begins at the earliest after this time, by the clock of the worker that takes it. */
+  /** Delays the job by at least this many milliseconds. */
   readonly delayMs?: number
-  /** The job begins at the earliest at this date. */
+  /** Delays the job until this date. */
   readonly at?: Date
-  /** From -9 to 9. Jobs with a higher priority are done first. The default is 0. */
+  /** From -9 to 9; higher runs first. Default: 0. */
   readonly priority?: number
-  /** How often the job may be tried before it becomes a dead job. The default is 10. */
+  /** The maximum number of attempts before the job is dead-lettered. Default: 10. */
   readonly attempts?: number
-  /** The pause after the first failure, in milliseconds. The default is 1,000. */
+  /** The backoff after the first failure. Default: 1,000. */
   readonly backoffMs?: number
-  /** The factor by which each further pause is longer. The default is 2. With 1 all pauses are equal. */
+  /** The backoff multiplier for each further failure; 1 keeps it constant. Default: 2. */
   readonly backoffFactor?: number
   /**
-   * The longest time for an attempt. After it `job.signal` is aborted, and the attempt has failed. The worker measures
-   * the time, and goes on to the next job when its function returns.
+   * The time limit per attempt. At the limit, `job.signal` aborts and the attempt fails. The worker takes its next job
+   * only once the handler returns.
    */
   readonly timeLimitMs?: number
 }
 
-/** What `push` resolves with if it has the option `withOutcome`. */
+/** The result of `push` with `withOutcome`. */
 export type PushOutcome = {
   readonly id: string
-  /** False if the queue had a job with this id already. Then nothing was added. */
+  /** False if a job with this id already existed and nothing was added. */
   readonly isNew: boolean
 }
 
-/** `atMs` is the same as `at`, as a number. The client itself uses it. */
+/** `atMs` is an internal, numeric form of `at`. */
 type PushTimes = PushOptions & { readonly atMs?: number }
 
 type Host = { readonly client: StoreCalls; readonly records: Records; readonly clock: Surroundings['clock'] }
@@ -51,7 +51,7 @@ export type Pusher = {
   operation(value: Uint8Array, options: PushTimes): Operation<PushOutcome>
 }
 
-/** A revision of the store, and when this client was told of it, by the monotonic clock. */
+/** A store revision, and the monotonic time at which this client saw it. */
 export type Heard = { readonly revision: number; readonly atMs: number }
 
 type Push = { readonly value: Uint8Array; readonly options: PushOptions }
@@ -59,17 +59,17 @@ type Pushed = PushOutcome | { readonly error: unknown }
 
 const LONGEST_DELAY_MS = 3_155_760_000_000
 const LONGEST_LIMIT_MS = 604_800_000
-/** If the last known revision is newer than this, it is probably still that of the last push. */
+/** A revision seen this recently probably includes the last push, so it is used without a read. */
 const FRESH_MS = 100
-/** After another client has pushed at the same time, this client first reads where the queue ends, for this long. */
+/** After a conflict with another producer, read the current revision before each push for this long. */
 const CAREFUL_MS = 1_000
-/** Small jobs that a client is given at the same time are pushed together, up to this many in one transaction. */
+/** Concurrent small pushes are batched, up to this many per transaction. */
 const MOST_TOGETHER = 64
-/** The largest number of jobs that are being pushed at the same time. Further ones wait. */
+/** The maximum number of batched pushes in flight; further ones wait. */
 const MOST_AT_ONCE = 10_000
 const SMALL_BYTES = 4_096
 
-/** `heard` returns the last revision that an answer to this client has named. */
+/** `heard` returns the latest revision that this client has seen in a response. */
 export function createPusher(world: Surroundings, client: StoreCalls, records: Records, heard: () => Heard): Pusher {
   const { clock } = world
   const host = { client, records, clock }
@@ -79,8 +79,8 @@ export function createPusher(world: Surroundings, client: StoreCalls, records: R
     (await client.range({ key: keyIn(records.jobs, ''), countOnly: true }, options)).header?.revision ?? 0
 
   /**
-   * Pushes jobs whose ids contain `revision`. Resolves with undefined if another client has pushed since then, because
-   * these jobs would come before their turn.
+   * Pushes jobs with ids based on `revision`. Resolves with undefined if `conditions` fail: another client has pushed
+   * since, and these jobs would jump the queue.
    */
   const pushAfter = async (
     revision: number,
@@ -108,7 +108,7 @@ export function createPusher(world: Surroundings, client: StoreCalls, records: R
   }, MOST_AT_ONCE)
 
   const pushAlone = async (value: Uint8Array, options: CallOptions & PushOptions): Promise<PushOutcome> => {
-    // Delayed jobs are sorted by their times, so their ids do not matter.
+    // Delayed jobs are ordered by due time, so a stale revision in their id is harmless.
     const isNow = startOf(options, clock.wallMs()) === undefined
     const id =
       options.id ?? makeId(world, isNow ? await readRevision(options) : heard().revision, options.priority ?? 0)
@@ -137,10 +137,7 @@ export function createPusher(world: Surroundings, client: StoreCalls, records: R
   }
 }
 
-/**
- * Pushes any number of jobs in parts. All parts are pushed at the same time, because otherwise the last ones would wait
- * for minutes while no server answers. If one part fails, the others are pushed nevertheless.
- */
+/** Pushes jobs in concurrent, independent batches. Sequential batches would time out one by one in an outage. */
 async function inParts(
   pushes: readonly Push[],
   push: (part: readonly Push[]) => Promise<readonly PushOutcome[]>,
@@ -153,17 +150,14 @@ async function inParts(
   return (await Promise.all(parts)).flat()
 }
 
-/**
- * Makes a condition that holds if no job was pushed since this revision. Then an id that begins with the revision comes
- * last.
- */
+/** A compare that holds if no job id is based on this or a later revision, so that a new id sorts last. */
 function nothingSince({ jobs }: Records, revision: number): Comparison {
   const interval = { key: keyIn(jobs, orderOf(revision)), rangeEnd: keyIn(jobs, '1') }
   const operand = { type: 'create', revision: 0 } as const
   return { compare: { ...interval, result: COMPARE_RESULT.equal, target: COMPARE_TARGET.create, operand } }
 }
 
-/** Returns the operation that adds a job. It does nothing if the caller has chosen an id that is in use. */
+/** The operation that adds a job. It is a no-op if a caller-chosen id is in use. */
 function addition(
   { client, records, clock }: Host,
   id: string,
@@ -182,7 +176,7 @@ function addition(
     attempts: attempts ?? USUAL.attempts,
     backoffMs: backoffMs ?? USUAL.backoffMs,
     backoffFactor: backoffFactor ?? USUAL.backoffFactor,
-    // The first version of the record is not an attempt.
+    // The metadata's first version is not an attempt.
     writes: 1,
     ...(typeof timeLimitMs === 'number' && { timeLimitMs }),
     ...(atMs !== undefined && { atMs }),
@@ -196,9 +190,7 @@ function addition(
   return { request, read: (response) => ({ id, isNew: read(response).succeeded }) }
 }
 
-/**
- * Returns the time before which the job must not begin, by the wall clock. Returns undefined if the caller gave none.
- */
+/** The job's earliest wall-clock start time, or undefined if it is not delayed. */
 function startOf({ delayMs, at, atMs }: PushTimes, nowMs: number): number | undefined {
   if (at !== undefined) return at.getTime()
   if (atMs !== undefined) return atMs

@@ -1,22 +1,21 @@
 /**
- * What a queue keeps in the store. All keys begin with the queue's name and a slash; ID is the id of a job.
+ * A queue's key layout. All keys are under `QUEUE/`; ID is a job id.
  *
- *   jobs/ID        the value of a job that may be done now, or is being done
- *   claims/ID      exists while a worker has the job; it ends with the worker's lease
- *   later/ID       the value of a job that waits for its time
- *   due/TIME-ID    when a job under `later/` may be done
- *   about/ID       how often the job may be tried and was, and how it failed last; from its first attempt on, unless `push` said
- *                  something about it
- *   dead/ID        the value of a job that has failed as often as it may
- *   why/ID         how a job under `dead/` failed
- *   done/ID        a finished job, if the queue keeps them: done.ts
- *   ticks/NAME     the last tick of a repeated job that was added; before the first one, when clients began to ask
- *   next/NAME      the tick that is to come next
- *   workers/LEASE  the name of a client whose workers have waited for a job; it ends with their lease
- *   settings       what is set for the whole queue: settings.ts
+ *   jobs/ID        the value of a waiting or active job
+ *   claims/ID      a worker's claim on the job, attached to its lease
+ *   later/ID       the value of a delayed job
+ *   due/TIME-ID    index of `later/` by due time
+ *   about/ID       job metadata (retry policy, attempts, last error), from `push` options or the first attempt
+ *   dead/ID        the value of a dead-lettered job
+ *   why/ID         the metadata of a dead-lettered job
+ *   done/ID        a retained completed job (`done.ts`)
+ *   ticks/NAME     a repeated job's last tick or, before the first, its start time
+ *   next/NAME      a repeated job's next tick
+ *   workers/LEASE  the name of a client with idle workers, attached to its lease
+ *   settings       queue-wide settings (`settings.ts`)
  *
- * Clients of version 0.1.0 know `jobs/` and `claims/` alone, and take the job with the smallest id that has no claim.
- * So a job must not stand under `jobs/` before its time, and who creates its claim has it, whatever the version.
+ * 0.1.0 clients know only `jobs/` and `claims/`, and take the smallest unclaimed id. So a job must not be in `jobs/`
+ * before it is due, and creating the claim must confer ownership in every version.
  */
 import { DEFAULT_ATTEMPTS, concatBytes, EMPTY, text, toHex, utf8 } from '../../base/index.ts'
 import type { Bytes } from '../bytes.ts'
@@ -27,36 +26,36 @@ import type { Surroundings } from '../scope.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { View } from '../watches/view.ts'
 
-/** The record about a job, which is kept in addition to its value. */
+/** A job's metadata, stored under `about/ID`. */
 export type About = {
-  /** How often the job may be tried. */
+  /** The maximum number of attempts. */
   readonly attempts: number
-  /** The pause after the first failure, and the factor by which each further one is longer. */
+  /** The backoff after the first failure, and its multiplier. */
   readonly backoffMs: number
   readonly backoffFactor: number
-  /** The number of versions of this record that are not attempts. See `triesOf`. */
+  /** How many versions of this key were not attempts. See `triesOf`. */
   readonly writes: number
-  /** The longest time for an attempt. Undefined if there is no limit. */
+  /** The time limit per attempt, if any. */
   readonly timeLimitMs?: number
-  /** The job must not begin before this time. Undefined if it may begin at any time. */
+  /** The job's earliest start time, if any. */
   readonly atMs?: number
-  /** The error of the last attempt, and when it failed, by its worker's clock. */
+  /** The last attempt's error, and its time by the worker's clock. */
   readonly error?: string
   readonly failedMs?: number
-  /** How often a worker was stopped before the job was done, without counting an attempt. */
+  /** How often the job was requeued, without counting an attempt, because its worker stopped. */
   readonly interruptions?: number
 }
 
-/** The record of a job that was pushed without options. */
+/** The metadata of a job pushed without options. */
 export const USUAL: About = { attempts: DEFAULT_ATTEMPTS, backoffMs: 1_000, backoffFactor: 2, writes: 0 }
 
-/** What is kept about a dead job: everything that is needed to try it again, and how often it was tried. */
+/** A dead-lettered job's metadata, enough to retry it, plus its attempt count. */
 export type Why = About & { readonly tries: number }
 
 export type Records = {
   readonly name: string
   readonly nameBytes: Uint8Array
-  /** All records of the queue, by section and id. */
+  /** A view of all the queue's keys. */
   readonly all: View<Uint8Array>
   readonly jobs: View<Uint8Array>
   readonly claims: View<string>
@@ -71,18 +70,17 @@ export type Records = {
   readonly workers: View<string>
 }
 
-/** The sections of a queue's keys. */
+/** The key sections under a queue's prefix. */
 export const SECTIONS: readonly string[] = ['jobs', 'claims', 'later', 'due', 'about', 'dead', 'why', 'ticks']
 
-/** The key of the queue's settings. */
 export const SETTINGS = 'settings'
 
 const REVISION_DIGITS = 16
 const TIME_DIGITS = 15
-/** A fraction changes neither the number nor its place among others. */
+/** Suffix that marks a `ticks/` value as a start time. It changes neither its numeric value nor its order. */
 const NO_TICK = '.0'
 const ID_BYTES = 8
-/** Matches ids that clients make: a priority if it is not 0, a revision, and a random part. */
+/** Matches generated job ids: a priority (unless 0), a revision and a random part. */
 const MADE_ID = /^([!~]\d)?\d{16}-[0-9a-f]{16}$/
 export const MOST_PRIORITY = 9
 
@@ -108,28 +106,24 @@ export function recordsOf(client: StoreCalls, name: Bytes): Records {
   }
 }
 
-/** Returns the whole key of a record. */
+/** Returns the full key, including the view's prefix. */
 export function keyIn<T>(view: View<T>, key: string): Uint8Array {
   const { request } = view.op.get(key)
   return request.type === 'range' ? request.range.key : EMPTY
 }
 
 /**
- * Makes an id that sorts by priority and then by revision. `!` sorts before all digits and `~` after them. So clients
- * of version 0.1.0, which take the smallest id first, keep to the order as well. The time at the end is for people who
- * look after the queue.
+ * Generates a job id that sorts by priority, then revision (`!` < digits < `~`), so that 0.1.0 clients, which take the
+ * smallest id, keep the order too. The trailing timestamp is for operators.
  */
 export function makeId({ random, clock }: Surroundings, revision: number, priority: number): string {
   const first = priority === 0 ? '' : priority > 0 ? `!${MOST_PRIORITY - priority}` : `~${-priority}`
   const id = `${first}${orderOf(revision)}-${toHex(random.bytes(ID_BYTES))}`
-  // Older clients read the priority only if the id ends here, so the time is left out.
+  // No timestamp with a priority: older clients parse the priority only from ids without one.
   return priority === 0 ? `${id}-${Math.round(clock.wallMs()).toString(36)}` : id
 }
 
-/**
- * Returns when the job was pushed, by the clock of the client that pushed it. Returns undefined if its id does not
- * tell.
- */
+/** Extracts the push time (producer's clock) from a job id, if it has one. */
 export function pushedMs(id: string): number | undefined {
   const [, time] = /^\d{16}-[0-9a-f]{16}-([0-9a-z]{1,10})$/.exec(id) ?? []
   return time === undefined ? undefined : Number.parseInt(time, 36)
@@ -139,7 +133,7 @@ export function orderOf(revision: number): string {
   return String(revision).padStart(REVISION_DIGITS, '0')
 }
 
-/** Returns the priority in an id, or 0 if `makeId` did not make it. */
+/** Extracts the priority from a generated job id; 0 for other ids. */
 export function priorityOf(id: string): number {
   if (!id.startsWith('!') && !id.startsWith('~')) return 0
   const [, first] = MADE_ID.exec(id) ?? []
@@ -148,20 +142,20 @@ export function priorityOf(id: string): number {
   return first.startsWith('!') ? MOST_PRIORITY - digit : -digit
 }
 
-/** Returns a text that sorts like the time itself. */
+/** Formats a time zero-padded, so that it sorts lexicographically. */
 export function timeText(atMs: number): string {
   return String(Math.max(0, Math.ceil(atMs))).padStart(TIME_DIGITS, '0')
 }
 
 /**
- * Notes that a job has been repeated since this time without a tick so far. Clients before version 0.4.0 read it as a
- * tick, so they make up for a missed first one as well.
+ * The `ticks/` value of a repeated job that has not ticked yet. Clients before 0.4.0 read it as a tick, so they too
+ * catch up on a missed first tick.
  */
 export function beginText(atMs: number): string {
   return `${timeText(atMs)}${NO_TICK}`
 }
 
-/** Returns whether a tick was added since the job is repeated. */
+/** Whether a `ticks/` value is a real tick rather than the start time. */
 export function isTick(noted: string): boolean {
   return !noted.endsWith(NO_TICK)
 }
@@ -174,10 +168,7 @@ export function readDueKey(key: string): { readonly atMs: number; readonly id: s
   return { atMs: Number(key.slice(0, TIME_DIGITS)), id: key.slice(TIME_DIGITS + 1) }
 }
 
-/**
- * Returns how often a job was tried. The transaction that takes a job writes its record `about/ID` once more with the
- * same value. So the store counts attempts in the record's version, also those of workers that were lost.
- */
+/** The number of attempts so far. Each claim rewrites `about/ID`, so its version also counts crashed attempts. */
 export function triesOf(about: { readonly version: number; readonly value: About }): number {
   return about.version - about.value.writes
 }

@@ -1,11 +1,10 @@
 /**
- * Adds jobs repeatedly. Every instance of an application asks for the same repetition, and each tick becomes one job:
- * the transaction that adds the job also notes the tick, and runs only if the note is still the one from which this
- * tick was computed. So all instances follow one chain of ticks, also if the schedule only says how long to wait.
+ * Repeated (cron) jobs. Every application instance runs the same schedule, yet each tick yields one job: the push is a
+ * compare-and-swap on the last recorded tick. All instances thus follow one chain of ticks, even for relative
+ * schedules.
  *
- * The first instance notes when it has begun to ask. Ticks may pass while no instance is running, or while the cluster
- * does not answer. The first instance that is back sees in the note from when on ticks were missed, and makes up for
- * the last one.
+ * The first instance records its start time. After downtime, the first instance back catches up on the last missed
+ * tick.
  */
 import type { CommonTime } from '../shared/common-time.ts'
 import type { Surroundings } from '../scope.ts'
@@ -20,7 +19,7 @@ import type { Schedule, TickAfter } from './schedule.ts'
 import { tickOf } from './schedule.ts'
 
 export interface Repetition {
-  /** Stops asking for ticks. Other clients that repeat the job go on. */
+  /** Stops scheduling on this client. Other clients that repeat the same job continue. */
   stop(): void
 }
 
@@ -31,35 +30,35 @@ export type Repeating = {
   /** Aborted when the client is closed. */
   readonly closed: AbortSignal
   readonly time: CommonTime
-  /** Makes the operation that adds the job of a tick. It may begin from that time on. */
+  /** Builds the operation that pushes the job for the tick at `atMs`. */
   readonly jobAt: (atMs: number) => Operation<unknown>
-  /** The greatest age at which a missed tick is made up for. */
+  /** The catch-up window: missed ticks older than this are skipped. */
   readonly makeUpMs: number
   readonly trouble: Trouble
 }
 
-/** What the store says of a repeated job, and at which revisions that was written, or 0 if it was not. */
+/** A repeated job's stored state, with each key's mod revision (0 if missing). */
 type Noted = {
-  /** The last tick that was added, or when the first client began to ask. */
+  /** The last pushed tick or, before the first, the start time. */
   readonly lastMs: number | undefined
   readonly lastAt: number
-  /** The tick that is announced to people and alerts. */
+  /** The next tick, published for operators and alerts. */
   readonly nextMs: number | undefined
   readonly nextAt: number
 }
 
-/** The clock may be changed while the client waits for a tick, so the clock is read again after this time. */
+/** Re-read the wall clock at least this often, in case it is stepped. */
 const LONGEST_TIMER_MS = 60_000
-/** Ticks that are late by less than this are all added. Of older ones only the last is added. */
+/** Ticks less late than this are all pushed; of older ones, only the last. */
 const LATE_MS = 60_000
-/** The pause after a tick could not be added. */
+/** Retry delay after a failure to push a tick. */
 const RETRY_MS = 1_000
 
 export function repeatJob(repeating: Repeating, name: string, schedule: Schedule): Repetition {
   const { world, closed, time, trouble, makeUpMs } = repeating
   const { clock } = world
   const tickAfter = tickOf(schedule, world)
-  // This refuses a schedule that cannot work.
+  // Throws early if the schedule is invalid.
   tickAfter(time.wallMs())
   const stopping = new AbortController()
   const { signal } = stopping
@@ -108,7 +107,7 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
           return undefined
         }
         noted = await announce(repeating, name, noted, { beganMs, atMs })
-        // Another instance may have added or announced a tick meanwhile, on which this one depends.
+        // Wait only if the stored next tick matches: another instance may have advanced the chain.
         awaitedMs = noted.nextMs === Math.ceil(atMs) ? atMs : undefined
         if (awaitedMs !== undefined) await sleep(Math.min(LONGEST_TIMER_MS, Math.max(0, atMs - time.wallMs())))
         return undefined
@@ -121,14 +120,14 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
 }
 
 /**
- * Returns the tick after which the next one is looked for. A note from the future comes from an instance whose clock
- * was ahead. It is ignored, because otherwise there would be no job until then.
+ * The time from which to find the next tick. Ignores a stored tick in the future, written by an instance with a fast
+ * clock, which would stall the schedule.
  */
 function lastOf({ lastMs }: Noted, nowMs: number, earliestMs: number): number {
   return lastMs === undefined || lastMs > nowMs + LATE_MS ? nowMs : Math.max(lastMs, Math.min(nowMs, earliestMs))
 }
 
-/** Returns the next tick to be added, which may be in the past. `fromMs` is the last one that was added. */
+/** Returns the next tick to push after `fromMs`. It may be in the past. */
 function nextOf(tickAfter: TickAfter, fromMs: number, nowMs: number, makeUpMs: number): number | undefined {
   const lateMs = nowMs - LATE_MS
   const first = tickAfter(fromMs)
@@ -138,7 +137,7 @@ function nextOf(tickAfter: TickAfter, fromMs: number, nowMs: number, makeUpMs: n
   return lastTick(tickAfter, Math.max(fromMs, nowMs - makeUpMs), lateMs) ?? next
 }
 
-/** Returns the last tick after `fromMs` that is not after `toMs`. */
+/** Binary-searches for the last tick in (`fromMs`, `toMs`]. */
 function lastTick(tickAfter: TickAfter, fromMs: number, toMs: number): number | undefined {
   const isAnyAfter = (ms: number): boolean => (tickAfter(ms) ?? Number.POSITIVE_INFINITY) <= toMs
   if (fromMs >= toMs || !isAnyAfter(fromMs)) return undefined
@@ -167,7 +166,7 @@ function notedIn([last, next]: readonly (Entry<string> | undefined)[]): Noted {
   }
 }
 
-/** Adds the job of a tick, unless another instance has added one meanwhile. Resolves with what is noted then. */
+/** Pushes a tick's job unless another instance got there first. Resolves with the new stored state. */
 async function add(
   repeating: Repeating,
   name: string,
@@ -180,8 +179,8 @@ async function add(
 }
 
 /**
- * Notes when the next tick comes, so that people see the job before, and alerts notice if it does not come. The first
- * instance also notes since when the job is asked for. Resolves with what is noted then.
+ * Publishes the next tick for operators and alerts; the first instance also records the start time. Resolves with the
+ * new stored state.
  */
 async function announce(
   repeating: Repeating,
@@ -195,7 +194,7 @@ async function announce(
   return write(repeating, name, noted, [...begin, next.op.put(name, timeText(atMs))])
 }
 
-/** Writes unless the notes have changed, and reads them again in the same transaction. */
+/** Compare-and-swap on the stored tick state, which it re-reads in the same transaction. */
 async function write(
   { client, records: { ticks, next } }: Repeating,
   name: string,

@@ -5,14 +5,13 @@ import { nextTick, parseCron } from './cron.ts'
 import { nextTickIn } from './zone.ts'
 
 /**
- * When a job is repeated. All moments are in milliseconds since 1970.
+ * The schedule of a repeated job. Times are Unix milliseconds.
  *
  * - `'0 6 * * *'`: a cron expression in UTC.
- * - `{ cron: '0 9 * * mon-fri', zone: 'Europe/Berlin' }`: one by the clocks of a time zone. If they skip a time of an
- *   expression that names hours, the tick comes right after the gap. If they show it twice, it counts once.
- * - `{ everyMs: 90_000 }`: the whole multiples of an interval of at least a second.
- * - A function that gets a moment, at first the one at which the job was asked for and then each tick, and returns the
- *   next tick. If it returns undefined, the repetition ends.
+ * - `{ cron: '0 9 * * mon-fri', zone: 'Europe/Berlin' }`: cron in a time zone. With fixed hours, a time that DST
+ *   skips fires right after the gap, and a repeated time fires once.
+ * - `{ everyMs: 90_000 }`: every multiple of an interval of at least a second.
+ * - A function from the previous tick (at first, the start time) to the next one, or undefined to stop.
  */
 export type Schedule =
   | string
@@ -26,12 +25,12 @@ const FIELDS = ['cron', 'zone', 'everyMs'] as const
 const SHORTEST_MS = 1_000
 const LONGEST_MS = 31_622_400_000
 
-/** Throws `invalid-request` if the schedule cannot be read. */
+/** Compiles a schedule. Throws `invalid-request` if it is malformed. */
 export function tickOf(schedule: Schedule, { zone }: Pick<World, 'zone'>): TickAfter {
   if (typeof schedule === 'function') return (afterMs) => checked(schedule(afterMs), afterMs)
   if (typeof schedule === 'string') return tickOf({ cron: schedule }, {})
   const given: { readonly cron?: unknown; readonly zone?: string; readonly everyMs?: unknown } = schedule ?? {}
-  // With a zone under another name the job would come at the wrong hour.
+  // Reject unknown options: with a misspelt `zone`, the job would run at the wrong hour.
   const why = unknownOption('a schedule', given, FIELDS)
   if (why !== undefined) return refuse(why)
   if (typeof given.cron === 'string' && given.everyMs === undefined) {

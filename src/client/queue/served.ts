@@ -1,10 +1,8 @@
 /**
- * Lets the servers choose the jobs for a worker. They know which jobs are free, and decide in the order of the log. So
- * workers do not read lists, and never try to take the same job.
+ * Server-side job dispatch: servers assign free jobs in log order, so workers neither list jobs nor contend.
  *
- * Servers of etcd cannot do this, and a cluster cannot before its upgrade is finished. Then clients claim jobs by
- * themselves (free-jobs.ts), and ask the servers again after a while. Both ways write the same keys, so workers of both
- * kinds can share a queue.
+ * etcd and clusters with an unfinished upgrade lack this. Clients then fall back to `free-jobs.ts` and probe again
+ * later. Both modes write the same keys, so they can share a queue.
  */
 import { SkeinError, text } from '../../base/index.ts'
 import type { KeyValue, TakeResponse } from '../../messages/index.ts'
@@ -21,14 +19,14 @@ import type { Session } from './session.ts'
 import { standing } from './session-lease.ts'
 import { settingsOf } from './settings.ts'
 
-/** The pause before a server is asked again after it has said that it cannot choose jobs. */
+/** How long to use client-side dispatch after the servers rejected `take`. */
 const ASK_AGAIN_MS = 60_000
-/** The pause while the queue's index is being made, or while the servers have yet to tell each other their clocks. */
+/** Retry delay while the servers are building the queue's index or have no cluster time yet. */
 const PREPARING_MS = 250
-/** A write without an answer may still take effect for this long after it was sent. */
+/** How long a write with an unknown outcome may still be applied. */
 const LOST_MS = 60_000
 
-/** Takes up to `most` jobs, if there are any. Resolves with undefined if the servers cannot choose jobs now. */
+/** Claims up to `most` jobs. Resolves with undefined if server-side dispatch is unavailable. */
 export async function takeServed(
   session: Session,
   most: number,
@@ -51,13 +49,13 @@ export async function takeServed(
   }
 }
 
-/** Resolves when it is worth asking the servers for a job, or when another worker of this client wants one. */
+/** Resolves when the servers may have a job, or another local worker asks for one. */
 export async function jobAtServers(session: Session): Promise<void> {
-  // Another worker may have heard meanwhile that the servers cannot choose jobs.
+  // Another worker may have just found server-side dispatch unavailable.
   if (!session.served.isOn) return
   const controller = new AbortController()
   session.wake = () => controller.abort()
-  // The waiting can end for several reasons, and after each of them there may be a job, whatever the last answer said.
+  // However the wait completes, there may be a job afterwards.
   session.served.isEmpty = false
   try {
     await session.awaitJob(session.records.nameBytes, controller.signal)
@@ -68,10 +66,7 @@ export async function jobAtServers(session: Session): Promise<void> {
   }
 }
 
-/**
- * Returns an operation that takes the next jobs, for use in any transaction. Up to `spare` further jobs are taken if
- * they have no records.
- */
+/** Builds a `take` operation for any transaction. It claims `most` jobs, plus up to `spare` without metadata. */
 export async function askServers(session: Session, most: number, spare = 0): Promise<Taking> {
   const { records, world, served, mark } = session
   const { lease } = await standing(session)
@@ -96,7 +91,7 @@ export async function askServers(session: Session, most: number, spare = 0): Pro
       )
       const foreign = taken.find(({ job }) => isNested(job.key))
       if (foreign !== undefined) {
-        // The answer contains a job of another queue, so no job in it is begun, and all claims are given back.
+        // The response has a job of a nested queue: start none, and mark all these claims for release.
         served.lost.set(own, world.clock.monotonicMs() + LOST_MS)
         throw nestedIn(records, foreign.job.key)
       }
@@ -107,8 +102,8 @@ export async function askServers(session: Session, most: number, spare = 0): Pro
 }
 
 /**
- * Returns whether the error means that the servers refuse to choose jobs, so that the client has to. Nothing was
- * written then.
+ * If the error means that server-side dispatch is unavailable, switches to client-side dispatch and returns true.
+ * Nothing was written in that case.
  */
 export function refusesServing({ served, world }: Session, error: unknown): boolean {
   if (!(error instanceof SkeinError && ['unimplemented', 'permission-denied'].includes(error.code))) return false
@@ -122,17 +117,14 @@ function entryIn<T>(view: View<T>, kv: KeyValue): Entry<T> {
   return entry as Entry<T>
 }
 
-/**
- * The servers have decided by their time that the job may begin, so the time is left out, and a wrong clock here does
- * not matter.
- */
+/** Drops `atMs`: the servers found the job due by cluster time, and a skewed local clock must not re-delay it. */
 function aboutOf({ records }: Session, kv: KeyValue): Entry<About> {
   const entry = entryIn(records.about, kv)
   const { atMs: _atMs, ...value } = entry.value
   return { ...entry, value }
 }
 
-/** Gives back jobs whose answer was lost. Nobody works at them, and their claims have a lease that is kept alive. */
+/** Releases claims whose response was lost. No worker has them, but their lease is still kept alive. */
 async function dropStrays({ client, records, served, ground, world }: Session): Promise<void> {
   const nowMs = world.clock.monotonicMs()
   for await (const { key, lease, createRevision, bytes } of records.claims.scan()) {

@@ -1,16 +1,13 @@
-/**
- * Manages the lease of a client's claims to jobs. It is granted for the first job and kept for a moment after the last
- * one, because the next job often comes soon.
- */
+/** The lease for a client's job claims. It is granted for the first job and lingers briefly after the last. */
 import { SkeinError, DEFAULT_TTL_SECONDS } from '../../base/index.ts'
 import type { Ground } from '../scope.ts'
 import { groundOf } from '../scope.ts'
 import type { Session } from './session.ts'
 
-/** How long the lease is kept while no job is in hand. */
+/** How long the lease is kept while no job is claimed. */
 const LINGER_MS = 1_000
 
-/** Resolves with the lease for new claims. A lease that was lost is replaced by another one. */
+/** Resolves with the lease for new claims, replacing a lost one. */
 export async function standing(session: Session): Promise<Ground> {
   if (session.ground?.lease.signal.aborted === true && session.ground.isOwn) session.ground = undefined
   if (session.ground !== undefined) return session.ground
@@ -26,13 +23,13 @@ async function grant(session: Session): Promise<Ground> {
   const { world, client, options } = session
   const ground = await groundOf(world, client, options, new AbortController().signal).catch(async (error: unknown) => {
     const isFull = error instanceof SkeinError && error.code === 'quota-exceeded'
-    // If the servers cannot do this either, the first error explains the reason better.
+    // If the fallback fails too, report the original error.
     const made = isFull ? await leaseInFullStore(session).catch(() => undefined) : undefined
     if (made === undefined) throw error
     return made
   })
   session.ground = ground
-  // This is needed also if the client is closed, because a timer would keep its process alive.
+  // Cancel the linger timer when the lease is lost or the client closes, so that the process can exit.
   world.signals.on(ground.lease.signal, () => session.rest?.cancel())
   return ground
 }
@@ -41,7 +38,7 @@ function isNeeded({ waiters, inHand, list }: Session): boolean {
   return waiters.size + inHand.size + list.asked.size > 0
 }
 
-/** Gives the lease back if no claim needs it and nobody waits for a job. */
+/** Releases the lease unless a claim or a waiting worker needs it. */
 export async function giveUpLease(session: Session): Promise<void> {
   if (isNeeded(session)) return
   const { ground } = session
@@ -50,10 +47,7 @@ export async function giveUpLease(session: Session): Promise<void> {
   await ground?.giveBack()
 }
 
-/**
- * Lets the lease go after a while if nothing needs it. Call this whenever the last job or the last waiting worker may
- * have gone.
- */
+/** Schedules the release of an unused lease. Call it whenever the last job or waiting worker may be gone. */
 export function restLater(session: Session): void {
   session.rest?.cancel()
   if (isNeeded(session)) return
@@ -62,8 +56,8 @@ export function restLater(session: Session): void {
 }
 
 /**
- * Makes the lease of a session if the store is full and refuses `grantLease`. Workers must be able to go on, because
- * completed jobs make the store emptier.
+ * Gets a lease through `take` when a full store rejects `grantLease`. Workers must keep running, because completing
+ * jobs frees space.
  */
 export async function leaseInFullStore(session: Session): Promise<Ground> {
   const { client, records, world, mark, options } = session

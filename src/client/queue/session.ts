@@ -1,6 +1,6 @@
 /**
- * The state of a client's work at one queue: the workers that wait for a job, the jobs in hand, and one lease for all
- * of them. How it gets jobs is in choosing.ts.
+ * A client's consumer state for one queue: waiting workers, claimed jobs and their shared lease. The dispatch state is
+ * in `choosing.ts`.
  */
 import type { PauseLimits } from '../../base/index.ts'
 import { growingPauseMs } from '../../base/index.ts'
@@ -22,35 +22,35 @@ import type { About, Records } from './records.ts'
 import type { QueueSettings } from './settings.ts'
 import { settingsOf } from './settings.ts'
 
-/** The pauses between tries, unless a caller has others. */
+/** The default retry backoff. */
 const PAUSES: PauseLimits = { firstMs: 100, longestMs: 5_000 }
 
-/** A job in the hands of one of this client's workers. */
+/** A job claimed by one of this client's workers. */
 export type Hold = {
   readonly job: Entry<Uint8Array>
   readonly about: Entry<About> | undefined
   readonly place: Place
   readonly held: Comparison
   readonly lease: Lease
-  /** Aborted once the job does not belong to this worker any more. */
+  /** Aborted once this worker no longer owns the job. */
   readonly signal: AbortSignal
   readonly isOver: () => boolean
-  /** Whether the lease has ended before the job did, so that another worker may have the job by now. */
+  /** Whether the lease was lost before the job was settled, so that another worker may have it. */
   readonly isLost: () => boolean
   readonly sinceMs: number
   readonly end: (why: string) => void
-  /** Aborts the signal while the job still belongs to this worker. */
+  /** Aborts the signal without releasing the claim. */
   readonly abort: (reason: unknown) => void
-  /** Set once the time limit of the job is over. Resolves when the attempt has ended because of that. */
+  /** Set when the time limit is exceeded. Resolves once the timeout has been handled as a failure. */
   overtime: Promise<void> | undefined
 }
 
-/** A worker that wants a job. */
+/** A worker's pending request for a job. */
 export type Waiter = {
-  /** If false, the worker gets undefined instead of waiting if nothing is free now. */
+  /** If false, resolve with undefined when no job is free. */
   readonly waits: boolean
   readonly scope: Scope
-  /** Whether the queue was read since the worker came. */
+  /** Whether the queue has been read since this request was made. */
   isHeard: boolean
   readonly resolve: (hold: Hold | undefined) => void
   readonly reject: (error: unknown) => void
@@ -60,39 +60,36 @@ export type Session = {
   readonly world: Surroundings
   readonly client: StoreCalls
   readonly leaving: Leaving
-  /** Leases for finished jobs that are kept for a time. */
+  /** Leases for retained completed jobs. */
   readonly ttlLeases: TtlLeases
   readonly records: Records
   readonly options: HoldOptions
-  /** A text in the claims of this client, which tells them from others. */
+  /** The marker that identifies this session's claims. */
   readonly mark: string
   readonly waiters: Set<Waiter>
-  /**
-   * The errors with which jobs ended, by their texts. Making an error is slow, and most jobs end for the same few
-   * reasons.
-   */
+  /** Abort reasons cached by message: creating an `Error` is slow, and there are few distinct reasons. */
   readonly endings: Map<string, Error>
-  /** Jobs in hand, by id. */
+  /** Claimed jobs, by id. */
   readonly inHand: Map<string, Hold>
-  /** The number of these jobs whose failure has yet to be recorded. */
+  /** The number of claimed jobs whose failure is not recorded yet. */
   unwritten: number
-  /** The lease of the claims. Undefined while there is nothing to claim. */
+  /** The lease for claims; undefined while none is needed. */
   ground: Ground | undefined
   granting: Promise<Ground> | undefined
-  /** Whether it is noted under the lease that workers wait here, or cannot be. */
+  /** Whether the `workers/` key has been written, or attempted, under the current lease. */
   isIdleShown: boolean
   readonly awaitJob: AwaitJob
   readonly served: Served
-  /** Only used while the servers cannot choose jobs. */
+  /** Used only for client-side dispatch. */
   readonly list: FreeList
-  /** The queue's settings, as this client has read them last. */
+  /** The queue's settings as last read. */
   settings: QueueSettings
   isServing: boolean
-  /** Ends the wait for a change of the queue. */
+  /** Interrupts the wait for a queue change. */
   wake: () => void
   rest: Timer | undefined
   readonly forget: () => void
-  /** Warns of dead jobs if no worker has a function `onError`. */
+  /** Warns of dead-lettered jobs if no worker has an `onError`. */
   readonly deaths: Trouble
 }
 
@@ -121,7 +118,7 @@ export function createSession(
   }
 }
 
-/** Waits before the next try. The pause grows with the number of failures in a row, which is counted from 0. */
+/** Sleeps for a jittered, growing backoff. `failures` counts consecutive failures from 0. */
 export async function pauseAfter(
   world: Pick<World, 'clock' | 'random'>,
   failures: number,

@@ -1,7 +1,6 @@
 /**
- * Reads and writes the settings of a whole queue, which all of its clients share. They are JSON under `QUEUE/settings`.
- * Servers that choose jobs follow them and send them to the workers. Other clients read them together with the list of
- * free jobs.
+ * Queue-wide settings, stored as JSON under `QUEUE/settings`. With server-side dispatch they arrive in `take`
+ * responses; otherwise clients read them with the free jobs.
  */
 import { documentText, failure, SkeinError, utf8 } from '../../base/index.ts'
 import type { CallOptions } from '../types.ts'
@@ -14,26 +13,23 @@ export type KeepTime = `${number}${'s' | 'm' | 'h' | 'd'}`
 export type QueueSettings = {
   /** Whether the queue is paused, so that no worker gets a job. */
   readonly paused: boolean
-  /** For how long finished jobs are kept. Undefined if they are not kept. */
+  /** How long completed jobs are retained; undefined if they are not. */
   readonly keepDone: KeepTime | undefined
 }
 
 const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 }
 const MOST_SECONDS = 315_360_000
 
-/** Returns the time in seconds, or undefined if the text is not a valid time. */
+/** Parses a duration such as `30m` to seconds; undefined if invalid. */
 export function secondsOf(time: unknown): number | undefined {
   const [, count, unit] = (typeof time === 'string' && /^(\d{1,9})([smhd])$/.exec(time)) || []
   const seconds = Number(count) * (UNIT_SECONDS[unit ?? ''] ?? Number.NaN)
   return seconds > 0 && seconds <= MOST_SECONDS ? seconds : undefined
 }
 
-/**
- * Reads settings. If the key contains something else, an application has used it before queues had settings, and it is
- * ignored.
- */
+/** Parses the settings. Other content is ignored: an application may have used the key before settings existed. */
 export function settingsOf(written: Uint8Array | undefined): QueueSettings {
-  // Servers send empty settings with most jobs, and parsing them would make an error each time.
+  // Fast path for the common empty value, which would make `JSON.parse` throw.
   const said = written === undefined || written.length === 0 ? {} : (objectIn(written) ?? {})
   const { paused, keepDone } = said
   return { paused: paused === true, keepDone: secondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime) }
@@ -48,7 +44,7 @@ function objectIn(written: Uint8Array): Readonly<Record<string, unknown>> | unde
   }
 }
 
-/** Changes the given settings and keeps all others, also those that only later versions know. */
+/** Updates the given settings and preserves the rest, including fields from newer versions. */
 export async function changeSettings(
   { all, name }: Records,
   change: Partial<QueueSettings>,
