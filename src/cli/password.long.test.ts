@@ -1,0 +1,30 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { startCluster } from '../../test/cluster.testkit.ts'
+import { Skein } from '../index.ts'
+import { startSkein } from './cli.testkit.ts'
+
+test('a piped password may be UTF-16, and one in an unknown encoding adds no user', async (t) => {
+  const cluster = await startCluster(1)
+  const client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 120_000 })
+  t.after(() => (client.close(), cluster.close()))
+  const add = async (name: string, input: Buffer): Promise<number | null> => {
+    const running = startSkein([
+      'user',
+      'add',
+      name,
+      '--endpoints',
+      cluster.endpoints.join(','),
+      '--timeout-ms',
+      '120000',
+    ])
+    running.child.stdin?.end(input)
+    return (await running.ended()).code
+  }
+  assert.equal(await add('root', Buffer.from('\uFEFFsésame\r\n', 'utf16le')), 0)
+  assert.equal(await add('ann', Buffer.from('sésame\n', 'latin1')), 1)
+  assert.deepEqual(await client.users.list(), ['root'])
+  await client.users.grant('root', 'root')
+  await client.users.enable()
+  assert.ok(await client.users.login('root', 'sésame'))
+})
