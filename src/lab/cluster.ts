@@ -1,6 +1,6 @@
 /**
- * A cluster of real servers in a simulated world: the same `startServer` that a process calls, on simulated doors. A
- * server that cannot start, or that ends by itself, is a problem that the run reports.
+ * A cluster of real servers, started with the production `startServer` on a simulated World. A server that fails to
+ * start or exits unexpectedly is reported as a problem.
  */
 import type { ServerEvent, ServerOptions } from '../server/index.ts'
 import type { ClientOptions } from '../client/index.ts'
@@ -19,56 +19,50 @@ import { createSimServer, MOVED_PORT, PORT, type SharedCluster, type SimServer }
 import { createMoments, type Moments } from './moments.ts'
 import type { Simulation } from './sim/simulation.ts'
 
-/** The process that connects to servers and belongs to no cluster. */
+/** Name of the simulated non-member process that connects to servers. */
 export const STRANGER = 'stranger'
 
-/** The addresses that servers have after a move. Clients know them from the start. */
+/** Server addresses after an address change. Clients know them from the start. */
 export const movedAddresses = (count: number): readonly string[] =>
   Array.from({ length: count }, (_, i) => `S${i + 1}:${MOVED_PORT}`)
 
 export type { SimServer } from './sim-server.ts'
 
 export interface SimCluster {
-  /** All servers, with those that joined later and those that were removed. */
+  /** All servers, including those that joined later or were removed. */
   readonly servers: readonly SimServer[]
-  /** The addresses of the servers with which the cluster began, and those at which others may join. */
+  /** Addresses of the founding servers and of servers that may join later. */
   readonly endpoints: readonly string[]
-  /**
-   * The certificate that the lab's own clients show to the servers. If the servers ask for certificates, it belongs to
-   * the user root, who may do everything in all spaces.
-   */
+  /** TLS options for the lab's own clients. Under mTLS they present the root user's certificate. */
   readonly access: Pick<ClientOptions, 'tls'>
-  /**
-   * Starts a new server, which asks the others to become a member. The machine of that name must be new, or have an
-   * empty disk.
-   */
+  /** Starts a new server that requests to join. The named machine must be new or have an empty disk. */
   join(name: string, options?: Partial<ServerOptions>): SimServer
-  /** The server that believes it leads, with the highest term. */
+  /** The server with the highest term among those that consider themselves leader. */
   leader(): SimServer | undefined
-  /** Events that should never happen, such as two leaders in a term, or a server that does not start again. */
+  /** Violations so far, such as two leaders in one term or a failed restart. */
   readonly problems: readonly string[]
   readonly elections: number
-  /** Returns the configurations that servers use at the moment. */
+  /** The Raft configurations currently in use. */
   configs(): Iterable<Config>
-  /** The true state of the servers, whatever they report. */
+  /** Ground truth about the servers' Raft state, independent of what they report. */
   readonly facts: Pick<Inside, 'highestCommitted' | 'durableOf' | 'isBetween'>
-  /** Describes each space whose group has other copies than the catalogue says, although no copy of it is moving. */
+  /** Reports spaces whose Raft voters differ from the catalogue although no replica is moving. */
   misplacedCopies(): readonly string[]
-  /** Describes each space that has lost its majority because servers were removed from the cluster. */
+  /** Reports spaces that lost their quorum through member removal. */
   strandedSpaces(): readonly string[]
-  /** Returns how many servers may have copies: those that nobody empties or replaces. */
+  /** Number of servers eligible for replicas: neither drained nor being replaced. */
   ableServers(): number
-  /** Returns the id of the copy that answers calls for a space at this server, if the server runs. */
+  /** Id of the replica that serves the space on this server, if it is running. */
   copyAt(name: string, space: string): MemberId | undefined
-  /** Returns the version vector of the copy of an available space that this server has, or had when it last ran. */
+  /** Version vector of the server's replica of an available space, as of its latest incarnation. */
   readonly writesAt: (name: string, space: string) => ReadonlyMap<bigint, number> | undefined
-  /** Tells when servers reach certain moments, in the home group or in the group of a space. */
+  /** Fault trigger points in any Raft group. */
   readonly moments: Pick<Moments, 'await'>
-  /** Tells only of the home group. Then `facts` has everything that the server's status says. */
+  /** Fault trigger points in the home group only, at which `facts` is up to date with the server's status. */
   readonly homeMoments: Pick<Moments, 'await'>
 }
 
-/** `first` is the number of the first server. It is above 1 if the simulation has other clusters. */
+/** `first` numbers the first server; it is above 1 if the simulation has other clusters. */
 export function createSimCluster(
   simulation: Simulation,
   count: number,
@@ -98,12 +92,9 @@ export function createSimCluster(
   const [moments, homeMoments] = [createMoments(), createMoments()]
   const holders = createHolders()
   const memory = createMemory(tell, (name) => simulation.process(name))
-  /**
-   * Servers that have lost their disks. Others refuse them. After they were replaced, others still take them for the
-   * old member for a while.
-   */
+  /** Servers that lost their disks. Peers reject them, and for a while mistake a replacement for the old member. */
   const changed = new Set<string>()
-  /** The members that these servers were. */
+  /** Former member ids of the servers that lost their disks. */
   const lost = new Set<MemberId>()
 
   const heard = (name: string, event: ServerEvent, self: bigint | undefined): void => {
@@ -120,12 +111,12 @@ export function createSimCluster(
     const { reason, address } = { ...details }
     const isOther = changed.has(name) || changed.has(String(address).replace(/:\d+$/, ''))
     if (isOther && reason === 'instance') return true
-    // What a stranger sends may look like the first message of a member of another version.
+    // Garbage from the non-member process can look like a handshake from another version.
     return String(address).startsWith(`${STRANGER}:`) || simulation.excusesRefusal(name, String(address))
   }
 
   const endpoints = [...members.map((member) => member.address), ...joining]
-  /** Returns the servers with which the cluster began, each with its present address. */
+  /** The founding servers with their current addresses. */
   const listNow = (): NonNullable<ServerOptions['cluster']> =>
     members.map(({ name }) => ({ name, address: servers.find((one) => one.name === name)?.address ?? '' }))
   const shared: SharedCluster = {
@@ -188,7 +179,7 @@ export function createSimCluster(
   }
 }
 
-/** Returns the leader of the newest term, because a server that was deposed may not know it yet. */
+/** Picks the highest term, because a deposed leader may not have stepped down yet. */
 function leaderOf(servers: readonly SimServer[]): SimServer | undefined {
   let best: { readonly server: SimServer; readonly term: number } | undefined
   for (const server of servers) {

@@ -1,8 +1,7 @@
 /**
- * Checks that a healthy majority makes progress while the other servers stay broken. The seed decides which servers are
- * down, cut off in one or both directions, paused or slow. Then several writes, one after the other, must each be
- * committed within a bound. A cluster that elects leaders for ever would pass all other checks of progress, because
- * those begin only after every fault has ended.
+ * Liveness check: a healthy quorum must commit several consecutive writes, each within a bound, while the other servers
+ * stay down, partitioned, paused or slow. Other progress checks run only after all faults have healed, so they would
+ * miss an election livelock.
  *
  * Source: the liveness mode of TigerBeetle's VOPR.
  */
@@ -16,27 +15,24 @@ import type { Nemesis } from './faults/nemesis.ts'
 import type { SimCluster, SimServer } from './cluster.ts'
 import type { Simulation } from './sim/simulation.ts'
 
-/** The time for one write. It leaves room for an election or two, and for catching up after earlier faults. */
+/** Time limit per write. Allows for an election or two, and for catching up after earlier faults. */
 export const PROGRESS_MS = 10_000
 const WRITES = 3
 const CALL_MS = 4_000
-/**
- * The writes delete this key, which never exists. Such a deletion must be committed like any other write, but changes
- * nothing that other checks compare.
- */
+/** Probe writes delete this nonexistent key: that needs a commit, but changes nothing that other checkers compare. */
 const NO_KEY = utf8('progress')
 
 type Strained = {
   readonly seed: number
   readonly simulation: Simulation
   readonly cluster: SimCluster
-  /** How many servers may be broken at the same time. */
+  /** Limits how many servers may be faulty at once. */
   readonly budget: Budget
 }
 
 /**
- * Breaks as many servers as the cluster can spare, writes through the others, and mends everything again. All other
- * faults must have ended before. Returns what went wrong, in sentences for people.
+ * Fails as many servers as the quorum tolerates, writes through the rest, then heals them. All other faults must have
+ * healed first. Returns the problems found.
  */
 export async function judgeProgress(
   { seed, simulation, cluster, budget }: Strained,
@@ -84,8 +80,7 @@ export async function judgeProgress(
 }
 
 /**
- * Chooses by the seed which servers will be broken (`spared`): as many voters as the budget allows. `out` are the
- * servers that have no vote already.
+ * Draws the voters to fail (`spared`), as many as the fault budget allows. `out` are servers already without a vote.
  */
 function restOf(
   servers: readonly SimServer[],
@@ -102,8 +97,8 @@ function restOf(
 }
 
 /**
- * Returns how much slower the links of a server may be. If it stays the leader, a write crosses them four times and each
- * part of a snapshot twice. That must take at most half of the time for which these servers are told to wait.
+ * Tolerable added link latency for a server that may stay leader. A write crosses its links four times and a snapshot
+ * chunk twice, which must take at most half of the respective timeout.
  */
 function bearableDelayMs({ requestTimeoutMs = Infinity, tuning }: Partial<ServerOptions>): number {
   return Math.min(100, requestTimeoutMs / 8, (tuning?.snapshotTimeoutMs ?? Infinity) / 4)
@@ -114,8 +109,7 @@ function brokenBy(place: number, draws: Draws, item: number, addedMs: number): F
   const u = draws.fraction(item)
   if (u < 0.25) return { kind: 'crash', atMs: 0, params: { targets, keepWrites: true, silent: u < 0.12 } }
   if (u < 0.4) return { kind: 'pause', atMs: 0, params: { targets } }
-  // The tail is short because one very late message would hold up everything behind it. Such a leader would stall for
-  // seconds, and still be heard often enough to stay leader.
+  // Keep the latency tail short: with head-of-line blocking, a leader would stall for seconds yet not be deposed.
   if (u < 0.55) return { kind: 'slow-links', atMs: 0, params: { target: place, addedMs, tailMs: addedMs / 10 } }
   if (u < 0.65) return { kind: 'stalled-disk', atMs: 0, params: { target: place } }
   const direction = (['both', 'in', 'out'] as const)[draws.integer(item + 1, 3)] ?? 'both'

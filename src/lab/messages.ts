@@ -1,11 +1,10 @@
 /**
- * A layer between a simulated server and its links. It can lose, repeat and delay single Raft messages, which no stream
- * does, and it can make a server lie. Raft must bear lost, repeated and late messages (its paper, section 5.1: "RPCs
- * may be lost, delayed, or repeated"). It cannot bear a liar: that takes signatures and larger quorums.
+ * Message-level fault injection above a simulated server's peer transport. It drops, duplicates and delays Raft
+ * messages, which streams never do but Raft must tolerate (paper, section 5.1). It can also make a server Byzantine,
+ * which Raft cannot tolerate.
  *
- * The real links run below this layer, with their handshakes and proofs. Everything else that members send relies on
- * links that deliver in order and once, so it passes untouched. Only a snapshot, which is one message in many frames,
- * can be repeated as a whole. A server without such faults hears exactly what it would hear without this layer.
+ * The real transport, with its authentication, runs below. Other frames need ordered, exactly-once delivery and pass
+ * untouched, except that a whole snapshot may be duplicated. Without active faults the layer is transparent.
  */
 import type { RaftMessage } from '../raft/index.ts'
 import type { MemberId } from '../base/index.ts'
@@ -16,29 +15,26 @@ import { decodePeerFrame, encodePeerFrame } from '../wire/index.ts'
 import type { World } from '../world/index.ts'
 import type { Draws } from './sim/draws.ts'
 
-/**
- * Gets a Raft message in place of its server, and returns the answers to it. If it returns undefined, the server gets
- * the message itself.
- */
+/** Intercepts a Raft message and returns forged replies, or undefined to deliver it to the server. */
 export type Listener = (heard: RaftMessage) => readonly RaftMessage[] | undefined
 
 /**
- * What a fault does to the Raft messages that a server receives. `lost`, `repeated` and `late` are shares of them, in
- * [0, 1]. If several effects last at the same time, the largest value of each counts.
+ * A fault on inbound Raft messages. `lost`, `repeated` and `late` are probabilities; overlapping effects use the
+ * maximum of each.
  */
 export type MessageEffect = {
   readonly lost?: number
   readonly repeated?: number
-  /** This share of the messages arrives up to `latestMs` later, behind others that were sent after them. */
+  /** Probability that a message is delayed by up to `latestMs`, and so reordered. */
   readonly late?: number
   readonly latestMs?: number
   readonly listener?: Listener
 }
 
 export interface SimMessages {
-  /** Creates the links of the server at each of its starts. */
+  /** Creates the server's peer transport on each start. */
   readonly createLinks: CreateLinks
-  /** Begins an effect. The returned function ends it. */
+  /** Starts an effect and returns a function that removes it. */
   impair(effect: MessageEffect): () => void
 }
 
@@ -47,16 +43,16 @@ const SNAPSHOT_FRAMES: ReadonlySet<PeerFrame['type']> = new Set(['snapshotStart'
 type RaftFrame = Extract<PeerFrame, { readonly type: 'raft' }>
 type GroupMessage = RaftFrame['messages'][number]
 
-/** The number of draws that are reserved for each message. */
+/** Random draws reserved per message. */
 const KINDS = 4
-/** Only a snapshot of fewer frames than this is repeated, and at most this much later. */
+/** Only snapshots with fewer frames are duplicated, at most `AGAIN_MS` later. */
 const MOST_FRAMES = 256
 const AGAIN_MS = 80
 
 export function createSimMessages(draws: Draws): SimMessages {
   const effects = new Set<MessageEffect>()
   let items = 0
-  /** The largest value of each kind among all effects. */
+  /** Maximum of each parameter over the active effects. */
   let most = { lost: 0, repeated: 0, late: 0, latestMs: 0 }
   const settle = (): void => {
     most = { lost: 0, repeated: 0, late: 0, latestMs: 0 }
@@ -68,10 +64,7 @@ export function createSimMessages(draws: Draws): SimMessages {
     }
   }
 
-  /**
-   * Decides for each message whether it is lost, late or repeated, and passes on the others at once. `isAll` is true if
-   * these are all messages, unchanged.
-   */
+  /** Drops, delays or duplicates each message, and delivers the rest at once. `isAll`: the batch is unchanged. */
   const hear = (
     world: World,
     messages: readonly GroupMessage[],
@@ -92,10 +85,7 @@ export function createSimMessages(draws: Draws): SimMessages {
     if (now.length > 0) tell(now, isAll)
   }
 
-  /**
-   * Keeps the frames of the newest snapshot. After its end it may deliver them once more, unless another snapshot has
-   * begun by then.
-   */
+  /** Records the latest snapshot's frames and may replay them after the last one, unless a new snapshot has started. */
   const snapshotRepeater = (world: World, onFrame: LinksHandlers['onFrame']): LinksHandlers['onFrame'] => {
     let stream: Uint8Array[] = []
     return (from, lane, bytes) => {

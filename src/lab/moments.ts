@@ -1,46 +1,42 @@
 /**
- * Says when a server reaches a moment at which mistakes show, so that a fault can come then, and not at a time that was
- * drawn blindly. Such a fault hits the two round trips of a joint configuration, for example, hardly once in a thousand
- * times. The moments are seen from outside, without any such point in the product's code.
+ * Trigger points for targeted fault injection: fires when a server enters a bug-prone Raft state. A randomly timed
+ * fault would hit, say, the two round trips of joint consensus about once in a thousand tries. The points are observed
+ * from outside; production code has no failpoints.
  *
- * Source: fault injection at chosen points (Gunawi et al., FATE, NSDI 2011).
+ * Source: Gunawi et al., FATE, NSDI 2011.
  */
 import type { ReplicaObserver } from '../replica/index.ts'
 
-/** Each moment is something that a server has just begun, and has not finished. */
+/** Fault trigger points: each is an operation that a server has started but not completed. */
 export const MOMENTS = [
-  /** The server writes entries to its log, and they are not durable yet. */
+  /** Log entries are appended but not yet durable. */
   'write',
-  /** The server asks for votes. */
+  /** The server requests votes or pre-votes. */
   'campaign',
-  /** The server leads, and has committed nothing yet. */
+  /** A new leader has not committed anything yet. */
   'leads',
-  /** The server replaces entries of its log that conflict with its leader's. */
+  /** A follower overwrites log entries that conflict with the leader's. */
   'conflict',
-  /** The server leads, and begins to send a snapshot to a follower. */
+  /** A leader starts sending a snapshot. */
   'gives-state',
-  /** The server replaces its own state by a snapshot. */
+  /** A follower installs a snapshot. */
   'takes-state',
-  /** The server leads, and its newest configuration is a joint one. */
+  /** A leader is in joint consensus. */
   'joint',
-  /** The server writes a change of the members to its log, and that change is not committed yet. */
+  /** A configuration change is appended but not committed. */
   'regroups',
-  /**
-   * It has learned that a change of the members is agreed, and has not applied it yet. The next change may begin now.
-   */
+  /** A configuration change is committed but not applied; the next one may start. */
   'regrouped',
 ] as const
 export type Moment = (typeof MOMENTS)[number]
 
-/** These moments come only when the membership changes. */
+/** Trigger points that occur only during membership changes. */
 export const MEMBER_MOMENTS: readonly Moment[] = ['joint', 'regroups', 'regrouped']
 
 export interface Moments {
-  /** Returns an observer for one life of a server. */
+  /** Returns an observer for one incarnation of a server. */
   observer(server: string): ReplicaObserver
-  /**
-   * Calls `hear` once, in the turn in which a server next reaches this moment. The returned function ends the waiting.
-   */
+  /** Calls `hear` once, in the turn in which a server next reaches this trigger point. Returns a cancel function. */
   await(moment: Moment, hear: (server: string) => void): () => void
 }
 
@@ -60,7 +56,7 @@ export function createMoments(): Moments {
   return {
     observer(server) {
       let last = 0
-      /** The index of the newest configuration that this server knows to be agreed. */
+      /** Index of the latest configuration that this server knows to be committed. */
       let agreed = 0
       return {
         started(_self, start) {

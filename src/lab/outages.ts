@@ -1,7 +1,6 @@
 /**
- * Lists famous outages, with the part of each that the simulator can play: the pattern in which servers stopped hearing
- * each other. A play shows what clients of Skein see under the same pattern. It says nothing about the systems that
- * failed then.
+ * Well-known production outages, reduced to their network partition pattern for replay in the simulator. A replay shows
+ * what Skein's clients see under that pattern, and says nothing about the original systems.
  */
 import type { FaultPlan } from './faults/fault.ts'
 import type { Workload } from './scenario.ts'
@@ -9,21 +8,21 @@ import type { Workload } from './scenario.ts'
 export type Outage = {
   readonly name: string
   readonly title: string
-  /** The events, according to the report at `source`. */
+  /** What happened, according to the postmortem at `source`. */
   readonly happened: string
   readonly source: string
   readonly played: string
   readonly notPlayed: string
-  /** The first server leads when the faults begin, so the plan can name its part and that of the others. */
+  /** The first server is the leader when the faults start, so the plan can address servers by role. */
   readonly plan: FaultPlan
   readonly workload: Workload
 }
 
-/** Clients are alone with the cluster until then, which shows how long their writes usually take. */
+/** When the fault starts. The time before it gives a baseline for write latency. */
 const FAULT_MS = 10_000
 const SECOND_MS = 1_000
 const MINUTE_MS = 60_000
-/** How long clients go on after the fault has ended. */
+/** How long clients keep running after the fault heals. */
 const AFTER_MS = 10_000
 
 export const OUTAGES: readonly Outage[] = [

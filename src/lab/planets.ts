@@ -1,11 +1,8 @@
 /**
- * Says where the machines of a run stand, and how long messages take between them. Delays from faults are added to
- * that.
+ * Network topologies: where a run's machines are, and the base latency between them. Faults add to it.
  *
- * Sources: the round trips between regions are averages that were measured between Amazon's regions ("Latency Between
- * AWS Global Regions", 2016). Mars is 54.6 to 401 million kilometres away, and light travels 299,792 kilometres a
- * second. The edge is made up: ten to forty milliseconds to a site behind an access line of 10 Mbit/s, now and then
- * half a second.
+ * Sources: region RTTs are averages from "Latency Between AWS Global Regions" (2016). Mars is 54.6 to 401 million km
+ * away, at 299,792 km/s. The edge profile is invented: 10 to 40 ms, occasionally 500 ms, at 10 Mbit/s.
  */
 import { drawsOf } from './sim/draws.ts'
 import type { LinkProfile } from './sim/link.ts'
@@ -14,14 +11,11 @@ import type { Simulation } from './sim/simulation.ts'
 
 export type Planet = {
   readonly summary: string
-  /** The servers' election timeout. It is longer than the longest round trip between servers that elect a leader. */
+  /** Election timeout for this topology; longer than the longest RTT between participating servers. */
   readonly electionTimeoutMs: number
-  /**
-   * Returns the profile of the link from the machine at one place to the machine at another. The servers stand at the
-   * places 0, 1 and so on, and so do the clients.
-   */
+  /** Link profile from one site to another. Servers occupy sites 0, 1 and so on, as do clients. */
   profile(from: number, to: number): LinkProfile
-  /** The place that is too far away for a server to take part. */
+  /** The site that is too distant for its server to participate. */
   readonly away?: number
 }
 
@@ -36,7 +30,7 @@ const ROUND_TRIPS_MS = [
 const WAN_BYTES_PER_MS = 12_500
 const ACCESS_BYTES_PER_MS = 1_250
 
-/** Only the fourth place is on Mars, so a majority of every cluster is on Earth. */
+/** Only the fourth site is on Mars, so every cluster has a quorum on Earth. */
 const MARTIAN = 3
 const LIGHT_KM_PER_MS = 299.792
 const NEAREST_KM = 54_600_000
@@ -75,7 +69,7 @@ export const PLANETS: Readonly<Record<PlanetName, Planet>> = {
   },
 }
 
-/** Most seeds place their machines in one building, because most happens there in a simulated second. */
+/** Weighted towards the LAN, where the most happens per simulated second. */
 const BY_SEED: readonly PlanetName[] = ['lan', 'lan', 'regions', 'lan', 'edge', 'lan', 'lan', 'mars']
 
 export function drawPlanet(seed: number): PlanetName {
@@ -83,9 +77,8 @@ export function drawPlanet(seed: number): PlanetName {
 }
 
 /**
- * Sets the profile of every link between these processes. The place of a process is its position in its own list, so
- * the first client stands beside the first server. The returned function does the same for a machine that joins later,
- * and gives it the next free place.
+ * Applies a topology to all links between these processes. A process's site is its index in its list, so client 0 is
+ * next to server 0. The returned function places a later machine at the next free site.
  */
 export function settleOn(
   planet: PlanetName,

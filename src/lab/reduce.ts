@@ -1,16 +1,16 @@
 /**
- * Delta debugging: finds the items of a list that a failure needs, by leaving out ever smaller pieces of the list.
+ * Delta debugging: minimizes a failing list by removing ever smaller chunks.
  *
- * Source: Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input" (2002). They also run each piece
- * alone. That is left out here, as in most tools since, because one piece is seldom the whole cause.
+ * Source: Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input" (2002). Like most later tools,
+ * this skips testing each chunk alone, since one chunk is rarely the whole cause.
  */
 
 /** Returns whether the failure still occurs with only these items. */
 export type Fails<Item> = (items: readonly Item[]) => Promise<boolean>
 
 /**
- * Returns a shorter list that still fails, in the same order. Call it again until it returns the same list: then no
- * single item can be left out. `onProgress` gets the share of the work that is done, in [0, 1].
+ * Returns a sublist that still fails, in order. Repeat until it is unchanged to get a 1-minimal list. `onProgress` gets
+ * the fraction completed.
  */
 export async function reduce<Item>(
   items: readonly Item[],
@@ -22,7 +22,7 @@ export async function reduce<Item>(
   const levels = Math.ceil(Math.log2(items.length))
   for (let level = 1; level <= levels; level++) {
     const size = Math.max(1, Math.ceil(items.length / 2 ** level))
-    // The last pieces are tried first, because what comes last is most often a consequence and not a cause.
+    // Remove later chunks first: they are more often effects than causes.
     for (let end = left.length; end > 0; end -= size) {
       onProgress((level - end / left.length) / levels)
       const without = [...left.slice(0, Math.max(0, end - size)), ...left.slice(end)]

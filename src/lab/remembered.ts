@@ -1,10 +1,10 @@
-/** Tells a run in the sentences of the console, made of what its own servers remember. */
+/** Summarizes a run as the console would, from its servers' own event histories. */
 import { joinPast, storyOf, type Told } from '../health/index.ts'
 import type { HistoryAnswer } from '../wire/index.ts'
 import type { SimServer } from './sim-server.ts'
 import { EPOCH_MS } from './sim/clock.ts'
 
-/** Returns the newest first, in simulated time. Asks nobody, so the run stays as it was. */
+/** Returns events newest first, in simulated time. Sends no requests, so the trace is unaffected. */
 export function toldByServers(servers: readonly SimServer[], nowMs: number): readonly Told[] {
   const answers = servers.flatMap(({ name, running, removed }): readonly [string, HistoryAnswer | undefined][] => {
     if (removed) return []

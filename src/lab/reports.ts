@@ -1,7 +1,6 @@
 /**
- * Compares what servers report about themselves with what is true. While faults occur, it asks for `/readyz` and the
- * status again and again. After all faults have ended, `/metrics` must show a healthy cluster, and the disks must hold
- * what the servers remember.
+ * Checks servers' self-reported health against ground truth. Polls `/readyz` and the status during faults; after
+ * healing, `/metrics` must show a healthy cluster and the identity files must be up to date.
  */
 import type { ServerStatus } from '../server/index.ts'
 import { askHttp, type HttpReply } from './ask-http.ts'
@@ -11,27 +10,21 @@ import type { Simulation } from './sim/simulation.ts'
 
 const ASK_EVERY_MS = 250
 /**
- * A server checks again and again whether it is ready (`server/members/readiness.ts`). Between two questions that are
- * this many election timeouts apart by its own clock, it has checked anew. The number is large because a fault may have
- * tripled the server's election timeout.
+ * Election timeouts, on a server's own clock, within which it has certainly rechecked its readiness
+ * (`server/members/readiness.ts`). Large because a fault may triple its election timeout.
  */
 const CHECKS_AGAIN = 6.5
-/** How long the figures may take to show that all faults have ended. */
+/** Time limit for metrics to look healthy after all faults have healed. */
 const PATIENCE_MS = 15_000
 
 export interface Reporter {
-  /** Ends all questions to the servers. */
+  /** Stops polling. */
   stop(): void
-  /**
-   * Waits until these servers report that they are well. If they do not in time, it returns what they report instead.
-   */
+  /** Waits until these servers report healthy. On timeout, returns what they report instead. */
   wellness(servers: readonly SimServer[]): Promise<readonly string[]>
 }
 
-/**
- * One question after which a server called itself ready. The times are from the server's own clock, because it can know
- * no other.
- */
+/** A successful readiness probe, timed on the server's own clock. */
 type Ready = { readonly askedMs: number; readonly heardMs: number }
 type ReportedGroup = {
   readonly life: object
@@ -82,9 +75,8 @@ export function createReporter(
   const again = (): void => {
     if (isOver) return
     for (const server of cluster.servers) askServer(server)
-    // A status is most likely to be wrong while its server writes, because the newest entries are not on disk yet.
-    // While a copy of a space writes, the home group may know of a commit that it has not reported to its observers
-    // yet.
+    // A status is most likely wrong mid-write, while entries are not yet durable. Use only the home group's writes:
+    // during a space's, it may know of a commit that its observers have not seen.
     cluster.homeMoments.await('write', judgeStatus)
     simulation.at(simulation.nowMs + ASK_EVERY_MS, again)
   }
@@ -121,7 +113,7 @@ export function createReporter(
   }
 }
 
-/** Returns the figures that `/metrics` must show for a healthy server. */
+/** Expected `/metrics` values of a healthy server. */
 function figuresOf({ role, isLearner, term }: ServerStatus, servers: number): Readonly<Record<string, number>> {
   return {
     etcd_server_has_leader: 1,
@@ -156,9 +148,8 @@ function misstatements(status: ServerStatus, facts: SimCluster['facts']): readon
 }
 
 /**
- * Returns the index that a server must have applied if it calls itself ready: what was committed some time before an
- * earlier answer in which it called itself ready as well. It has checked itself since then, so it must have caught up
- * that far.
+ * Minimum applied index for a server that reports ready: what was committed well before an earlier successful probe.
+ * The server has rechecked its readiness since, so it must have caught up that far.
  */
 function owedBy({ ready, committed }: ReportedGroup, askedMs: number, checksAgainMs: number): number {
   const before = ready.findLast(({ heardMs }) => heardMs <= askedMs - checksAgainMs)

@@ -1,7 +1,6 @@
 /**
- * Reads and writes the file of a failing run. The file has everything that is needed to repeat the run exactly, and a
- * hash that shows whether the repetition was the same. It is JSON with one fault on each line, so that people can read
- * and edit it.
+ * The reproducer file of a failing run: everything needed to replay it, and a trace hash to verify the replay. It is
+ * JSON with one fault per line, for hand editing.
  */
 import { crc32, err, failure, ok, type Result, utf8 } from '../base/index.ts'
 import { deepPlace, TOO_DEEP } from '../histories/index.ts'
@@ -11,39 +10,33 @@ import type { Case, Workload } from './scenario.ts'
 import { scenarioOf } from './scenarios.ts'
 
 export type Reproducer = {
-  /** The build that ran the case. Another build may behave differently. */
+  /** The build that ran the case; another may behave differently. */
   readonly build: string
   readonly scenario: string
   readonly given: Case
-  /**
-   * A description of the problem, for people. It begins with the name of the check that found it, and is empty if
-   * nothing went wrong.
-   */
+  /** The problem found, prefixed with the check's name; empty if there was none. */
   readonly problem: string
-  /** The hash of the whole run's trace, or undefined if the run did not end. */
+  /** Hash of the run's trace; undefined if the run did not complete. */
   readonly traceHash: string | undefined
-  /**
-   * True if somebody has edited `given` in the file, so that the trace must differ. Undefined if the file does not
-   * tell.
-   */
+  /** True if `given` was edited in the file, so the trace will differ. Undefined if unknown. */
   readonly isEdited?: boolean
-  /** If a search has made this case from a larger one: how far it came. */
+  /** Progress of the shrinking that produced this case, if any. */
   readonly search?: SearchSoFar
 }
 
 export type SearchSoFar = {
-  /** A hash of the larger case and the check. */
+  /** Hash of the original case and the failing check. */
   readonly from: string
-  /** How many operations took place in the larger case. */
+  /** Number of operations in the original case. */
   readonly operations: number
   readonly runs: number
-  /** Hashes of the cases that were tried. */
+  /** Hashes of the cases already tried. */
   readonly tried: readonly string[]
 }
 
 const FORMAT = 'skein-run'
 const VERSION = 1
-/** Limits for what a file may ask for. No scenario uses as much. */
+/** Sanity limits for reproducer files, above what any scenario uses. */
 const MOST_SERVERS = 100
 const MOST_CLIENTS = 1_000
 const LONGEST_MS = 86_400_000
@@ -70,17 +63,14 @@ export function formatReproducer({ build, scenario, given, problem, traceHash, s
   return `{\n${lines.join('')}  "plan": [${faults}${faults === '' ? '' : '\n  '}]\n}\n`
 }
 
-/** Hashes values as JSON without white space, so that a change of the file's layout does not count as an edit. */
+/** Hashes values as compact JSON, so that reformatting the file does not count as an edit. */
 export function hashOf(...given: readonly unknown[]): string {
   return crc32(utf8(JSON.stringify(given)))
     .toString(16)
     .padStart(8, '0')
 }
 
-/**
- * Fails with `invalid-request` and the reason, or with `version-mismatch` if the file has another version of the
- * format.
- */
+/** Failures: `invalid-request` for a malformed file, `version-mismatch` for another format version. */
 export function parseReproducer(text: string): Result<Reproducer> {
   const refuse = (why: string): Result<Reproducer> => err(failure('invalid-request', `no recorded run: ${why}`))
   let json: unknown
@@ -125,7 +115,7 @@ function isSearch(value: unknown): value is SearchSoFar {
   return typeof from === 'string' && areCounts && Array.isArray(tried)
 }
 
-/** Returns why this is not a valid workload, or undefined if it is one. */
+/** Returns why the workload is invalid, or undefined. */
 function misfit(workload: unknown): string | undefined {
   if (typeof workload !== 'object' || workload === null) return 'workload must be an object'
   const { servers, clients, durationMs, isHopeless, trustsClocks, planet, only } = workload as Record<string, unknown>

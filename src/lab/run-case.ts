@@ -1,7 +1,6 @@
 /**
- * Runs any scenario under faults, always in the same steps. Clients work with a cluster of real servers while the
- * faults of the plan occur. Then all faults end, the clients finish, and the run is judged. A scenario supplies only
- * its clients and its judgement.
+ * The harness shared by scenarios: runs clients against a simulated cluster under the fault plan, heals all faults,
+ * waits for the clients, then checks the run. A scenario supplies only its clients and checkers.
  */
 import type { ServerOptions } from '../server/index.ts'
 import type { MemberId } from '../base/index.ts'
@@ -22,47 +21,41 @@ import { createSimCluster, movedAddresses, type SimCluster, type SimServer } fro
 import { drawsOf } from './sim/draws.ts'
 import { type ScenarioDoors, type Simulation, simulationOf } from './sim/simulation.ts'
 
-/** The simulated world of a scenario, as its clients use it. */
+/** The simulation context that a scenario's clients use. */
 export interface Stage {
   readonly seed: number
   readonly simulation: Simulation
   readonly cluster: SimCluster
-  /** How many servers faults may take at the same time. Members that are being removed count as taken. */
+  /** Limits how many servers may be faulty at once. Members being removed count against it. */
   readonly budget: Budget
   /**
-   * The simulated time at which the workload and the faults of the plan end. Then other servers are broken, perhaps the
-   * leader, to see whether the rest makes progress. What clients wait for from then on says nothing about the plan.
+   * Simulated time at which the workload and fault plan end. The liveness check then fails other servers, perhaps the
+   * leader, so later latencies say nothing about the plan.
    */
   readonly workloadEndMs: number
   /** False as soon as clients should finish. */
   readonly running: boolean
   /**
-   * Returns whether the client performs this operation, because a smaller case may leave some out. Clients ask before
-   * each operation, and make the pause before it in any case.
+   * Whether the client performs this operation; a shrunk case may skip it. Call before each operation, and keep the
+   * preceding pause either way.
    */
   does(client: string, operation: number): boolean
-  /**
-   * Descriptions of the problems in the run, for people. Each begins with the name of the check that found it, as in
-   * `alive: …`.
-   */
+  /** Problems found in the run, each prefixed with its check's name, as in `alive: …`. */
   readonly problems: Pick<string[], 'push'>
 }
 
 export type Play = {
-  /**
-   * The function that each client runs, by the client's name. The promise resolves soon after `stage.running` has
-   * become false.
-   */
+  /** Each client's main function, by name. It must resolve soon after `stage.running` turns false. */
   readonly clients: Readonly<Record<string, () => Promise<void>>>
-  /** Clients that only observe. They run in every case, because they perform no operations that it could leave out. */
+  /** Clients that only observe. They perform no operations, so shrinking never removes them. */
   readonly observers?: Readonly<Record<string, () => Promise<void>>>
-  /** Returns the client that holds what all clients contend for, so that a fault can strike it. */
+  /** Returns the client that holds the contended resource, so that a fault can target it. */
   readonly holder?: () => string | undefined
-  /** How long clients go on after all faults have ended, in simulated milliseconds. */
+  /** How long clients keep running after all faults have healed, in simulated ms. */
   readonly mendedMs: number
-  /** Called when every client has finished. `members` are the servers that belong to the cluster by then. */
+  /** Called once all clients have finished, with the cluster's final members. */
   settle?(members: readonly SimServer[]): Promise<void>
-  /** Judges the run at its end, however it ended. `problems` has what clients saw and never should have seen. */
+  /** Checks the run, even an aborted one. `problems` lists the anomalies that clients observed. */
   judge(): {
     readonly answered: number
     readonly tally?: Readonly<Record<string, number>>
@@ -73,12 +66,10 @@ export type Play = {
   }
 }
 
-/**
- * How much simulated time a run may take after its workload. A run that takes longer counts as one that does not end.
- */
+/** Simulated time allowed after the workload before a run counts as hung. */
 const LONGEST_END_MS = 300_000
 const MOST_EVENTS = 20_000_000
-/** Each seed draws one of these. The longest one makes it likely that a fault finds entries that are held back. */
+/** Lazy replication delays, one drawn per seed. The longest makes faults likely to hit while entries are held back. */
 const SPARE_COPY_DELAYS_MS = [0, 5, 0, 40] as const
 
 export async function runCase(
@@ -131,7 +122,7 @@ export async function runCase(
     budget,
   )
 
-  // If servers cannot notice what they have lost, their reports are not checked.
+  // Skip health report checks if servers cannot detect what they have lost.
   const reporter = isHonest(plan, workload)
     ? createReporter(simulation, cluster, server.electionTimeoutMs ?? 1_000, (told) => problems.push(told))
     : undefined
@@ -168,7 +159,7 @@ export async function runCase(
   const tally = { ...counted, ...(mayJoin && nemesis.changes) }
   return {
     traceHash: simulation.traceHash(),
-    // Consequences come after their causes.
+    // Ordered so that causes precede their effects.
     problems: [...new Set([...cluster.problems, ...judged, ...broken(simulation), ...met])],
     operations,
     faults: nemesis.injected,
@@ -185,19 +176,19 @@ function spareCopyDelayOf(seed: number): number {
   return SPARE_COPY_DELAYS_MS[drawsOf(seed, 'spares', 'cluster').integer(0, SPARE_COPY_DELAYS_MS.length)] ?? 0
 }
 
-/** Returns where servers may be found later, besides the addresses with which the cluster begins. */
+/** Addresses that servers may use later, after joins or address changes. */
 function laterAddresses(plan: FaultPlan, { servers }: Workload, mayJoin: boolean): readonly string[] {
   const hasMoves = plan.some(({ kind }) => kind === 'move')
   return [...(mayJoin ? JOINED_ADDRESSES : []), ...(hasMoves ? movedAddresses(servers) : [])]
 }
 
-/** Returns whether servers can know their own state. They cannot if a disk or another member deceives them. */
+/** Whether servers can know their true state: not with a lying disk or a Byzantine member. */
 function isHonest(plan: FaultPlan, { isHopeless, planet }: Workload): boolean {
   const isDeceived = plan.some(({ kind }) => kind === 'lying-syncs' || kind === 'old-image' || kind === 'liar')
   return !isDeceived && isHopeless !== true && (planet === undefined || PLANETS[planet].away === undefined)
 }
 
-/** Returns what `count` clients of one kind do. Each is named by its kind and a number from 0 on. */
+/** Builds `count` clients named `<kind>0`, `<kind>1` and so on. */
 export function several(
   count: number,
   kind: string,

@@ -1,6 +1,6 @@
 /**
- * Defines what a scenario is, the cases that it runs, and what a run returns. A case is a seed, a plan of faults and a
- * workload. All three are data that can be cut down, and a cut changes only the consequences of what was cut.
+ * Types of scenarios, cases and run results. A case is a seed, a fault plan and a workload: plain data that can be
+ * shrunk, where removing one part changes only its consequences.
  */
 import { drawsOf } from './sim/draws.ts'
 import { changesMembers, drawPlan } from './faults/plan.ts'
@@ -9,53 +9,44 @@ import type { Evidence, Operation } from '../histories/index.ts'
 import { type PlanetName, PLANETS } from './planets.ts'
 import type { ScenarioDoors } from './sim/simulation.ts'
 
-/** The length of a run, and the size of its cluster. */
+/** Cluster size, clients and duration of a run. */
 export type Workload = {
   readonly servers: number
-  /** The number of clients of the scenario's main kind. The numbers of other clients follow from it. */
+  /** Number of the scenario's main clients; the counts of other clients derive from it. */
   readonly clients: number
-  /** How long clients work while faults occur, in simulated milliseconds. */
+  /** How long clients run under faults, in simulated ms. */
   readonly durationMs: number
-  /**
-   * If true, faults may take more servers than a cluster can lose. Then the faults never end and no client need be
-   * answered, but everything else must hold.
-   */
+  /** If true, faults may destroy the quorum and never heal. Safety is still checked, liveness is not. */
   readonly isHopeless?: boolean
-  /** Where the machines stand. If left out, they stand in one building. */
+  /** Network topology. Default: `lan`. */
   readonly planet?: PlanetName
   /** If true, servers may join during the run, and clients know their addresses from the start. */
   readonly mayJoin?: boolean
-  /** If true, clients read by the servers' clocks, as `ReadOptions.trustClocks` explains. */
+  /** If true, clients use lease reads (`ReadOptions.trustClocks`). */
   readonly trustsClocks?: boolean
-  /**
-   * The only operations that are performed, each as `client:number`. If left out, each client performs as many as it
-   * can.
-   */
+  /** Restricts the run to these operations, each as `client:number`. Default: all. */
   readonly only?: readonly string[]
 }
 
-/**
- * Describes one run before it takes place. Equal cases of one scenario leave equal traces. A case can be written as
- * JSON.
- */
+/** A run's JSON-serializable input. Equal cases of a scenario produce equal traces. */
 export type Case = { readonly seed: number; readonly plan: FaultPlan; readonly workload: Workload }
 
 export type ScenarioRun = {
   readonly traceHash: string
-  /** Descriptions of the problems, for people. The list is empty if there are none. */
+  /** Descriptions of the problems found; empty if the run passed. */
   readonly problems: readonly string[]
-  /** Every operation that a client reached, as `client:number`, in that order. */
+  /** The operations that clients started, in order, as `client:number`. */
   readonly operations: readonly string[]
   /** How often each kind of fault occurred. */
   readonly faults: FaultCounts
-  /** How many operations of clients were answered. */
+  /** Number of client operations that got a response. */
   readonly answered: number
-  /** Other numbers that the scenario counts, by name. */
+  /** Scenario-specific counters. */
   readonly tally: Readonly<Record<string, number>>
-  /** The operations that clients saw, and the part of them that shows each problem, if the scenario records them. */
+  /** The client history, and the operations that prove each problem, if the scenario records them. */
   readonly history?: readonly Operation[]
   readonly evidence?: readonly Evidence<Operation>[]
-  /** The operations that clients saw, as lines of the format `skein`, if the scenario records them in this way. */
+  /** The client history in the `skein` line format, if the scenario records it. */
   readonly lines?: readonly string[]
   readonly elections: number
   readonly events: number
@@ -63,44 +54,35 @@ export type ScenarioRun = {
 }
 
 /**
- * Says what servers have lost in a run without noticing. `none`: nothing, so nothing may be wrong. `possible`: a disk
- * may have lost something, so promises may be broken or not. `acknowledged`: every server lost a write that was
- * acknowledged to a client.
+ * Undetected data loss in a run. `none`: all guarantees must hold. `possible`: a disk may have lost data, so they may
+ * be violated. `acknowledged`: every server lost an acknowledged write.
  */
 export type Loss = 'none' | 'possible' | 'acknowledged'
 
 export interface Scenario {
   readonly name: string
   readonly summary: string
-  /**
-   * For a scenario whose faults break promises on purpose: one of these checks must notice it. If left out, nothing may
-   * be wrong.
-   */
+  /** For scenarios that violate guarantees on purpose: one of these checks must fail. Otherwise none may. */
   readonly expects?: readonly string[]
-  /**
-   * Returns what a run lost, because a plan that was edited or shrunk may cause a smaller loss. If left out, every run
-   * loses something acknowledged.
-   */
+  /** Classifies a run's data loss, which an edited or shrunk plan may reduce. Default: `acknowledged`. */
   lossOf?(given: Case, run: ScenarioRun): Loss
-  /** With fewer servers than this, what the scenario checks need not hold. 1 if left out. */
+  /** Minimum cluster size for which the scenario's checks hold. Default: 1. */
   readonly leastServers?: number
-  /** Draws the case of a seed. `changes` are made to its workload before its faults are drawn. */
+  /** Generates the case for a seed. `changes` override the workload before faults are drawn. */
   draw(seed: number, changes?: Partial<Workload>): Case
   run(given: Case, doors: ScenarioDoors): Promise<ScenarioRun>
 }
 
-/** No fault occurs earlier, so that the cluster can elect its first leader undisturbed. */
+/** No faults before this time, so that the first election is undisturbed. */
 const FIRST_FAULT_MS = 1_500
-/**
- * In this share of the seeds, members join and leave. `CHANGES_MS` is the range of the time between two such changes.
- */
+/** Fraction of seeds with membership changes. `CHANGES_MS` is the range of intervals between them. */
 const CHANGED = 0.3
 const CHANGES_MS = [400, 2_500] as const
 
 /**
- * Draws a case with faults of every kind except those in `never`. Faults begin once the cluster has a leader, and end
- * with the workload. `changesMs` is the range of the time between two changes of the membership. If left out, the seed
- * decides it, and nothing changes if one server is too far away to take part.
+ * Generates a case with all fault kinds except `never`, from the first election until the workload ends. `changesMs` is
+ * the range of intervals between membership changes; by default the seed decides, with none if a server is too distant
+ * to participate.
  */
 export function drawCase(
   seed: number,
@@ -109,7 +91,7 @@ export function drawCase(
   changesMs: readonly [number, number] | undefined = changesOf(seed, workload),
 ): Case {
   const { servers, durationMs } = workload
-  // In a third of the seeds no fault waits for a moment (`moments.ts`), and in a few seeds almost all of them do.
+  // Fraction of faults that wait for a trigger point (`moments.ts`): zero in a third of seeds, nearly all in a few.
   const aimed = Math.max(0, drawsOf(seed, 'swarm', 'aimed').fraction(0) * 1.5 - 0.5)
   const times = { fromMs: FIRST_FAULT_MS, untilMs: durationMs, ...(changesMs && { changesMs }) }
   return withMembers({ seed, plan: drawPlan({ seed, servers, ...times, without: never, aimed }), workload })
@@ -120,10 +102,7 @@ function changesOf(seed: number, { planet = 'lan' }: Workload): readonly [number
   return drawsOf(seed, 'swarm', 'members').fraction(0) < CHANGED ? CHANGES_MS : undefined
 }
 
-/**
- * Notes in the workload whether servers may join. So clients still know the same addresses if the changes of the
- * membership are left out of the plan later.
- */
+/** Sets `mayJoin`, so that clients keep the same endpoints if shrinking removes the membership changes. */
 export function withMembers(drawn: Case): Case {
   return changesMembers(drawn.plan) ? { ...drawn, workload: { ...drawn.workload, mayJoin: true } } : drawn
 }

@@ -1,7 +1,6 @@
 /**
- * The scenarios that ship. Each runs a whole cluster of real servers and clients under faults, and judges the run at
- * its end. The seed decides everything: the shape of the cluster, the character of the run, the faults, and the
- * clients' calls.
+ * The built-in scenarios. Each runs real servers and clients under faults and checks the result. The seed determines
+ * the cluster, its tuning, the faults and the clients' calls.
  */
 import { CLASH, REGROUP } from './workloads/clash.ts'
 import { CLOCKS, FROZEN } from './workloads/clocks.ts'
@@ -91,15 +90,14 @@ export const SCENARIOS: readonly Scenario[] = [
   NOTARY,
 ]
 
-/** Returns undefined if there is no scenario of this name. */
 export function scenarioOf(name: string): Scenario | undefined {
   return SCENARIOS.find((one) => one.name === name)
 }
 
 /**
- * Runs a case, and judges what no scenario judges itself. If no client was answered, the run proves nothing, which is a
- * problem. If the scenario breaks promises on purpose (`expects`), the problems that its checks find are none. But if
- * something acknowledged was lost, and no check has noticed, that is a problem.
+ * Runs a case and adds generic checks. A run in which no client got a response fails as vacuous. If the scenario
+ * violates guarantees on purpose (`expects`), it passes when an expected check fails, and fails when a lost
+ * acknowledged write goes undetected.
  */
 export async function runScenario(scenario: Scenario, given: Case, doors: ScenarioDoors): Promise<ScenarioRun> {
   const run = await scenario.run(given, doors)
@@ -114,10 +112,7 @@ export async function runScenario(scenario: Scenario, given: Case, doors: Scenar
   return { ...run, problems: ['answers: no client was answered, and the run proves nothing'] }
 }
 
-/**
- * Runs a case again. Returns where the second run first differs from the one that left `traceHash`, or undefined if the
- * two are equal.
- */
+/** Determinism check: reruns a case. Returns where the traces diverge, or undefined if the hash equals `traceHash`. */
 export async function verifyRun(
   scenario: Scenario,
   given: Case,
@@ -128,7 +123,7 @@ export async function verifyRun(
   return why && `deterministic: ${why}`
 }
 
-/** Does the same for anything that can be run `again`. */
+/** Like `verifyRun`, for any run that `again` can repeat. */
 export async function differenceOf(
   traceHash: string,
   again: (onEvent?: (event: TraceEvent) => void) => Promise<{ readonly traceHash: string }>,

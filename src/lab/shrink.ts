@@ -1,6 +1,6 @@
 /**
- * Makes a failing case smaller as long as the same check fails: a shorter run, fewer servers, fewer faults, fewer
- * operations, and simpler faults. This works because draws are keyed: what is taken out changes only its consequences.
+ * Shrinks a failing case while the same check still fails: shorter duration, fewer servers, faults and operations, and
+ * simpler faults. Keyed random draws make this work: a removal changes only its own consequences.
  */
 import { crc32, utf8 } from '../base/index.ts'
 import type { Fault } from './faults/fault.ts'
@@ -8,30 +8,27 @@ import { parsePlan } from './faults/plan.ts'
 import { reduce } from './reduce.ts'
 import type { Case, Workload } from './scenario.ts'
 
-/** Runs a case. Returns the operations that took place if the case fails by the same check, else undefined. */
+/** Runs a case. Returns its operations if it fails the same check, otherwise undefined. */
 export type Attempt = (given: Case) => Promise<readonly string[] | undefined>
 
 export type ShrinkStep = 'duration' | 'servers' | 'faults' | 'clients' | 'operations' | 'details'
 
 export type ShrinkOptions = {
-  /** The smallest number of servers for this scenario. 1 if left out. */
+  /** Minimum cluster size for the scenario. Default: 1. */
   readonly leastServers?: number
   readonly attempt: Attempt
-  /**
-   * Hashes of the cases that were tried, none of which is tried again. An earlier search can hand them on, so that this
-   * one goes on where that one stopped. Each attempt adds one.
-   */
+  /** Hashes of the cases already tried, which are skipped. Updated in place; pass it again to resume shrinking. */
   readonly tried?: Set<string>
-  /** Asked before each run. If it returns true, the search ends with the smallest case that it has found. */
+  /** Polled before each run; true stops shrinking with the smallest case so far. */
   readonly isOver: () => boolean
-  /** `share` is the part of this step's work that is done, in [0, 1]. */
+  /** `share` is the completed fraction of this step. */
   readonly onProgress: (step: ShrinkStep, share: number, best: Case) => void
 }
 
-/** The duration is multiplied by each of these factors as long as the case still fails. */
+/** Each factor is applied to the duration repeatedly, while the case still fails. */
 const SHORTER = [0.25, 0.5, 0.75, 0.9] as const
 
-/** `given` must be a case that fails, and `operations` those that took place in it. */
+/** Shrinks the failing case `given`; `operations` are those it performed. */
 export async function shrink(given: Case, operations: readonly string[], options: ShrinkOptions): Promise<Case> {
   let best = given
   let done = operations
@@ -41,7 +38,7 @@ export async function shrink(given: Case, operations: readonly string[], options
     const key = crc32(utf8(JSON.stringify(changed))).toString(16)
     if (tried.has(key) || options.isOver()) return false
     const took = await options.attempt(changed)
-    // An attempt that ran into the end of the search has shown nothing.
+    // An attempt interrupted by `isOver` is inconclusive, so it is not recorded.
     if (took !== undefined || !options.isOver()) tried.add(key)
     if (took === undefined) return false
     best = changed
@@ -92,16 +89,16 @@ export async function shrink(given: Case, operations: readonly string[], options
     }
   }
 
-  // Each change that is kept makes the case smaller. The search ends when a whole round keeps none.
+  // Repeat until a whole round leaves the case unchanged.
   for (let before: Case | undefined; before !== best && !options.isOver();) {
     before = best
-    // The first steps are those that make all later runs quicker.
+    // Start with the steps that speed up all later runs.
     for (const step of [shorten, leaveFaults, leaveServers, leaveClients, leaveOperations, simplify]) await step()
   }
   return best
 }
 
-/** Returns whether `isKept` accepts one of the items. It does not try those behind it. */
+/** Async `some`: stops at the first item that `isKept` accepts. */
 async function first<Item>(items: Iterable<Item>, isKept: (item: Item) => Promise<boolean>): Promise<boolean> {
   for (const item of items) if (await isKept(item)) return true
   return false
@@ -111,7 +108,7 @@ function isShort({ workload }: Case): boolean {
   return workload.durationMs < 10
 }
 
-/** Yields variants of the fault in which one thing is smaller: a shorter time, fewer targets, a rounder number. */
+/** Yields variants of a fault with one simplification each: shorter duration, fewer targets or a rounder number. */
 function* simplerOf(fault: Fault): Generator {
   const { atMs, untilMs, params } = fault
   if (untilMs !== undefined && untilMs > atMs) yield { ...fault, untilMs: atMs + Math.floor((untilMs - atMs) / 2) }

@@ -1,7 +1,4 @@
-/**
- * One server of a simulated cluster: its lives, its disk, and its place among the members. What all servers share is in
- * `cluster.ts`.
- */
+/** One simulated server: its restarts, disk and membership. Cluster-wide state is in `cluster.ts`. */
 import type { Failure, FailureCode, MemberId, Result } from '../base/index.ts'
 import { startServer } from '../host/index.ts'
 import type { RunningServer, ServerEvent, ServerOptions } from '../server/index.ts'
@@ -11,7 +8,7 @@ import { isOwed } from './problems.ts'
 import type { CrashOptions, SimProcess, Simulation } from './sim/simulation.ts'
 
 export const PORT = 2379
-/** A server that asks to join may fail to start for these reasons. That is no problem, because it can ask again. */
+/** Retryable errors with which a joining server may fail to start. */
 const REFUSED_JOINS: ReadonlySet<string> = new Set([
   'unreachable',
   'connection-lost',
@@ -28,7 +25,7 @@ const REFUSED_JOINS: ReadonlySet<string> = new Set([
   'unhealthy-cluster',
 ])
 
-/** A server whose disk fails may refuse to start for these reasons, because what it reads then may look like damage. */
+/** Startup errors allowed after a disk failure, since bad reads can look like corruption. */
 const REFUSED_BY_DISK: ReadonlySet<FailureCode> = new Set([
   'disk-failed',
   'log-damaged',
@@ -36,41 +33,36 @@ const REFUSED_BY_DISK: ReadonlySet<FailureCode> = new Set([
   'identity-damaged',
   'data-newer',
 ])
-/** The port on which a server listens after it has moved once. */
+/** The port a server listens on after an address change. */
 export const MOVED_PORT = 2380
 
-/** If a server ends because of its disk, it is started again after this time, as a service manager would do. */
+/** Delay before restarting a server that exited on a disk failure, as a service manager would. */
 const RESTART_MS = 100
 
-/** Changes options of a server: it gets the options as they are without the change, and returns those that differ. */
+/** Maps a server's options to the overrides to apply. */
 type Reconfigured = (options: ServerOptions) => Partial<ServerOptions>
 
-/** A server as a member of its cluster, for faults that take what is on its disk. */
+/** A server's membership, for faults that destroy its disk or replace it. */
 export interface SimMember {
-  /** The member's id in the latest life that has begun. Undefined before the first one. */
+  /** Member id in the latest incarnation that started; undefined before the first. */
   readonly id: MemberId | undefined
-  /** The addresses of all servers of its cluster. */
+  /** Addresses of all servers in its cluster. */
   readonly endpoints: readonly string[]
-  /** The reason why the server has no vote: it has found out what it lost and stays down, or its peers have told it. */
+  /** Why the server has no vote: it detected its data loss and stays down, or its peers rejected it. */
   readonly refused: FailureCode | undefined
-  /** True if the server has no vote, or if its place is being given to another member. */
+  /** True if the server has no vote or is being replaced. */
   readonly isOut: boolean
-  /**
-   * Cuts the power, and takes everything that was on the disk. Then the server is started as an operator would do it.
-   */
+  /** Cuts the power, wipes the disk, and restarts the server as an operator would. */
   loseDisk(): void
-  /** Ends the server for good, because its place will be given to another member. */
+  /** Stops the server permanently, ahead of its replacement. */
   retire(): void
-  /** Starts a new member on an empty disk, in the old one's place. The cluster must have been told before. */
+  /** Starts the replacement member on an empty disk. The replacement must already be announced to the cluster. */
   renew(): void
-  /**
-   * Starts a server again that still asks to join, and names the servers that are there now. Those that it knew may all
-   * have been removed.
-   */
+  /** Restarts a server that is still trying to join, with the current members' addresses: its own may all be stale. */
   askOthers(): void
   /**
-   * Moves the server to its other address. From its next start on it listens there, and gets a list of where all
-   * servers are then.
+   * Switches the server to its alternate address. From its next start it listens there and gets an up-to-date peer
+   * list.
    */
   move(): void
 }
@@ -79,9 +71,7 @@ export interface SimServer {
   readonly name: string
   readonly address: string
   readonly process: SimProcess
-  /**
-   * Changes the messages that the server gets from other members. Undefined for a process that is no server of Skein.
-   */
+  /** Injects faults into inbound peer messages. Undefined if the process is not a Skein server. */
   readonly messages: SimMessages | undefined
   /** Undefined while the server is down or still starting. */
   readonly running: RunningServer | undefined
@@ -89,35 +79,34 @@ export interface SimServer {
   /** True if the server was removed from the cluster, and has stopped for good. */
   readonly removed: boolean
   crash(options?: CrashOptions): void
-  /** Stops the server gracefully. Its process ends when that is done. */
+  /** Stops the server gracefully, then exits its process. */
   stop(): void
-  /** Starts the server. Does nothing while it is up. If it is stopping, it starts when it has stopped. */
+  /** Starts the server unless it is up. If it is stopping, starts it once it has stopped. */
   start(): void
-  /** Undefined if the process is no member of a cluster. */
+  /** Undefined if the process is not a cluster member. */
   readonly member?: SimMember
   /**
-   * Changes the options of the server from its next start on, until the returned function is called. Undefined if the
-   * process has no options.
+   * Overrides the server's options from its next start, until the returned function is called. Undefined if the process
+   * has no options.
    */
   readonly configure?: (change: Reconfigured) => () => void
 }
 
-/** The parts that all servers of a cluster share. */
+/** State shared by all servers of a simulated cluster. */
 export type SharedCluster = {
   readonly simulation: Simulation
-  /** The options of all servers. */
   readonly options: Partial<ServerOptions>
   readonly servers: readonly SimServer[]
   readonly endpoints: readonly string[]
-  /** The servers with which the cluster began, each with its present address. */
+  /** The founding servers with their current addresses. */
   readonly listNow: () => NonNullable<ServerOptions['cluster']>
   /** Reports a problem. */
   readonly tell: (problem: string) => void
-  /** Hears what a server tells. `self` is its id, if it knows it yet. */
+  /** Receives a server's events. `self` is its member id, once known. */
   readonly heard: (name: string, event: ServerEvent, self: bigint | undefined) => void
-  /** Notes that a server has lost its disk, or gives its place away. */
+  /** Records that a server lost its disk or is being replaced. */
   readonly hasChanged: (name: string) => void
-  /** The options with which checks look into a server. `lost` is its earlier id, if it has lost its disk. */
+  /** Server options that attach the invariant observers. `lost` is its former member id after a disk loss. */
   readonly watched: (messages: SimMessages, name: string, lost: MemberId | undefined) => Partial<ServerOptions>
   readonly listen: (name: string, world: World) => World
 }
@@ -129,14 +118,14 @@ type ServerState = {
   readonly messages: SimMessages
   address: string
   hasMoved: boolean
-  /** The number of the present life. What belongs to an earlier one has no effect any more. */
+  /** Incarnation counter. Callbacks from earlier incarnations are ignored. */
   life: number
   running: RunningServer | undefined
   isStopping: boolean
-  /** Somebody wants the server to start as soon as it has stopped. */
+  /** A start was requested while the server was stopping. */
   startsAgain: boolean
   readonly changes: Set<Reconfigured>
-  /** How the server begins: a cluster, or by joining one. */
+  /** Bootstrap options: found a cluster, or join one. */
   beginning: Partial<ServerOptions>
   id: MemberId | undefined
   hasLostDisk: boolean
@@ -185,13 +174,13 @@ function startLater(server: ServerState, life: number): void {
   })
 }
 
-/** Begins a life of the server in its process, which runs already. */
+/** Starts a new incarnation of the server in its already running process. */
 function begin(server: ServerState): void {
   const { name, shared, process } = server
   const life = ++server.life
   server.isStopping = false
   server.startsAgain = false
-  // `running` may still be the server of an earlier life, which has ended by itself.
+  // `running` may still refer to an earlier incarnation that crashed by itself.
   server.running = undefined
   const { world } = process
   const wasFull = isFull(server)
@@ -213,7 +202,7 @@ function begin(server: ServerState): void {
       if (!result.ok) return failed(server, result.error, wasFull)
       server.running = result.value
       self = result.value.memberId
-      // The server's place had been given away, so it has joined as a new member.
+      // A new member id means that the server rejoined as a replacement.
       if (server.id !== self) {
         server.hasLostDisk = false
         server.refused = undefined
@@ -235,8 +224,7 @@ function settingsOf(server: ServerState): ServerOptions {
     listen: server.address,
     clusterKey: new Uint8Array(32).fill(9),
     engine: 'memory',
-    // A server without TLS refuses all addresses but loopback ones, and simulated machines have none of those. This
-    // lets it start.
+    // Without TLS a server otherwise accepts only loopback addresses, which simulated machines lack.
     insecure: true,
     ...shared.watched(server.messages, name, server.hasLostDisk ? server.id : undefined),
     ...shared.options,
@@ -247,18 +235,18 @@ function settingsOf(server: ServerState): ServerOptions {
   return settings
 }
 
-/** The server does not start. That is a problem unless a fault, or the cluster, is the reason. */
+/** Handles a failed start: a problem, unless a fault or the cluster's rejection explains it. */
 function failed(server: ServerState, error: Failure, wasFull: boolean): void {
   const { name, shared, process } = server
   if (error.code === 'member-removed') return end(server)
-  // The cluster decides who may join. It may be busy, or have no leader. A later start asks again.
+  // The cluster may be busy or leaderless; the next start retries the join.
   if (server.beginning.join !== undefined && REFUSED_JOINS.has(error.code)) return endProcess(server)
   const isLost = server.hasLostDisk && error.code === 'wrong-instance'
   if (isLost || (process.disk.isDamaged && REFUSED_BY_DISK.has(error.code))) {
     server.refused = error.code
     return endProcess(server)
   }
-  // A server must refuse to start on a full disk, because it cannot note that it runs again.
+  // A server must fail to start on a full disk, because it cannot persist its new incarnation.
   const isExcused =
     (error.code === 'disk-full' && (wasFull || isFull(server))) ||
     (process.disk.hasFailed && REFUSED_BY_DISK.has(error.code))
@@ -268,7 +256,7 @@ function failed(server: ServerState, error: Failure, wasFull: boolean): void {
   return undefined
 }
 
-/** The process ends, and the machine goes on. */
+/** Exits the process without a power loss, so unsynced writes survive. */
 function endProcess({ process }: ServerState): void {
   process.crash({ keepWrites: true, silent: false })
 }
@@ -278,7 +266,7 @@ function endLife(server: ServerState): void {
   server.running = undefined
 }
 
-/** Ends a server that the cluster has removed. */
+/** Permanently stops a server that was removed from the cluster. */
 function end(server: ServerState): void {
   server.wasRemoved = true
   endLife(server)
@@ -315,8 +303,7 @@ function memberOf(server: ServerState): SimMember {
     loseDisk() {
       loseAll(server)
       server.hasLostDisk = true
-      // A server may have begun the cluster alone. Once others have joined, an operator starts it in this way: see
-      // docs/operations.md.
+      // Once others have joined, an operator restarts a sole founder with `join`: see docs/operations.md.
       if (server.beginning.cluster?.length === 1) joinOthers(server)
       begin(server)
     },
@@ -377,7 +364,7 @@ function faceOf(server: ServerState): SimServer {
     stop: () => stop(server),
     start() {
       if (server.isStopping && process.running) server.startsAgain = true
-      // A server that was removed, or has found its disk damaged, would only say so again.
+      // A server that was removed or found its disk corrupt would only fail again.
       const isOut = server.isRetired || (server.refused !== undefined && !server.hasLostDisk)
       if (process.running || server.wasRemoved || isOut) return
       process.restart()
@@ -398,6 +385,6 @@ function stop(server: ServerState): void {
     process.restart()
     begin(server)
   }
-  // The server stops at the end of a turn, because a signal also reaches a paused process only when it goes on.
+  // Deferred to the end of a turn, because a paused process also handles a signal only once it resumes.
   process.world.endOfTurn(() => running.stop(ended))
 }

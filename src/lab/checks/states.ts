@@ -1,7 +1,7 @@
 /**
- * Checks that replicas that have applied the same entries have the same state: keys with their versions, leases, and
- * their records of proposals, sessions, members and alarms. The revision is compared at every index, because that costs
- * nothing. The rest is compared about every 24 entries, when two replicas come to rest at the same index.
+ * Invariant: replicas at the same applied index have identical state: keys and versions, leases, and the records of
+ * proposals, sessions, members and alarms. The revision is compared at every index, the rest by hash about every 24
+ * entries, when two replicas stop at the same index.
  */
 import type { SpaceId } from '../../base/index.ts'
 import { crc32, EMPTY, utf8 } from '../../base/index.ts'
@@ -12,7 +12,7 @@ import { loadBounds } from '../../replica/index.ts'
 import type { Tell } from './facts.ts'
 
 const SAMPLE_EVERY = 24
-/** The only record that may differ is the position, because a server that has received a snapshot marks it. */
+/** Record types excluded from the hash: only the applied position, which a snapshot's recipient flags. */
 const OWN_KINDS: ReadonlySet<number> = new Set([0])
 
 export interface States {
@@ -25,7 +25,7 @@ export function createStates(tell: Tell, space: SpaceId): States {
   let newest = 0
   return {
     applied(name, index, engine, store) {
-      // The next entry is already applied in part, so this is no state to compare.
+      // The next entry is partly applied, so this state is not comparable.
       if (!store.isWhole()) return
       const { revision } = store
       const first = revisions.get(index)
@@ -54,7 +54,7 @@ export function createStates(tell: Tell, space: SpaceId): States {
 type Parts = { readonly keys: string; readonly leases: number; readonly records: number }
 
 function partsOf(engine: EngineReader, store: MvccStore, space: SpaceId): Parts {
-  // Each copy of a part deletes at its own pace what the part gave away, so only the keys that it kept are compared.
+  // After a split, each replica deletes the handed-over keys at its own pace, so hash only the shard's own range.
   const end = loadBounds(engine, space)?.end ?? EMPTY
   const cursor = store.hash(0, crc32, () => ({ after: -1, end }))
   while (!cursor.step(100_000));

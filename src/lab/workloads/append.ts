@@ -1,8 +1,7 @@
 /**
- * Clients run transactions over several keys. Each key holds a list, which they append to or read. The lists that were
- * read tell the checker the order of all appends. It looks for cycles of dependencies, because every anomaly that an
- * isolation level forbids is such a cycle.
- * Source: Alvaro and Kingsbury, Elle (VLDB 2020).
+ * List-append workload: multi-key transactions append to lists and read them. The reads reveal the order of appends,
+ * and the checker looks for dependency cycles, which isolation anomalies are. Source: Alvaro and Kingsbury, Elle (VLDB
+ * 2020).
  */
 import { codecs } from '../../client/index.ts'
 import { createRecord, judgeRecord, type Record } from './record.ts'
@@ -10,7 +9,7 @@ import type { Sketch, Turn } from './sketch.ts'
 
 /** How many lists are in use at a time. */
 const KEYS = 3
-/** How many transactions each client runs on the same lists. Then come new ones, so that lists stay short. */
+/** Transactions per client before switching to new keys, to keep lists short. */
 const EACH = 12
 const MOST_STEPS = 4
 const MOST_CLIENTS = 1_000
@@ -29,8 +28,8 @@ export const APPEND: Sketch<Record> = {
 }
 
 /**
- * Returns an element that is unique in a run. Both numbers of an id such as `client2-17` count by themselves: joined,
- * they would be those of `client21-7` as well.
+ * Returns a list element unique within the run. An id's two numbers are encoded separately, or `client2-17` and
+ * `client21-7` would collide.
  */
 export function elementOf(id: string, step: number): number {
   const [client = 0, number = 0] = (id.match(/\d+/g) ?? []).map(Number)
@@ -45,7 +44,7 @@ function stepsOf({ id, number, integer, fraction }: Turn): readonly AppendStep[]
   })
 }
 
-/** Reads the lists, and commits only if nobody has written them meanwhile. Otherwise returns undefined. */
+/** Optimistic transaction: reads the lists and commits only if they are unchanged. Returns undefined on conflict. */
 async function commit({ client }: Turn, steps: readonly AppendStep[]): Promise<readonly AppendStep[] | undefined> {
   const lists = client.with({ codec: codecs.json<readonly number[]>() })
   const keys = [...new Set(steps.map(([, key]) => key))]

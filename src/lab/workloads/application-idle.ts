@@ -1,6 +1,6 @@
 /**
- * Workers that stand idle, of which most vanish without a word. Then one single job comes, and no other after it that
- * would wake a worker as well. Nevertheless it must be begun within a second (`job-late`).
+ * Queue wake-up check: most idle workers are silently partitioned away, then a single job is pushed. It must start
+ * within a second (`job-late`), with no later job to wake another worker.
  */
 import { SkeinError } from '../../base/index.ts'
 import type { Worker } from '../../client/index.ts'
@@ -10,13 +10,13 @@ import type { Stage } from '../run-case.ts'
 
 const WORKERS = 5
 const VANISHED = 4
-/** The time after which all workers wait for a job. */
+/** Time for all workers to become idle and wait for a job. */
 const IDLE_MS = 1_500
 const BEGUN_MS = 1_000
 const TIMEOUT_MS = 10_000
 
 export async function tryIdleWorkers({ simulation }: Stage, servers: readonly SimServer[]): Promise<readonly string[]> {
-  // All wait at one server, which wakes those first that came first.
+  // All workers wait on one server, which wakes them in FIFO order.
   const endpoints = servers.slice(0, 1).map(({ address }) => address)
   const connect = (name: string): ReturnType<typeof connectClient> =>
     connectClient(simulation.process(name).world, { endpoints, timeoutMs: TIMEOUT_MS })

@@ -1,7 +1,7 @@
 /**
- * Workers that go on while answers to them are lost. A worker may then have a job without knowing it, or have completed
- * one that it believes to have failed. Nevertheless, each job must be done soon (`job-stuck`), and only once
- * (`job-twice`). The workers' leases last much longer than that, so that no job is saved by the end of a lease.
+ * Queue check under lost responses: a worker may hold a job without knowing it, or complete one that it believes
+ * failed. Each job must still complete soon (`job-stuck`) and only once (`job-twice`). Leases far outlast the test, so
+ * lease expiry rescues no job.
  */
 import { SkeinError } from '../../base/index.ts'
 import type { Job, Operation } from '../../client/index.ts'
@@ -11,17 +11,17 @@ import { drawsOf } from '../sim/draws.ts'
 
 const WORKERS = 2
 const JOBS = 60
-/** The longest time that a job takes. All jobs exist from the beginning, so that there is always an answer to lose. */
+/** Maximum job duration. All jobs are pushed up front, so there is always a response to lose. */
 const LONGEST_JOB_MS = 60
-/** The time in which no answer reaches a worker. After it, all answers do again. */
+/** Length of each window in which responses to a worker are blocked; `HEARD_MS` is the gap after it. */
 const SILENT_MS = 700
 const HEARD_MS = 300
-/** A worker gives up a call after this time. */
+/** Timeout of a worker's calls. */
 const TIMEOUT_MS = 400
 const TTL_SECONDS = 600
-/** The time in which answers are lost now and then. */
+/** Duration of the phase with lost responses. */
 const TROUBLE_MS = 3_000
-/** The time by which the last job must be done. A job that fails is tried again after a second, and then after two. */
+/** Time limit for the last job. A failed job is retried after one second, then after two. */
 const DONE_MS = 10_000
 const LOOK_MS = 100
 
@@ -64,7 +64,7 @@ export async function tryJobs({ seed, simulation, cluster }: Stage): Promise<rea
   const endMs = simulation.nowMs + DONE_MS
   const times = new Map<string, number>()
   while (times.size < JOBS && simulation.nowMs < endMs) {
-    // The workers stay busy, because one that is idle gives its lease back, and its jobs with it.
+    // Keep the workers busy: an idle one revokes its lease, which would release its jobs.
     await queue.push(`more-${Math.round(simulation.nowMs)}`)
     await simulation.sleep(LOOK_MS)
     times.clear()

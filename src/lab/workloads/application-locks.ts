@@ -1,6 +1,6 @@
 /**
- * Clients that take a lock in turns while each server is stopped and started again, as in an upgrade. Each holds it for
- * a moment only, so nobody may wait for long (`lock-wait`), and no two may have it at the same time (`lock-shared`).
+ * Lock check under a rolling restart. Clients hold a lock only briefly, so none may wait long (`lock-wait`), and mutual
+ * exclusion must hold (`lock-shared`).
  */
 import { SkeinError } from '../../base/index.ts'
 import { connectClient } from '../../client/index.ts'
@@ -10,11 +10,11 @@ import { drawsOf } from '../sim/draws.ts'
 
 const LOCKS = 2
 const TTL_SECONDS = 20
-/** So short that a lock is often released while the other client is only beginning to wait. */
+/** Short, so that a release often races with the other client starting to wait. */
 const LONGEST_HOLD_MS = 3
-/** Longer than two elections and a turn of each other client take, and shorter than a lease lasts. */
+/** Longer than two elections plus every other client's hold, and shorter than the lease TTL. */
 const WAIT_MS = 8_000
-/** The time between the start of a server and the stop of the next one. */
+/** Delay between starting one server and stopping the next. */
 const BETWEEN_MS = 400
 const LOOK_MS = 20
 
@@ -42,7 +42,7 @@ export async function tryLocks({ seed, simulation, cluster }: Stage, servers: re
     }
     client.close()
   }
-  // Two clients share each lock, because in a longer line nobody waits for one that has the lock already.
+  // Only two clients per lock: in a longer wait queue, a waiter's predecessor would not yet hold the lock.
   const contending = Array.from({ length: 2 * LOCKS }, async (_, i) => contend(`holder${i}`, `turns-${i % LOCKS}`))
   for (const server of servers) {
     await simulation.sleep(BETWEEN_MS)

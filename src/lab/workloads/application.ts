@@ -1,7 +1,6 @@
 /**
- * Uses functions that applications rely on while servers come, go and start again: rate limits over many windows, jobs
- * whose answers are lost, workers that vanish, and locks that somebody waits for. The limits are used under all faults.
- * Jobs and locks are tried in a mended cluster, whose faults are chosen so that nobody may have to wait for long.
+ * Scenario for application primitives under restarts and membership changes. Rate limiters run under the fault plan.
+ * Job queues and locks run after healing, under targeted faults that must not cause long waits.
  */
 import type { RateLimiter } from '../../client/index.ts'
 import type { FaultKind } from '../faults/fault.ts'
@@ -15,15 +14,15 @@ import type { Sketch, Turn } from './sketch.ts'
 import { isUnknown, scenarioFrom } from './sketch.ts'
 
 const WORKLOAD = { servers: 3, clients: 4, durationMs: 6_000, planet: 'lan' } as const
-/** The range of the time between two changes of the membership. */
+/** Range of intervals between membership changes. */
 const CHANGES_MS = [1_000, 3_000] as const
-/** Windows follow the clocks, so the judge could not tell what is right if those were wrong. */
+/** No clock faults: rate limit windows follow the clocks, so the checker could not decide. */
 const NEVER: ReadonlySet<FaultKind> = new Set([
   ...(['clock-drift', 'clock-leap', 'clock-freeze'] as const),
   ...(['wall-jump', 'wall-offset', 'wall-freeze', 'wall-strobe'] as const),
 ])
 const KINDS = ['fixed', 'sliding', 'bucket'] as const
-/** Small sliding limits note the time of each call, and larger ones cannot. */
+/** Limits to test. Small sliding windows record each call's time; larger ones do not. */
 const SIZES = [4, 1, 16, 17, 40] as const
 const WINDOW_MS = 1_000
 
@@ -40,13 +39,13 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
   name: 'application',
   summary:
     'rate limits over many windows, jobs whose answers are lost, and locks that are waited for, while servers change',
-  // In every second run the servers do not hand out jobs, as before the end of an upgrade, and workers choose them.
+  // Odd seeds run at an older feature level, as in mid-upgrade, where workers claim jobs client-side.
   server: (seed) => ({ beginsAsOlder: seed % 2 === 1 }),
   begin: (stage) => ({ stage, calls: new Map(limitsOf(stage.seed).map((limit) => [limit, []])), problems: [] }),
   async act(turn, { calls }) {
     const [limit, seen] = Array.from(calls)[turn.integer(0, calls.size)] ?? []
     if (limit === undefined || seen === undefined) return
-    // One call at a time would never use up a large limit.
+    // Burst the calls, since one at a time would never exhaust a large limit.
     const count = 1 + turn.integer(1, Math.ceil(limit.limit / 2))
     await Promise.all(Array.from({ length: count }, async () => take(turn, limit, seen)))
   },

@@ -1,4 +1,4 @@
-/** Calls values of available spaces, each at one server, and records for the judge what came of it. */
+/** Reads and writes CRDT values through a chosen server, and records the history for the checker. */
 import type { AvailableSpace, AvailableValues, Client } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
@@ -11,17 +11,17 @@ export type Value = {
   readonly space: string
   readonly type: 'register' | 'counter' | 'set'
   readonly name: string
-  /** The map that contains it, if one does. */
+  /** The enclosing map, if any. */
   readonly map?: string
-  /** The element of a set that is added, removed or looked for. */
+  /** The set element to add, remove or test. */
   readonly element?: string
 }
 
-/** A process, and the server that it asks. */
+/** A client process and the server it calls. */
 export type Line = {
   readonly process: string
   readonly server: SimServer
-  /** The part of the cluster that is cut off from the others, if it is in parts. */
+  /** The server's side of the current network partition, if any. */
   readonly part?: Part
   readonly timeoutMs?: number
 }
@@ -29,28 +29,30 @@ export type Line = {
 export type Shown = readonly string[] | number
 
 export interface Ledger {
-  /** Rejects as the client does. */
+  /** Performs and records a write. Client errors are rethrown. */
   write(line: Line, value: Value, effect: Effect): Promise<void>
-  /** `isFresh`: the answer must have everything that was acknowledged before. */
+  /** With `isFresh`, the read must reflect every write acknowledged before it. */
   read(line: Line, value: Value, isFresh?: boolean): Promise<Shown>
-  /** Resolves with the server's values of everything that was ever written to the space, by the names of cells. */
+  /** Reads every CRDT entry ever written to the space from one server, keyed by entry name. */
   readAll(line: Line, space: string): Promise<ReadonlyMap<string, Shown>>
-  /** Records that all copies have shown this, and that nobody writes. */
+  /** Records that all replicas converged on these values, with no writes in flight. */
   settled(space: string, all: ReadonlyMap<string, Shown>): void
-  /** The copy that answers for the space at this server, if it has one. */
+  /** Name of the replica that serves the space on this server, if any. */
   copyAt(server: SimServer, space: string): string | undefined
   problems(): readonly string[]
   close(): void
 }
 
 const TIMEOUT_MS = 3_000
-/** The value of an element that is in its set. */
+/** Placeholder value for an element that is present in its set. */
 export const THERE = 'it'
 
 type Noted = Omit<Wrote, 'isOwed'> & {
   readonly space: string
   readonly isKept: () => boolean
-  /** The time from which on all copies had the write, so that no single disk can lose it any more. Undefined before. */
+  /**
+   * Logical time from which all replicas had the write, so that no single disk loss can lose it. Undefined until then.
+   */
   everywhereFrom: number | undefined
 }
 
@@ -60,7 +62,7 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
   const reads: Saw[] = []
   const values = new Map<string, Value>()
   let order = 0
-  /** The number of `losses` when the copies of some space were last equal. */
+  /** Value of `losses` when a space's replicas last converged. */
   let lostBefore = 0
 
   const spaceAt = ({ process, server }: Line, space: string): AvailableSpace => {
@@ -74,7 +76,7 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
     const copy = server.running === undefined ? undefined : cluster.copyAt(server.name, space)
     return copy && `${server.name}, copy ${copy.toString(16)}${'*'.repeat(server.process.disk.losses)}`
   }
-  /** Counts what disks have lost, and the servers that are gone and may not have told others everything. */
+  /** Counts disk losses, plus departed servers that may have had unreplicated writes. */
   const losses = (): number =>
     cluster.servers.reduce((sum, { process, removed, member }) => {
       const isGone = removed || member?.isOut === true

@@ -1,8 +1,7 @@
 /**
- * Cuts a mended cluster into parts, and looks at what each part can do alone: a server with a copy takes writes at
- * once, any other passes them on to a copy in its part. When the cut has healed, all copies must soon be equal. In
- * parts that are certainly apart, nobody can have seen what others write, so the judge can tell exactly what must be
- * left of it.
+ * Partitions a healed cluster and checks availability on each side: a server with a replica accepts writes at once, and
+ * any other forwards them to a replica on its side. After healing, replicas must converge. Writes on different sides
+ * are certainly concurrent, so the checker knows the exact merged result.
  */
 import { SkeinError } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -17,44 +16,41 @@ import { awaitRest } from './space-rest.ts'
 
 const CUTS = 2
 const MOST_PARTS = 3
-/** After this time servers know whom they do not reach. */
+/** Time for servers to detect unreachable peers. */
 const NOTICED_MS = 4_500
-/**
- * The time limits for a call to a server with a copy, and for one to a server that has to find a copy on another
- * continent.
- */
+/** Timeouts for a write to a server with a replica, and for one forwarded, possibly to another continent. */
 const WRITE_MS = 2_000
 const PASSED_ON_MS = 10_000
 /**
- * The time by which all copies must be equal. This is enough for new connections, for what each copy lacks, and for a
- * second attempt if the first one had begun before the end.
+ * Time limit for convergence: allows for reconnecting, anti-entropy, and a retry if the first attempt started before
+ * healing.
  */
 const EQUAL_MS = 10_000
 const LOOK_MS = 300
-/** How long an election after a cut may take. */
+/** Time limit for an election after a partition. */
 const LEADER_MS = 15_000
-/** Elements that several parts add and remove at the same time. */
+/** Set elements that several sides of a partition add and remove concurrently. */
 const CONTESTED = ['a', 'b', 'c', 'd'] as const
-/** From Earth to Mars and back at their nearest and farthest, simulated. */
+/** Minimum and maximum Earth-Mars round trip. */
 const FAR_MS = [364_000, 2_675_000] as const
 
 export type Cuts = {
   readonly stage: Pick<Stage, 'seed' | 'simulation' | 'cluster'>
   readonly ledger: Ledger
   readonly spaces: readonly string[]
-  /** A client that may ask all servers. */
+  /** A client with all servers as endpoints. */
   readonly client: Client
-  /** True if copies move to other servers while theirs are cut off. */
+  /** True if replicas on partitioned servers are re-created elsewhere. */
   readonly doMove: boolean
 }
 
-/** Returns what went wrong, for a person. */
+/** Runs the partition rounds and returns the problems found. */
 export async function tryCuts(cuts: Cuts): Promise<readonly string[]> {
   const { stage, spaces } = cuts
   const problems = [...(await atRest(cuts)), ...(await allEqual(cuts, 'the end of all faults'))]
   for (let cut = 1; cut <= CUTS && problems.length === 0; cut++) {
     const draws = drawsOf(stage.seed, 'cut', String(cut))
-    // This includes servers that are about to join, because they would otherwise connect one part to the other.
+    // Include servers that are still joining, or they would bridge the partition.
     const servers = stage.cluster.servers.filter(({ removed }) => !removed)
     if (servers.length < 2) return problems
     const parts = drawParts(servers, draws)
@@ -76,33 +72,30 @@ export async function tryCuts(cuts: Cuts): Promise<readonly string[]> {
   return problems
 }
 
-/** Waits until no copy moves any more. */
+/** Waits until no replica is moving. */
 export async function atRest({ stage: { simulation }, client }: Cuts): Promise<readonly string[]> {
   const endMs = simulation.nowMs + LEADER_MS
   for (;;) {
     try {
-      // Each server applies this, and so shows which copies it has.
+      // Every server applies this write, which shows the observers its current replicas.
       await client.put('all', 'mended')
       return await awaitRest(client, async (ms) => simulation.sleep(ms))
     } catch (error) {
-      // Soon after a cut there may be no leader yet.
+      // There may be no leader yet right after a partition.
       if (!(error instanceof SkeinError) || simulation.nowMs > endMs) throw error
       await simulation.sleep(LOOK_MS)
     }
   }
 }
 
-/** Draws the number of each server's part. There are at least two parts. */
+/** Assigns each server to one of at least two sides. */
 function drawParts(servers: readonly SimServer[], draws: Draws): readonly number[] {
   const count = 2 + draws.integer(0, MOST_PARTS - 1)
   const parts = servers.map((_, place) => draws.integer(1 + place, count))
   return parts.every((part) => part === parts[0]) ? parts.map((part, place) => (place === 0 ? part + 1 : part)) : parts
 }
 
-/**
- * Cuts the parts off from each other, or puts them so far apart that no message arrives during the run. Returns a
- * function that undoes it.
- */
+/** Partitions the sides, by blocking links or by delays longer than the run. Returns a function that heals them. */
 function separate(
   { stage: { simulation } }: Cuts,
   servers: readonly SimServer[],
@@ -127,7 +120,7 @@ function separate(
 type Alone = {
   readonly server: SimServer
   readonly part: Part
-  /** The servers in the same part. */
+  /** The servers on the same side of the partition. */
   readonly reached: readonly SimServer[]
   readonly space: string
 }
@@ -149,9 +142,9 @@ async function writeAlone(
       await call()
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
-      // A connection to the other server may be of a time before that lost power.
+      // Retry: the forwarding connection may predate the target server's power loss.
       if (!hasCopy && simulation.nowMs < endMs) return must(call)
-      // The server may have been told meanwhile that its copy has to go.
+      // The server's replica may have been scheduled for removal meanwhile.
       if (hasCopy && ledger.copyAt(server, space) === undefined) return
       const what = hasCopy ? `has a copy of ${space}` : `reaches a copy of ${space}`
       problems.push(`writable: ${server.name} ${what} and does not take a write: ${error.code}: ${error.message}`)
@@ -174,7 +167,7 @@ async function writeAlone(
   return problems
 }
 
-/** Waits until every server with a copy of a space shows the same of it. */
+/** Waits until all replicas of each space have converged. */
 export async function allEqual(cuts: Cuts, since: string): Promise<string[]> {
   const found = await Promise.all(cuts.spaces.map(async (space) => equal(cuts, space, since)))
   return found.flat()

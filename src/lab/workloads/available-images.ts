@@ -1,10 +1,9 @@
 /**
- * Sets a server of a mended cluster back to an earlier image of its disk, again and again to the same one. So several
- * runs of the server begin with the same state, like those of servers that were all made from one image, and their
- * writes must never be confused. Whatever was lost with a disk, all copies must be equal soon afterwards.
+ * Repeatedly rolls one server of a healed cluster back to the same disk image. Its incarnations start from identical
+ * state, like cloned VMs, yet their dots must never collide, and replicas must converge afterwards.
  *
- * A Raft group cannot bear a disk that forgets what it has promised. So the server leads none, and it is only set back
- * if the strong spaces have been idle since the image.
+ * Raft cannot tolerate a disk rollback, so the server must lead no group, and is rolled back only if the strong spaces
+ * have been idle since the image.
  */
 import { SkeinError } from '../../base/index.ts'
 import type { SimServer } from '../cluster.ts'
@@ -17,28 +16,28 @@ import type { Cuts } from './available-cuts.ts'
 import { allEqual, atRest } from './available-cuts.ts'
 
 const TIMES = 3
-/** The time by which a server that was started must take writes again. */
+/** Time limit for a restarted server to accept writes. */
 const SERVES_MS = 10_000
 const LOOK_MS = 50
-/** The others have some of the writes before the disk forgets them. */
+/** Maximum delay before a rollback, so that peers have received some of the writes. */
 const LONGEST_LIFE_MS = 400
 const ITEMS = 8
 
 export type Images = {
   readonly problems: readonly string[]
-  /** The number of times that the server was set back. */
+  /** Number of rollbacks performed. */
   readonly setBack: number
 }
 
-/** `strong`: a strong space that may have a copy on the server. */
+/** `strong` names a strong space that may have a replica on the server. */
 export async function tryImages(cuts: Cuts, strong: string): Promise<Images> {
   const { stage, client } = cuts
   const draws = drawsOf(stage.seed, 'images', 'all')
-  // After a cut there may be no leader yet.
+  // There may be no leader yet right after a partition.
   const problems = [...(await atRest(cuts))]
   const server = problems.length === 0 ? await chooseServer(cuts, draws) : undefined
   if (server === undefined) return { problems, setBack: 0 }
-  /** Returns the promises that the strong groups may have made on this server. */
+  /** Fingerprint of the server's Raft state: terms and indexes of the home group and the strong space. */
   const promises = async (): Promise<string | undefined> => {
     const { term, lastIndex } = server.running?.status() ?? {}
     const told = await client
@@ -55,7 +54,7 @@ export async function tryImages(cuts: Cuts, strong: string): Promise<Images> {
     const item = setBack * ITEMS
     problems.push(...(await use(cuts, server, `image-${setBack}`, (one) => draws.fraction(item + one))))
     await stage.simulation.sleep(draws.fraction(item + ITEMS - 1) * LONGEST_LIFE_MS)
-    // The first call after a crash may find its connection broken.
+    // Try twice: the first call after a crash may hit a broken connection.
     if ((await promises()) !== before && (await promises()) !== before) break
     server.crash({ keepWrites: false, silent: draws.fraction(item + ITEMS - 2) < 0.5 })
     restore()
@@ -68,7 +67,7 @@ export async function tryImages(cuts: Cuts, strong: string): Promise<Images> {
   return { problems, setBack }
 }
 
-/** Draws a server that has copies of available spaces, and leads nothing. */
+/** Draws a server that has a replica of an available space and leads no Raft group. */
 async function chooseServer({ stage, ledger, spaces, client }: Cuts, draws: Draws): Promise<SimServer | undefined> {
   const leaders = new Set((await client.spaces.list()).map(({ leader }) => leader))
   const able = stage.cluster.servers.filter(
@@ -80,7 +79,7 @@ async function chooseServer({ stage, ledger, spaces, client }: Cuts, draws: Draw
   return able[draws.integer(TIMES * ITEMS, Math.max(1, able.length))]
 }
 
-/** Writes a little of everything to each copy of the server, as soon as it serves. */
+/** Writes a counter, a register and a set in each space through the server, retrying until it serves. */
 async function use(
   { stage: { simulation }, ledger, spaces }: Cuts,
   server: SimServer,
@@ -103,7 +102,7 @@ async function use(
     }
   }
   for (const space of spaces) {
-    // Any server takes the write, and one without a copy passes it on.
+    // A server without a replica forwards the write.
     await write({ space, type: 'counter', name: 'visits' }, { type: 'add', amount: 1 + Math.floor(fraction(0) * 9) })
     await write({ space, type: 'register', name: 'image' }, { type: 'put', value: `${name} ${space}` })
     const element = { space, type: 'set', name: 'contested', element: 'a' } as const

@@ -1,27 +1,21 @@
-/**
- * The operations of clients on values of available spaces while faults come: a little of everything, and often on the
- * same values.
- */
+/** Generates random client operations on CRDT registers, counters and sets, often on the same keys. */
 import type { Stage } from '../run-case.ts'
 import type { Ledger, Line, Value } from './available-calls.ts'
 import { THERE } from './available-calls.ts'
 import type { Turn } from './sketch.ts'
 
-/**
- * The number of operations after which a client goes on to other values. Long histories of one value take long
- * to judge.
- */
+/** Operations per client before switching keys, because long per-key histories are slow to check. */
 const ERA = 12
-/** The share of calls to the server beside the client. */
+/** Fraction of calls sent to the client's local server. */
 const AT_HOME = 0.6
-/** Draws below 0.3 or 0.4 read. Those below this number ask for everything that was acknowledged. */
+/** Draws below 0.3 or 0.4 are reads; those below this threshold allow no staleness. */
 const FRESH = 0.1
-/** Only the latest elements are removed. */
+/** Removals pick among this many most recently added elements. */
 const LATEST = 16
 const FEW = ['a', 'b', 'c'] as const
 
 export interface Visits {
-  /** Rejects as the client does. */
+  /** Performs one random operation. Client errors are rethrown. */
   act(turn: Turn): Promise<void>
 }
 
@@ -40,7 +34,7 @@ export function createVisits({ cluster }: Pick<Stage, 'cluster'>, ledger: Ledger
     const latest = added.slice(-LATEST)
     const value = latest[integer(4, latest.length)]
     if (value === undefined) return
-    // A removal certainly takes an element away if its copy has shown the element before.
+    // Usually read first: a removal is certain to take effect only if its replica has observed the element.
     if (fraction(5) < 0.7) await ledger.read(line, value)
     if (fraction(6) < 0.7) await ledger.write(line, value, { type: 'remove' })
   }
@@ -83,7 +77,7 @@ const onRegister: Act = async ({ line, space, era, id, fraction, integer }, ledg
   return ledger.write(line, value, drawn < 0.9 ? { type: 'put', value: id } : { type: 'remove' })
 }
 
-/** Elements that are added and removed again and again. */
+/** Repeatedly adds and removes the same few set elements. */
 const onFewElements: Act = async ({ line, space, era, fraction, integer }, ledger) => {
   const value = { space, type: 'set', name: `few-${era}`, element: FEW[integer(4, FEW.length)] ?? 'a' } as const
   const drawn = fraction(5)
@@ -91,7 +85,7 @@ const onFewElements: Act = async ({ line, space, era, fraction, integer }, ledge
   return ledger.write(line, value, drawn < 0.7 ? { type: 'put', value: THERE } : { type: 'remove' })
 }
 
-/** Nobody deletes this counter, so every addition counts to the end. */
+/** This counter is never deleted, so every increment must survive. */
 const onCounter: Act = async ({ line, space, fraction, integer }, ledger) => {
   const value = { space, type: 'counter', name: 'visits' } as const
   if (fraction(4) < 0.3) return ledger.read(line, value, fraction(4) < FRESH)

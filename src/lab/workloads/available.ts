@@ -1,7 +1,6 @@
 /**
- * Available spaces beside a strong one. Any server with a copy takes writes, whichever servers it reaches, and all
- * copies end up equal. Each client lives beside one server and mostly asks that one, so that it can tell whether it
- * reads what it wrote.
+ * Scenario with available (CRDT) spaces next to a strong one: every replica accepts writes in any partition, and all
+ * converge. Each client mostly calls its local server, so that read-your-writes can be checked.
  */
 import type { Fault, FaultPlan } from '../faults/fault.ts'
 import { drawPlanet } from '../planets.ts'
@@ -22,21 +21,15 @@ import { createSurely, drawWithSpaces } from './space-plan.ts'
 
 const SIZES = [5, 3, 6, 5] as const
 const STRONG = 'orders'
-/** The share of operations on the strong space. */
+/** Fraction of operations on the strong space. */
 const ON_STRONG = 0.15
-/**
- * Available spaces with the numbers of their copies. One server has none, because its place may be promised to
- * another one.
- */
+/** Replication factor per available space. Capped to leave one server out, as it may be awaiting replacement. */
 const COPIES = { carts: 3, likes: 2, notes: 4 } as const
 const SPACES = Object.keys(COPIES)
 const YEAR_MS = 31_557_600_000
-/**
- * Either copies of a server that is away are soon made again on others, or it has to catch up when it comes back, also
- * after a year.
- */
+/** Either a down server's replicas are soon re-created elsewhere, or it must catch up on return, even after a year. */
 const REPLACE_AFTER_MS = [2_000, 2 * YEAR_MS] as const
-/** With few entries in their logs copies have to compare what they have. */
+/** Log retention. Short logs force full-state anti-entropy. */
 const KEPT_ENTRIES = [4, 64] as const
 
 type State = {
@@ -45,7 +38,7 @@ type State = {
   readonly visits: Visits
   readonly strong: Record
   readonly problems: string[]
-  /** How often a server was set back to an old image of its disk. */
+  /** Number of disk image rollbacks. */
   setBack: number
 }
 
@@ -104,15 +97,15 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
 const drawn = scenarioFrom(SKETCH)
 
 const FIRST_MS = 3_000
-/** Nearly all of a year passes at once, by a leap of the clocks. The others go on writing for up to this time. */
+/** A year's downtime is mostly one clock leap; the other servers keep writing for up to this long. */
 const LONGEST_YEAR_MS = 3_000
-/** In which share of the seeds each fault occurs. */
+/** Fraction of seeds with a year's downtime, and with a wall clock a year ahead. */
 const WITH_YEAR = 0.25
 const WITH_FUTURE = 0.25
-/** One way between Earth and Mars, at their nearest and farthest. */
+/** Minimum and maximum one-way Earth-Mars latency. */
 const TO_MARS_MS = [182_126, 1_337_594] as const
 
-/** Faults that a space bears only if it never relies on a majority or a clock. */
+/** Draws faults that a space tolerates only if it relies on neither a quorum nor clocks. */
 function drawLongFaults({ seed, workload: { servers, durationMs } }: Case): FaultPlan {
   const draws = drawsOf(seed, 'available', 'faults')
   const faults: Fault[] = []
@@ -125,7 +118,7 @@ function drawLongFaults({ seed, workload: { servers, durationMs } }: Case): Faul
   if (draws.fraction(2) < WITH_YEAR) {
     const [away, fromMs] = [draws.integer(3, servers), atMs(4)]
     const everybody = Array.from({ length: servers }, (_, place) => place)
-    // The clock of a machine that is off may stand still.
+    // A powered-off machine's clock may stop.
     const targets = draws.fraction(8) < 0.5 ? everybody : everybody.filter((place) => place !== away)
     const untilMs = fromMs + 1_000 + Math.round(draws.fraction(9) * LONGEST_YEAR_MS)
     faults.push(

@@ -1,11 +1,11 @@
-/** An application that stores, replaces and deletes files, and remembers what a backup must have. */
+/** Workload for the backup scenario: puts, overwrites and deletes objects, and tracks what a backup must contain. */
 import { crc32, SkeinError, utf8 } from '../../base/index.ts'
 import type { Signer } from '../../s3/index.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { Simulation } from '../sim/simulation.ts'
 import { askFiles, type FilesAnswer, type FilesRequest } from './files-client.ts'
 
-/** A file from the answer to its first upload to the moment at which its deletion was asked for, with every content that it had. */
+/** An object's lifetime, from its first acknowledged upload until its deletion is requested, with every body it had. */
 type Stay = { readonly fromMs: number; toMs: number; readonly bodies: string[] }
 
 type Application = {
@@ -18,16 +18,18 @@ type Application = {
 export interface SavedBucket {
   /** Works until then. */
   use(untilMs: number): Promise<void>
-  /** Compares a bucket with what this one had when a backup was made: it has held the files from one time on, and begun at another. */
+  /** Runs the workload until `untilMs`. */
   compare(bucket: string, heldMs: number, beganMs: number): Promise<readonly string[]>
-  /** How many files were written or deleted. */
+  /**
+   * Checks a restored bucket for every object that existed from the backup's pin (`heldMs`) to its start (`beganMs`).
+   */
   readonly changes: number
 }
 
 const NAMES = 25
 const RETRY_MS = 500
 const LONGEST_PAUSE_MS = 20_000
-/** The first is stored in the database, and the other in chunks. */
+/** Number of puts and deletes. */
 const SIZES = [50, 20_000] as const
 
 const digestOf = (body: Uint8Array): string => `${body.length} bytes with the checksum ${crc32(body)}`
@@ -36,7 +38,7 @@ export function savedBucket(name: string, { simulation, cluster, signer, draw }:
   const stays = new Map<string, Stay[]>()
   let changes = 0
 
-  /** Asks one server after the other, until one answers. */
+  /** Object sizes: the first is stored inline in the metadata, the second in chunks. */
   const surely = async (who: string, id: string, request: FilesRequest): Promise<FilesAnswer> => {
     const { world } = simulation.process(who)
     const fields = { ...request.fields, 'amz-sdk-invocation-id': id }
