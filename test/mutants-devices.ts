@@ -11,7 +11,7 @@ const HISTORIES = {
 const LOSSES = {
   test: {
     file: 'src/edge/losses.test.ts',
-    name: 'a device sends again what was on lost disks alone, unless it was told that two copies have it',
+    name: 'the client resends writes lost with a disk, unless they were reported as replicated',
   },
 } as const
 

@@ -26,7 +26,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/proof/proof.test.ts',
-      name: 'a tree that goes on is told from one that was rewritten, also if the notary itself signs both',
+      name: 'an extended tree verifies and a rewritten one does not, even if the notary signed both',
     },
   },
   {
@@ -42,7 +42,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/notary/notary.test.ts',
-      name: 'another last change ends the tree, and so does a compaction that overtakes the notary',
+      name: 'a different last change, or a compaction past the notary, closes the tree',
     },
   },
   {
@@ -57,7 +57,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/notary/notary.test.ts',
-      name: 'after a crash a notary has all that it has signed',
+      name: 'all signed changes survive a crash',
     },
   },
   {

@@ -1,4 +1,4 @@
-/** Which writes a device keeps for a lost disk, in which batches it sends, and what it does with news that come in parts. */
+/** Tests write retention, batching and multi-part updates in the offline client. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createTestStore } from './device.testkit.ts'
@@ -18,7 +18,7 @@ const lastWrites = ({ sent }: Stage): readonly string[] =>
   sent.at(-1)?.writes.map(({ kind, seen }) => [kind, ...seen.map(({ run, number }) => `${run}/${number}`)].join(' ')) ??
   []
 
-/** Waits for the next question, answers that the servers know only this many batches, and returns what is sent then. */
+/** Answers the next probe as if servers knew only `known` batches, and returns what is resent. */
 function afterLoss(stage: Stage, known = 0): readonly string[] {
   const { length } = stage.sent
   stage.run(3_000)
@@ -48,7 +48,7 @@ test('a batch has at most 64 writes, and fits into a request', () => {
   }
 })
 
-test('news are shown only once they are whole, and parts of a stream that broke off are dropped', () => {
+test('an update is applied only once complete, and dropped if its stream breaks', () => {
   const stage = play()
   const other = keyOf('REGISTER', 'other')
   const cells = (): readonly string[] => stage.device.cellsOf('').toSorted()
@@ -69,7 +69,7 @@ test('news are shown only once they are whole, and parts of a stream that broke 
   assert.deepEqual([cells(), [...stage.streams][0]?.seen], [[TITLE], upTo(1)])
 })
 
-test('a space that was made anew is followed from nothing, whoever tells of it, and batches count from one', () => {
+test('a recreated space resets the cache and batch numbers, whether a push or pull reveals it', () => {
   for (const isAnswered of [false, true]) {
     const stage = play()
     put(stage, 'b25l')
@@ -94,7 +94,7 @@ test('a space that was made anew is followed from nothing, whoever tells of it, 
   }
 })
 
-test('only the batches that the servers have forgotten are sent again, under the same id and in their order', () => {
+test('only lost batches are resent, in order and under the same client id', () => {
   for (const hasComeBack of [0, 2, 3]) {
     const stage = play()
     const cells = ['a', 'b', 'c'].map((name) => keyOf('REGISTER', name))
@@ -117,7 +117,7 @@ test('only the batches that the servers have forgotten are sent again, under the
   }
 })
 
-test('a write is kept also if its news come before its answer, and not if another copy has it', () => {
+test('a write is retained even if pulled before its push response, unless it is replicated', () => {
   for (const isAlone of [true, false]) {
     const stage = play()
     put(stage, 'b25l')
@@ -127,7 +127,7 @@ test('a write is kept also if its news come before its answer, and not if anothe
   }
 })
 
-test('an addition is sent again to the life of the counter that it had joined', () => {
+test('a resent increment keeps its counter generation', () => {
   const stories = [
     { before: [], after: ['4/1', '5/1'], last: ['5/1'], again: ['add'] },
     { before: [], after: ['4/1', '5/1'], last: ['4/1'], again: [] },
@@ -145,7 +145,7 @@ test('an addition is sent again to the life of the counter that it had joined', 
   }
 })
 
-test('a write to a name that the device does not keep is sent again as it was', () => {
+test('a write outside the subscribed prefixes is resent unchanged', () => {
   for (const [keep, again] of [
     [['other'], 'put'],
     [['other', 'ti'], 'remove'],
@@ -158,7 +158,7 @@ test('a write to a name that the device does not keep is sent again as it was', 
   }
 })
 
-test('a device keeps only its 4,096 newest writes, and the former names of a thousand', () => {
+test('the client retains at most 4,096 writes and 1,000 former names', () => {
   const store = createTestStore()
   const write = { cell: TITLE, kind: 'remove', value: '', amount: '0', timeMs: 0, seen: [], name: '5/1', batch: 1 }
   const first = play(store)
@@ -176,7 +176,7 @@ test('a device keeps only its 4,096 newest writes, and the former names of a tho
   )
 })
 
-test('a device asks for the news anew if a copy has started again, or has what its news lack', () => {
+test('the pull stream restarts if a replica restarted or has writes that the cache lacks', () => {
   const answers: readonly (readonly [answer: PushAnswer, pulls: number])[] = [
     [behind(0), 2],
     [{ type: 'behind', known: 0, isWhole: false, lacking: [] }, 1],
@@ -200,7 +200,7 @@ test('a device asks for the news anew if a copy has started again, or has what i
   }
 })
 
-test('a device that has asked in vain for long asks soon again if it hears a server that has started since', () => {
+test('the probe backoff resets when a server has restarted', () => {
   const stage = play()
   put(stage, 'b25l')
   stage.answer(taken('5/1'))
@@ -213,7 +213,7 @@ test('a device that has asked in vain for long asks soon again if it hears a ser
   assert.deepEqual(afterLoss(stage), ['put'])
 })
 
-test('a write that has seen a refused one replaces what that would have replaced', () => {
+test('a write inherits the causal context of a rejected write that it had seen', () => {
   const stage = play()
   stage.hear({ cells: [holding(TITLE, '4/1')] })
   put(stage, 'dHdv')
@@ -222,7 +222,7 @@ test('a write that has seen a refused one replaces what that would have replaced
   assert.deepEqual([lastWrites(stage), shown(stage)], [['put 4/1'], ['bmV3']])
 })
 
-test('the removal of a counter names the additions of this device, and an addition names only lives', () => {
+test('a counter delete covers local increments, and an increment names only generations', () => {
   const stage = play(createTestStore(), false)
   for (const amount of [1n, 2n]) add(stage, amount)
   stage.device.write({ cell: LIKES, kind: 'remove' }, () => undefined)
@@ -237,7 +237,7 @@ test('the removal of a counter names the additions of this device, and an additi
   )
 })
 
-test('a text that others had replaced when it came back removes nothing of theirs if it is sent again', () => {
+test('resending an overwritten put does not remove other clients’ values', () => {
   const stage = play()
   put(stage, 'b25l')
   stage.answer(taken('5/1'))
@@ -245,7 +245,7 @@ test('a text that others had replaced when it came back removes nothing of their
   assert.deepEqual(afterLoss(stage), ['remove'])
 })
 
-test('after a lost disk, writes are kept for the next loss, whatever was known to be safe before', () => {
+test('after a disk loss, writes are retained again even if they had been replicated', () => {
   for (const wasSafe of [false, true]) {
     const stage = play()
     const cells = ['a', 'b'].map((name) => keyOf('REGISTER', name))
@@ -261,7 +261,7 @@ test('after a lost disk, writes are kept for the next loss, whatever was known t
   }
 })
 
-test('a device with a new id neither keeps nor asks about what was taken under the old one, nor hands it back', () => {
+test('writes accepted under an old client id are not retained, probed or rejected', () => {
   for (const hasComeBack of [false, true]) {
     const stage = play()
     const news = { cells: [holding(LIKES, '5/1')], seen: upTo(1) }
@@ -278,7 +278,7 @@ test('a device with a new id neither keeps nor asks about what was taken under t
   }
 })
 
-test('a write that has seen a lost value forgets only that one', () => {
+test('a write drops only the lost value from its causal context', () => {
   const stage = play()
   stage.hear({ cells: [holding(TITLE, '4/1', '4/2')] })
   put(stage, 'b25l')

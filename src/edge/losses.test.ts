@@ -1,7 +1,7 @@
 /**
- * Random histories of devices while servers lose their disks or the ends of their logs, or are set back to old images
- * of their disks. What any disk still has must be there, and also each write of which no device was told that two
- * copies have it. SKEIN_SEED and SKEIN_SEEDS choose others.
+ * Randomized tests of offline clients while servers lose disks or log tails, or revert to old images. A write must
+ * survive if any disk has it, or if its client was never told that it was replicated. `SKEIN_SEED` and `SKEIN_SEEDS`
+ * select the seeds.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -29,7 +29,7 @@ type Told = {
   readonly machines: Machines
   readonly random: () => number
   readonly writes: DeviceWrites
-  /** From then on no request is lost any more. */
+  /** Once set, the network drops no more requests. */
   readonly mended: { isSo: boolean }
 }
 type Person = { readonly name: string; readonly network: Network; readonly device: Device; readonly cut: () => void }
@@ -65,7 +65,7 @@ function heldAt({ copy }: Machine, key: CellKey): readonly Held[] {
   return found
 }
 
-/** Follows how often each machine has lost something. */
+/** Tracks each machine's data losses. */
 function disksOf(machines: Machines, losses: ReadonlyMap<Machine, number>): Parameters<typeof createDeviceWrites>[0] {
   const diskOf = (machine: Machine): string => `${machine.id} ${losses.get(machine) ?? 0}`
   return {
@@ -123,7 +123,7 @@ function problemsOf({ machines, writes }: Told, people: readonly Person[]): read
   return problems
 }
 
-/** Returns how many writes were sent again, because all disks were lost that had them. */
+/** Returns the number of writes resent after disk losses. */
 function tell(seed: number): number {
   const random = drawsOf(seed)
   const pick = (count: number): number => Math.floor(random() * count)
@@ -150,10 +150,10 @@ function tell(seed: number): number {
       () => images.get(machine) ?? EMPTY_DISK,
     ]
     machines.restart(place, left[pick(left.length)])
-    // The connections of a machine end with it.
+    // A crash closes the machine's connections.
     for (const { network, cut } of people) if (network.at === place) cut()
   }
-  /** A device reads back what nobody else has, and the disk is lost. */
+  /** Loses the only disk with a write that the client has already pulled. */
   const loseAlone = (): void => {
     const place = pick(3)
     for (const other of [0, 1, 2]) machines.cut(place, other)
@@ -195,14 +195,14 @@ function tell(seed: number): number {
     for (const { network } of people) for (const arrive of network.late.splice(0)) arrive()
     machines.run(500)
   }
-  // Devices ask at least every 15 minutes whether the servers still have everything.
+  // Clients probe for lost writes at least every 15 minutes.
   machines.run(1_000_000)
   writes.look()
   assert.deepEqual(problemsOf(told, people), [], `SKEIN_SEED=${seed} SKEIN_SEEDS=1`)
   return writes.resent
 }
 
-test('a device sends again what was on lost disks alone, unless it was told that two copies have it', () => {
+test('the client resends writes lost with a disk, unless they were reported as replicated', () => {
   let resent = 0
   for (let seed = SEED; seed < SEED + SEEDS; seed++) resent += tell(seed)
   assert.ok(resent > 0 || SEEDS < 10, 'no disk was lost that alone had a write')

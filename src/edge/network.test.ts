@@ -1,11 +1,11 @@
-/** What a device does when its network goes, comes back, or passes nothing. */
+/** Tests the offline client's timeouts, backoff and reconnection. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createTestStore } from './device.testkit.ts'
 import { play, put, type Stage } from './stage.testkit.ts'
 import type { PushAnswer } from './types.ts'
 
-test('a link that passes nothing is noticed after ten seconds if a write waits, and the write goes out when servers are heard', () => {
+test('a black-holed link is detected after 10 s with a pending write, which is sent on reconnect', () => {
   const stage = play()
   stage.run(5_000)
   put(stage, 'b25l')
@@ -13,7 +13,7 @@ test('a link that passes nothing is noticed after ten seconds if a write waits, 
   assert.deepEqual([stage.device.state.isOnline, stage.sent.length], [true, 1])
   stage.run(200)
   assert.deepEqual([stage.device.state.isOnline, stage.device.trouble], [false, 'the servers were silent'])
-  // The request is given up, so that it does not keep one of the few connections of a browser.
+  // The request is aborted, to free one of the browser's few connections.
   assert.equal(stage.counts.ended, 1)
   stage.run(1_000)
   assert.equal(stage.counts.pulls, 2)
@@ -22,7 +22,7 @@ test('a link that passes nothing is noticed after ten seconds if a write waits, 
   assert.deepEqual(stage.sent[1], stage.sent[0])
 })
 
-test('a request that takes long is no silence if the servers are heard meanwhile, and the next one gets more time', () => {
+test('a push timeout keeps a live pull stream open, and doubles the next timeout', () => {
   const stage = play()
   put(stage, 'b25l')
   stage.run(6_000)
@@ -35,7 +35,7 @@ test('a request that takes long is no silence if the servers are heard meanwhile
   assert.equal(stage.device.unsent, 0)
 })
 
-test('on another network a device asks and sends at once, however long it has waited in vain', () => {
+test('a network change cancels the backoff and reconnects at once', () => {
   const stage = play()
   put(stage, 'b25l')
   const failed: PushAnswer = { type: 'failed', why: 'no server was reached' }
@@ -51,7 +51,7 @@ test('on another network a device asks and sends at once, however long it has wa
   const before = stage.sent.length
   stage.hear({})
   assert.equal(stage.sent.length, before + 1)
-  // The phone goes from one network to the next. Nobody will answer what was asked by way of the last one.
+  // After a network change, requests in flight never complete.
   stage.changeNetwork()
   assert.deepEqual([stage.counts.pulls, stage.sent.length, stage.counts.ended], [pulls + 2, before + 2, 1])
   stage.answer({ type: 'taken', results: [{ name: '5/1' }] })
@@ -61,7 +61,7 @@ test('on another network a device asks and sends at once, however long it has wa
   assert.equal(stage.counts.pulls, pulls + 2)
 })
 
-test('a program that asks for a connection gets a new try, unless the present one has just begun', () => {
+test('connect() restarts a connection attempt unless it has just started', () => {
   const stage = play(createTestStore(), false)
   for (const pulls of [1, 2]) {
     for (let tries = 0; tries < 5; tries++) {
@@ -79,7 +79,7 @@ test('a program that asks for a connection gets a new try, unless the present on
   assert.equal(stage.counts.pulls, 3)
 })
 
-/** Asserts that each pause is between half and all of its limit, which doubles from the first to the longest. */
+/** Asserts exponential backoff with jitter: each pause is 50 to 100 % of a doubling limit. */
 function assertGrowing(pauses: readonly number[], firstMs: number, longestMs: number): void {
   for (const [i, ms] of pauses.entries()) {
     const limitMs = Math.min(longestMs, firstMs * 2 ** i)
@@ -90,7 +90,7 @@ const untilPull = (stage: Stage, { pulls } = stage.counts): number => stage.unti
 const untilPush = (stage: Stage, { length } = stage.sent): number => stage.until(() => stage.sent.length > length)
 const FAILED: PushAnswer = { type: 'failed', why: 'no server was reached' }
 
-test('the pauses between streams grow to half a minute, or ten seconds if a write waits, until something works', () => {
+test('reconnect backoff grows to 30 s, or 10 s with pending writes, and resets on success', () => {
   for (const waits of [false, true])
     for (const works of ['heard', 'asked']) {
       const stage = play(createTestStore(), false)
@@ -107,7 +107,7 @@ test('the pauses between streams grow to half a minute, or ten seconds if a writ
     }
 })
 
-test('a program that asks for a connection during a pause gets one try, at once', () => {
+test('connect() during backoff makes one immediate attempt', () => {
   const stage = play()
   stage.cut()
   stage.device.connect()
@@ -116,7 +116,7 @@ test('a program that asks for a connection during a pause gets one try, at once'
   assert.deepEqual([stage.device.state.isOnline, stage.device.trouble], [true, undefined])
 })
 
-test('servers get 10, 20 and then 40 seconds for their first word, and 40 seconds for each further one', () => {
+test('the first-message timeout is 10, 20, then 40 s, and the idle timeout 40 s', () => {
   const stage = play(createTestStore(), false)
   const patience = (): number => {
     const ms = stage.until(() => stage.streams.size === 0)
@@ -131,7 +131,7 @@ test('servers get 10, 20 and then 40 seconds for their first word, and 40 second
   assert.equal(patience(), 10)
 })
 
-test('a program that has stood still asks again before it says that the servers are silent, but only once', () => {
+test('a suspended client retries once before reporting a timeout', () => {
   const stage = play()
   for (let i = 0; i < 2; i++) {
     stage.hear({})
@@ -144,7 +144,7 @@ test('a program that has stood still asks again before it says that the servers 
   assert.equal(stage.device.state.isOnline, false)
 })
 
-test('the pauses between failed requests grow, and end when there may be another way', () => {
+test('push backoff grows, and is cancelled when connectivity changes', () => {
   const ways: readonly ((stage: Stage) => void)[] = [
     (stage) => stage.hear({ server: '8' }),
     (stage) => stage.hear({ door: '10' }),
@@ -158,7 +158,7 @@ test('the pauses between failed requests grow, and end when there may be another
   const pause = (stage: Stage, answer: PushAnswer = FAILED): number => {
     const { length } = stage.sent
     stage.answer(answer)
-    // The same server says that it is there, which is no reason to try again.
+    // A heartbeat from the same server does not cancel the backoff.
     stage.hear({})
     return stage.until(() => stage.sent.length > length)
   }
@@ -189,7 +189,7 @@ test('the pauses between failed requests grow, and end when there may be another
   assertGrowing([pause(stage)], 200, 200)
 })
 
-test('a request gets twice the time after each one without an answer, up to two minutes, until one is answered', () => {
+test('the push timeout doubles up to two minutes, and resets on a response', () => {
   const stage = play()
   const patience = (): number => {
     const { ended } = stage.counts
@@ -216,7 +216,7 @@ test('a request gets twice the time after each one without an answer, up to two 
   assert.equal(patience(), 10)
 })
 
-test('a device that is closed at any moment holds nothing that would keep its program running, and asks nothing', () => {
+test('closing at any point leaves no timers or requests', () => {
   const story: readonly ((stage: Stage) => unknown)[] = [
     (stage) => stage.hear({}),
     (stage) => put(stage, 'b25l'),
@@ -240,7 +240,7 @@ test('a device that is closed at any moment holds nothing that would keep its pr
   }
 })
 
-test('news that came before a request say nothing about the link, and a stream that has ended is not ended again', () => {
+test('a push timeout ignores earlier pull messages, and does not close a stream twice', () => {
   const stage = play()
   stage.run(20_000)
   stage.hear({})
@@ -258,7 +258,7 @@ test('news that came before a request say nothing about the link, and a stream t
   assert.deepEqual([stage.counts.ended, stage.device.state.isOnline], [2, true])
 })
 
-test('questions about a write that one copy has come after pauses that grow from three seconds to ten minutes', () => {
+test('probes for an unreplicated write back off from 3 s to 10 min', () => {
   const stage = play()
   put(stage, 'b25l')
   stage.answer({ type: 'taken', results: [{ name: '5/1' }], isAlone: true })

@@ -1,4 +1,4 @@
-/** A device as programs open and use it, with a server that the test plays line by line. */
+/** Tests the offline client's public API against a scripted HTTP server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
@@ -15,9 +15,9 @@ type Opened = {
   readonly edge: Edge
   readonly calls: readonly Call[]
   readonly warnings: readonly string[]
-  /** The server tells whole news with these registers. */
+  /** Sends a complete update with these registers. */
   readonly tell: (registers?: Record<string, readonly string[]>) => void
-  /** The server answers the last batch. */
+  /** Responds to the last push. */
   readonly answer: (said: object) => Promise<void>
 }
 
@@ -56,13 +56,13 @@ async function open(more: Partial<Platform> = {}, options: Partial<DeviceOptions
   return { edge, calls, warnings, tell, answer }
 }
 
-test('options that are no texts are refused', () => {
+test('options of the wrong type are rejected', () => {
   checkDevice(OPTIONS)
   for (const wrong of [{ url: undefined }, { person: 7 }, { keep: [] }, { keep: 'a' }, { keep: ['a', 1] }])
     assert.throws(() => checkDevice({ ...OPTIONS, ...wrong } as unknown as DeviceOptions), INVALID)
 })
 
-test('the store of another person, or one that cannot be read, is refused, left as it is, and closed', async () => {
+test('another user’s store, or an unreadable one, is rejected, left unchanged and closed', async () => {
   const store = createTestStore()
   await open({ store })
   const before = new Map(store.records)
@@ -74,7 +74,7 @@ test('the store of another person, or one that cannot be read, is refused, left 
   assert.deepEqual([closed, store.records], [2, before])
 })
 
-test('a device that keeps other names than before shows nothing of before, and asks for everything', async () => {
+test('changing the subscribed prefixes drops the cache and pulls everything', async () => {
   for (const keep of [['b', 'a'], ['a'], ['a', 'c'], ['a', 'b', 'c']]) {
     const store = createTestStore()
     const first = await open({ store }, { keep: ['a', 'b'] })
@@ -90,7 +90,7 @@ test('a device that keeps other names than before shows nothing of before, and a
   }
 })
 
-test('the application is asked for a token once, and again when that was refused', async () => {
+test('the token is cached until it is rejected', async () => {
   let tokens = 0
   const { edge, calls, tell } = await open({}, { token: async () => `t${++tokens}` })
   tell()
@@ -113,7 +113,7 @@ test('the application is asked for a token once, and again when that was refused
   }
 })
 
-test('only a page that cannot share a stream ends it after the news', async () => {
+test('only a tab that cannot share a stream polls', async () => {
   for (const more of [{}, { isBrief: true }]) {
     const { edge, calls, tell, answer } = await open(more)
     tell()
@@ -123,7 +123,7 @@ test('only a page that cannot share a stream ends it after the news', async () =
   }
 })
 
-test('subscribers hear of news, and that the browser keeps the storage, until they leave', async () => {
+test('subscribers are notified of updates and of persistent storage, until they unsubscribe', async () => {
   let keep = (): void => undefined
   const store = Object.assign(createTestStore(), { kept: 'may-be-deleted' })
   const { edge, tell } = await open({ store, keptLater: new Promise<void>((resolve) => void (keep = resolve)) })
@@ -145,7 +145,7 @@ test('subscribers hear of news, and that the browser keeps the storage, until th
   assert.deepEqual([edge.state.storage, edge.register('a').values], ['memory', []])
 })
 
-test('a write is called sent when a server has taken it, and a refused one is handed back until it is dismissed', async () => {
+test('`sent` resolves on acceptance, and a rejected write is listed until dismissed', async () => {
   const store = createTestStore()
   const { edge, tell, answer } = await open({ store })
   const writes = [
@@ -193,7 +193,7 @@ test('a counter shows what was added since it was deleted, and sets do not share
   assert.deepEqual([edge.set('a').values, edge.set('ab').values], [[], ['x']])
 })
 
-test('names and numbers that would not come back as they were given are refused before anything is written', async () => {
+test('names and numbers that would not round-trip are rejected before writing', async () => {
   const { edge, warnings } = await open()
   const half = '😀'.slice(0, 1)
   const wrong: readonly (readonly [act: () => unknown, message: RegExp])[] = [
@@ -217,7 +217,7 @@ test('names and numbers that would not come back as they were given are refused 
   assert.deepEqual(warnings, ['value-incomplete'])
 })
 
-test('closing keeps what is unsent, forgetting refuses to lose it unless it is forced, and neither takes writes', async () => {
+test('close keeps unsent writes, forget needs force to drop them, and both block new writes', async () => {
   for (const end of ['close', 'forget', 'force']) {
     const store = createTestStore()
     const { edge, calls, tell, answer } = await open({ store })

@@ -1,4 +1,4 @@
-/** The store of a device on a simulated disk that becomes full, fails, and loses power. */
+/** Tests the file store on a simulated disk that fills up, fails and loses power. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../base/index.ts'
@@ -49,7 +49,7 @@ function tell(seed: number): void {
   const simulation = createSimulation({ seed })
   const phone = simulation.process('phone')
   let { store, records } = open(simulation, phone)
-  /** What may be there as well, because nobody knew whether it was stored. */
+  /** Other valid states, from commits with unknown outcome. */
   let possible = new Set([shown(records)])
   let heal = (): void => undefined
   for (let step = 0; step < 60; step++) {
@@ -74,7 +74,7 @@ function tell(seed: number): void {
       records = again.records
       possible = new Set([shown(records)])
     } else {
-      // Some values are so large that the file is written anew.
+      // Some values are large enough to trigger compaction.
       const length = seed % 10 === 0 && pick(3) === 0 ? 100_000 : pick(200)
       const text = pick(4) === 0 ? undefined : 'x'.repeat(length) + String(step)
       const changes = new Map([
@@ -91,7 +91,7 @@ function tell(seed: number): void {
   }
 }
 
-test('what was stored is there after a loss of power, and what a full disk has refused is not', () => {
+test('commits survive a power loss, and those rejected by a full disk do not', () => {
   for (let seed = SEED; seed < SEED + SEEDS; seed++) tell(seed)
 })
 
@@ -101,7 +101,7 @@ type Scene = ReturnType<typeof open> & {
   readonly set: (name: string, text: string | undefined) => boolean | undefined
   /** Returns what the store has after a loss of power. */
   readonly afterCrash: () => Record<string, string>
-  /** How often files were opened, closed and written anew. */
+  /** Counts of file opens, closes and rewrites. */
   readonly calls: { open: number; close: number; replace: number }
 }
 
@@ -131,7 +131,7 @@ function begin(seed = 1): Scene {
   return { simulation, phone, store, records, set, afterCrash, calls }
 }
 
-test('the file stays within four times what counts, is seldom written anew, and is open only once', () => {
+test('the file stays within four times the live data, is rarely compacted, and is opened once', () => {
   for (const keptBytes of [0, 200_000]) {
     const { phone, set, calls, afterCrash } = begin()
     set('kept', 'k'.repeat(keptBytes))
@@ -146,7 +146,7 @@ test('the file stays within four times what counts, is seldom written anew, and 
   }
 })
 
-test('a disk without room for a second file still takes a line', () => {
+test('a commit still appends when the disk has no space for compaction', () => {
   const { phone, set, afterCrash } = begin()
   set('kept', 'k'.repeat(50_000))
   set('gone', 'g'.repeat(300_000))
@@ -156,7 +156,7 @@ test('a disk without room for a second file still takes a line', () => {
   assert.deepEqual(Object.keys(afterCrash()), ['kept', 'small', 'last'])
 })
 
-test('a store does one thing after the other, and has nothing of before after it was cleared', () => {
+test('store operations are serialized, and clear removes everything', () => {
   const { simulation, store } = begin()
   for (const one of [store, createMemoryStore()]) {
     const told: unknown[] = []
@@ -178,7 +178,7 @@ test('a store does one thing after the other, and has nothing of before after it
   }
 })
 
-test('what was cleared stays away after a loss of power, and what was stored since is there', () => {
+test('a clear and later commits survive a power loss', () => {
   for (let seed = 1; seed <= 12; seed++) {
     const { simulation, store, set, afterCrash } = begin(seed)
     set('secret', 'a')
@@ -188,7 +188,7 @@ test('what was cleared stays away after a loss of power, and what was stored sin
   }
 })
 
-test('one program has the directory until it closes the store', () => {
+test('the directory is locked until the store is closed', () => {
   const { simulation, phone, store, set, calls } = begin()
   set('a', '1')
   const second = settle<Result<Store>>(simulation, (done) =>
@@ -199,7 +199,7 @@ test('one program has the directory until it closes the store', () => {
   assert.deepEqual([calls.close, open(simulation, phone).records], [1, new Map([['a', '1']])])
 })
 
-test('a damaged line ends the file, and what followed it never comes back', () => {
+test('a corrupt line truncates the file permanently', () => {
   const damages: readonly ((line: string) => string)[] = [
     (line) => line.replace('"2"', '"7"'),
     (line) => line.slice(line.indexOf(' ')),

@@ -1,4 +1,4 @@
-/** A device whose store fails, is tried again, and answers slowly meanwhile. */
+/** Tests the offline client with a failing, recovering or slow store. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TestStore } from './device.testkit.ts'
@@ -8,7 +8,7 @@ import { keyOf } from './keys.ts'
 import { add, LIKES, play, put, refusals, shown, TITLE } from './stage.testkit.ts'
 import type { Store } from './types.ts'
 
-test('commits that wait for a store go together, and not at all after one that has failed', () => {
+test('queued commits are merged, and fail after a failed commit', () => {
   for (const health of ['well', 'full', 'broken'] as const) {
     const slow = createTestStore(() => false, true)
     const store = inOrder(slow)
@@ -29,7 +29,7 @@ test('commits that wait for a store go together, and not at all after one that h
   }
 })
 
-test('a full store is tried every ten seconds, and one of which nobody knows what it has is never tried again', () => {
+test('a full store is retried every 10 s, and one in an unknown state never', () => {
   for (const health of ['full', 'broken'] as const) {
     const store = createTestStore()
     let commits = 0
@@ -46,7 +46,7 @@ test('a full store is tried every ten seconds, and one of which nobody knows wha
   }
 })
 
-/** Returns a store that answers at once until it is told to be slow. */
+/** Returns a store that is synchronous until `slow.isOn` is set. */
 function slowLater(isTaken: boolean): { store: TestStore; face: Store; slow: { isOn: boolean } } {
   const store = createTestStore(() => isTaken, true)
   const slow = { isOn: false }
@@ -57,7 +57,7 @@ function slowLater(isTaken: boolean): { store: TestStore; face: Store; slow: { i
   return { store, face: { ...store, commit }, slow }
 }
 
-test('whatever fails while a device returns to its store, each addition is stored, sent or handed back, once', () => {
+test('each increment is stored, sent or rejected exactly once, whatever fails during store recovery', () => {
   for (const health of ['well', 'full', 'broken'] as const)
     for (const isTaken of [true, false])
       for (let step = 0; step < 3; step++) {
@@ -69,7 +69,7 @@ test('whatever fails while a device returns to its store, each addition is store
         store.health = 'well'
         slow.isOn = true
         store.next.push(...Array<'well'>(step).fill('well'), health)
-        // A device returns with three commits, and the program goes on writing during each.
+        // Recovery takes three commits, and the application writes during each.
         add(stage, 2n)
         for (const amount of [4n, 8n, 16n]) {
           add(stage, amount)
@@ -96,7 +96,7 @@ test('whatever fails while a device returns to its store, each addition is store
       }
 })
 
-test('a batch that the store has refused is not sent under the id of the store', () => {
+test('a batch that could not be stored is not sent under the stored client id', () => {
   const store = createTestStore()
   const stage = play(store)
   store.next.push('well', 'full')
@@ -109,7 +109,7 @@ test('a batch that the store has refused is not sent under the id of the store',
   )
 })
 
-test('what is only in memory is sent again if a disk is lost, or under a new id if its id was used before', () => {
+test('in-memory writes are resent after a disk loss, or under a new id if theirs was used before', () => {
   const store = createTestStore()
   const stage = play(store)
   store.health = 'full'
@@ -127,7 +127,7 @@ test('what is only in memory is sent again if a disk is lost, or under a new id 
   assert.deepEqual(refusals(stage), [])
 })
 
-test('a text that waited in a failed store is sent if nothing has touched its register since', () => {
+test('a held-back put is sent if its register is unchanged', () => {
   const held = (...names: readonly string[]) => ({
     cells: [{ cell: TITLE, values: names.map((name) => ({ name, value: 'b2xk', timeMs: 1, sum: 0n })) }],
   })
@@ -155,7 +155,7 @@ test('a text that waited in a failed store is sent if nothing has touched its re
   }
 })
 
-test('the batch in a store that has failed is repeated if the servers have taken it, and else made anew', () => {
+test('the batch in a failed store is repeated if servers accepted it, and otherwise rebuilt', () => {
   for (const known of [0, 1]) {
     const store = createTestStore()
     const stage = play(store)
@@ -172,7 +172,7 @@ test('the batch in a store that has failed is repeated if the servers have taken
   }
 })
 
-test('a device goes on sending if its space is made anew while a batch is on its way to the store', () => {
+test('sending continues if the space is recreated while a batch is being stored', () => {
   const { store, face, slow } = slowLater(true)
   const stage = play(face)
   slow.isOn = true
@@ -189,7 +189,7 @@ test('a device goes on sending if its space is made anew while a batch is on its
   )
 })
 
-test('a write that fails in the store together with a batch or a question is sent at once without it', () => {
+test('a write whose commit fails with a batch or probe is sent at once without it', () => {
   for (const isQuestion of [false, true]) {
     const { store, face, slow } = slowLater(true)
     const stage = play(face)
@@ -211,7 +211,7 @@ test('a write that fails in the store together with a batch or a question is sen
   }
 })
 
-test('what was taken under an earlier id is never sent again, whenever its news come while a device returns', () => {
+test('writes accepted under an old client id are never resent during store recovery', () => {
   for (let step = 0; step <= 3; step++) {
     const { store, face, slow } = slowLater(true)
     const stage = play(face)
@@ -242,7 +242,7 @@ test('what was taken under an earlier id is never sent again, whenever its news 
   }
 })
 
-test('the next run believes a copy that knows of no earlier one, after it has asked five times for the others', () => {
+test('session recovery trusts one replica after five inconclusive queries', () => {
   const store = createTestStore()
   put(play(store, false), 'b25l')
   const next = play(store)
@@ -254,7 +254,7 @@ test('the next run believes a copy that knows of no earlier one, after it has as
   assert.deepEqual([next.sent[5]?.writes.length, next.counts.pulls], [1, 1])
 })
 
-test('a waiting text counts as sent by an earlier run only if the servers have it with its own time', () => {
+test('a stored put counts as already sent only if servers have it with the same timestamp', () => {
   for (const [value, timeMs, isSame] of [
     ['bmV3', 0, true],
     ['bmV3', 1, false],
@@ -274,7 +274,7 @@ test('a waiting text counts as sent by an earlier run only if the servers have i
   }
 })
 
-test('a device asks nothing about what is in a store that has failed, because it cannot speak under its id', () => {
+test('the client does not probe for writes in a failed store, whose id it cannot use', () => {
   for (const hasComeBack of [false, true]) {
     const store = createTestStore()
     const stage = play(store)
@@ -287,7 +287,7 @@ test('a device asks nothing about what is in a store that has failed, because it
   }
 })
 
-test('a batch that the servers have not taken leaves the store, also if all its writes are handed back', () => {
+test('an unaccepted batch is removed from the store, even if all its writes are rejected', () => {
   const store = createTestStore()
   put(play(store), 'b25l')
   const next = play(store)

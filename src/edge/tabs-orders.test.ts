@@ -1,6 +1,6 @@
 /**
- * Tabs that are opened, closed, hidden, stopped and ended in random orders, while people write in them. SKEIN_SEED and
- * SKEIN_SEEDS choose others.
+ * Randomized tests of tabs that open, close, hide, freeze and crash while writing. `SKEIN_SEED` and `SKEIN_SEEDS`
+ * select the seeds.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -24,20 +24,20 @@ type Written = {
   readonly tab: Tab
   readonly cell: CellKey
   readonly isText: boolean
-  /** The texts that the tab has shown before. */
+  /** The values that the tab showed before this write. */
   readonly seen: readonly string[]
   isStored: boolean | undefined
   id: number
 }
 
-/** Returns what is wrong in the end. */
+/** Runs one seed and returns the violations. */
 function tell(seed: number): readonly string[] {
   const random = drawsOf(seed)
   const pick = (count: number): number => Math.floor(random() * count)
   const browser = createBrowser(random)
   const { machines, network, tabs, arrived } = browser
   const written = new Map<string, Written>()
-  /** Tabs that were closed, with whether they have said that they are. */
+  /** Closed tabs, with whether their close has completed. */
   const closed = new Map<Tab, boolean>()
   const at = (): Tab | undefined => tabs[pick(tabs.length)]
   const textsIn = ({ device }: Tab, cell: CellKey): readonly string[] =>
@@ -132,7 +132,7 @@ function tell(seed: number): readonly string[] {
   return problems
 }
 
-test('tabs lose nothing, and nothing counts twice, in whatever order they open, stop and end', () => {
+test('writes apply exactly once in any interleaving of tabs opening, freezing and closing', () => {
   for (let seed = SEED; seed < SEED + SEEDS; seed++)
     assert.deepEqual(tell(seed), [], `SKEIN_SEED=${seed} SKEIN_SEEDS=1`)
 })

@@ -1,4 +1,4 @@
-/** Tabs whose storage is full or does not open, whose writes are refused, and that sleep or close. */
+/** Tests tabs with full or unreadable storage, rejected writes, freezes and closes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sumOf } from '../causal/index.ts'
@@ -26,7 +26,7 @@ function begin(seed = 1): readonly [TestBrowser, Tab, Tab] {
   return [browser, first, second]
 }
 
-/** Runs, and asserts that all tabs that are awake show the same then, and have told their programs so. */
+/** Runs, then asserts that all awake tabs have converged and notified their subscribers. */
 function settle(browser: TestBrowser, forMs = 100): void {
   browser.run(forMs)
   const awake = browser.tabs.filter(({ isFrozen }) => !isFrozen)
@@ -38,7 +38,7 @@ function loseNetwork({ network, machines }: TestBrowser): void {
   machines.all[0]?.copy?.close()
 }
 
-test('a page is told of its own write at once, and of every change in another tab', () => {
+test('subscribers are notified at once of local writes, and of all changes in other tabs', () => {
   const [browser, first, second] = begin()
   for (const tab of [first, second]) {
     put(tab, tab === first ? 'YQ==' : 'Yg==')
@@ -53,7 +53,7 @@ test('a page is told of its own write at once, and of every change in another ta
   settle(browser, 20)
 })
 
-test('tabs that all are well say little, and the lead stays where it is', () => {
+test('healthy tabs exchange few messages and keep their leader', () => {
   const [browser, first, second] = begin()
   loseNetwork(browser)
   like(second)
@@ -67,7 +67,7 @@ test('tabs that all are well say little, and the lead stays where it is', () => 
   assert.equal(first.device.unsent, 1)
 })
 
-test('a refused write is shown in all tabs, and any of them dismisses it', () => {
+test('a rejected write appears in all tabs, and any of them can dismiss it', () => {
   for (const place of [0, 1]) {
     const [browser, , second] = begin()
     browser.refuses = 'YQ=='
@@ -84,7 +84,7 @@ test('a refused write is shown in all tabs, and any of them dismisses it', () =>
   }
 })
 
-test('any tab can ask for a connection', () => {
+test('any tab can trigger a reconnect', () => {
   for (const place of [0, 1]) {
     const [browser] = begin()
     loseNetwork(browser)
@@ -98,7 +98,7 @@ test('any tab can ask for a connection', () => {
   }
 })
 
-test('a tab that sleeps or closes passes the lead on at once, and a closed one holds nothing', () => {
+test('a freezing or closing tab hands over leadership at once, and a closed one leaks nothing', () => {
   for (const end of ['sleep', 'close']) {
     const [browser, first, second] = begin()
     if (end === 'sleep') first.freeze(true)
@@ -116,7 +116,7 @@ test('a tab that sleeps or closes passes the lead on at once, and a closed one h
   }
 })
 
-test('a tab that sleeps or is closed does not get the lock, so that one which is awake leads at once', () => {
+test('a frozen or closed tab does not take the lock from an awake one', () => {
   for (const end of ['sleep', 'close'])
     for (let ms = 0; ms < 12; ms += 0.5) {
       const [browser, first, second] = begin()
@@ -143,7 +143,7 @@ test('a closed tab stores no write, and can be closed again', () => {
   assert.deepEqual([told, likesAtServer(browser)], [['closed', false, 'closed', false], 0])
 })
 
-test('if the storage is full, every tab says so, and what they write is sent once', () => {
+test('all tabs report full storage, and their writes are sent once', () => {
   const [browser, first, second] = begin()
   browser.storage.isFull = true
   const told: boolean[] = []
@@ -155,7 +155,7 @@ test('if the storage is full, every tab says so, and what they write is sent onc
   assert.deepEqual([leads(first), leads(second)], [true, false], 'what only its memory has stays with the first tab')
 })
 
-test('what only the memory of the leading tab has is not lost if another one takes the lead', () => {
+test('the leader tab’s in-memory writes survive a leader change', () => {
   const [browser, first, second] = begin()
   loseNetwork(browser)
   browser.storage.isFull = true
@@ -173,7 +173,7 @@ test('what only the memory of the leading tab has is not lost if another one tak
   assert.deepEqual([texts, likesAtServer(browser), first.device.unsent], [['b'], 1, 0])
 })
 
-test('a tab whose storage does not open says so and tries again, unless it is to close', () => {
+test('a tab reports unreadable storage and retries, unless it is closing', () => {
   for (const isClosing of [false, true]) {
     const [browser, first, second] = begin()
     browser.storage.isUnreadable = true
@@ -191,7 +191,7 @@ test('a tab whose storage does not open says so and tries again, unless it is to
   }
 })
 
-test('when one tab deletes everything, the others tell their programs, give up their writes, and hold nothing', () => {
+test('when one tab clears the store, the others notify subscribers, drop writes and leak nothing', () => {
   for (const place of [0, 1]) {
     const [browser, first, second] = begin()
     const [deleting, other] = place === 0 ? [first, second] : [second, first]
@@ -207,7 +207,7 @@ test('when one tab deletes everything, the others tell their programs, give up t
   }
 })
 
-test('what a tab says that has led before the present one is ignored', () => {
+test('messages from an earlier leader’s term are ignored', () => {
   const [browser, first, second] = begin()
   const third = browser.open()
   first.kill()
@@ -220,7 +220,7 @@ test('what a tab says that has led before the present one is ignored', () => {
   assert.deepEqual([leads(second), third.device.trouble, third.device.cellsOf('')], [true, undefined, []])
 })
 
-test('a tab that hears late that everything was deleted does not delete what a new page has written since', () => {
+test('a late clear notification does not delete a new tab’s writes', () => {
   const [browser, first, second] = begin()
   second.freeze()
   first.device.close(() => first.kill(), true)
@@ -235,7 +235,7 @@ test('a tab that hears late that everything was deleted does not delete what a n
   assert.deepEqual([stored.has('write 1'), browser.records, third.device.unsent], [true, stored, 1])
 })
 
-test('a visible tab without writes takes the lead from a silent one within twelve seconds, and not in the first seven', () => {
+test('an idle visible tab takes over from a silent leader after 7 to 12 s', () => {
   const [browser, first, second] = begin()
   browser.run(100_000)
   put(first, 'YQ==')
@@ -247,7 +247,7 @@ test('a visible tab without writes takes the lead from a silent one within twelv
   assert.equal(leads(second), true)
 })
 
-test('a tab that does not lead shows only its last text, whether the ones before it are stored by then or not', () => {
+test('a follower tab shows only its last put, whether or not earlier ones are stored', () => {
   for (let everyMs = 0.5; everyMs < 12; everyMs += 0.5) {
     const [browser, , second] = begin()
     loseNetwork(browser)
@@ -262,7 +262,7 @@ test('a tab that does not lead shows only its last text, whether the ones before
   }
 })
 
-test('an addition that is only in memory counts once, at whatever moment its tab loses the lead', () => {
+test('an in-memory increment counts once, whenever its tab loses leadership', () => {
   for (let ms = 0; ms < 16; ms++) {
     const [browser, first] = begin()
     browser.storage.isFull = true
@@ -278,7 +278,7 @@ test('an addition that is only in memory counts once, at whatever moment its tab
   }
 })
 
-test('a page whose storage does not open at its start is told so, and asks for no lock', () => {
+test('a tab with unreadable storage at startup fails without requesting the lock', () => {
   const { machines } = createBrowser(drawsOf(1))
   const sharing = { channel: { listen() {} }, store: { load: (done: (records: undefined) => void) => done(undefined) } }
   const context = { clock: machines.clock(() => true), random: machines.random, sharing } as unknown as TabsOptions
@@ -287,7 +287,7 @@ test('a page whose storage does not open at its start is told so, and asks for n
   assert.deepEqual(told, ['unreadable'])
 })
 
-test('a tab that has slept shows what was stored meanwhile as soon as it wakes, also if it has heard nothing', () => {
+test('a resumed tab reloads the store, even if it received no broadcast', () => {
   const [browser, , second] = begin()
   second.freeze(true)
   const values = [{ name: '4/1', value: 'YQ==', timeMs: 1, sum: '0' }]
@@ -302,7 +302,7 @@ test('a tab that has slept shows what was stored meanwhile as soon as it wakes, 
   assert.deepEqual([second.device.shown(TITLE).values.length, second.told], [1, visibleOf(second.device)])
 })
 
-test('a tab that has given up the lead knows at once how the next one is, also if it is hidden', () => {
+test('a former leader tab learns the new leader’s status at once, even if hidden', () => {
   const [browser, first] = begin()
   first.isVisible = false
   first.freeze()
@@ -312,7 +312,7 @@ test('a tab that has given up the lead knows at once how the next one is, also i
   assert.deepEqual([leads(first), first.device.state.isOnline], [false, true])
 })
 
-test('a write of another tab is not taken before the ones that it follows, and none is taken twice', () => {
+test('another tab’s writes are accepted in order and deduplicated', () => {
   const [browser, first] = begin()
   const say = browser.play(() => undefined)
   const sums = [2, 3, 1, 3, 2, 2, 3].map((number) => {

@@ -1,4 +1,4 @@
-/** Tabs of one browser that share a store: one of them speaks with the servers, and all show the same. */
+/** Tests tabs that share a store: one leads, and all show the same values. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sumOf } from '../causal/index.ts'
@@ -14,7 +14,7 @@ const likesAtServer = ({ machines }: TestBrowser): number => Number(sumOf(heldAt
 const like = ({ device }: Tab, kept: (isStored: boolean) => void = () => undefined): number =>
   device.write({ cell: LIKES, kind: 'add', amount: 1n }, kept)
 
-test('what one tab writes all tabs show, and one of them sends it', () => {
+test('one tab’s write appears in all tabs and is sent once', () => {
   const browser = createBrowser(drawsOf(1))
   const [first, second] = [browser.open(), browser.open()]
   browser.run(100)
@@ -27,7 +27,7 @@ test('what one tab writes all tabs show, and one of them sends it', () => {
   assert.deepEqual([first.device.unsent, second.device.unsent, second.device.state.isOnline], [0, 0, true])
 })
 
-test('what a tab writes as it wakes up is not lost if it is stopped again at once', () => {
+test('a write made on resume survives an immediate second freeze', () => {
   const browser = createBrowser(drawsOf(9))
   const first = browser.open()
   browser.run(100)
@@ -44,7 +44,7 @@ test('what a tab writes as it wakes up is not lost if it is stopped again at onc
   assert.deepEqual([likesAtServer(browser), likes(first), likes(second), kept], [5, 5, 5, 5])
 })
 
-test('a visible tab takes the lead from one that is silent, and a hidden one waits', () => {
+test('a visible tab takes over from a silent leader, and a hidden one waits', () => {
   const browser = createBrowser(drawsOf(7))
   const [first, second] = [browser.open(), browser.open()]
   browser.run(100)
@@ -63,7 +63,7 @@ test('a visible tab takes the lead from one that is silent, and a hidden one wai
   assert.deepEqual([likes(first), likes(second), likesAtServer(browser)], [2, 2, 2])
 })
 
-test('a tab that is closed while none leads is closed once its writes are stored', () => {
+test('closing a tab without a leader completes once its writes are stored', () => {
   const browser = createBrowser(drawsOf(2))
   const [first, second] = [browser.open(), browser.open()]
   browser.run(100)
@@ -82,7 +82,7 @@ test('a tab that is closed while none leads is closed once its writes are stored
   assert.deepEqual([likes(third), likesAtServer(browser)], [1, 1])
 })
 
-test('a write outlives the leading tab that was passing it on', () => {
+test('a forwarded write survives the leader tab’s crash', () => {
   for (let ms = 0; ms < 12; ms++) {
     const browser = createBrowser(drawsOf(3))
     const [first, second] = [browser.open(), browser.open()]
@@ -96,7 +96,7 @@ test('a write outlives the leading tab that was passing it on', () => {
   }
 })
 
-test('a write is not called sent if the leading tab has stored it, and ended before it told that', () => {
+test('a write is not reported as sent if the leader stored it and crashed before broadcasting', () => {
   const browser = createBrowser(drawsOf(3))
   const [first, second] = [browser.open(), browser.open()]
   browser.run(100)
@@ -113,10 +113,10 @@ test('a write is not called sent if the leading tab has stored it, and ended bef
   assert.deepEqual([second.device.outcomeOf(id), likesAtServer(browser)], [true, 1])
 })
 
-/** What a page of 0.3.0 says, which counts no terms. */
+/** The leader status of a 0.3.0 tab, which has no terms. */
 const LEADS: TabMessage = { type: 'leads', isOnline: true, hasFailed: false, trouble: undefined, taken: [] }
 
-test('a page of 0.3.0 that begins to lead between two writes takes both', () => {
+test('a 0.3.0 tab that becomes leader between two writes accepts both', () => {
   const browser = createBrowser(drawsOf(5))
   const taken: number[] = []
   let isLeading = false
@@ -138,7 +138,7 @@ test('a page of 0.3.0 that begins to lead between two writes takes both', () => 
   assert.deepEqual(taken, [1, 2])
 })
 
-test('a tab is closed although a page of 0.3.0 says that it leads, and stores nothing', () => {
+test('a tab closes even if a 0.3.0 tab claims to lead but stores nothing', () => {
   const browser = createBrowser(drawsOf(6))
   const say = browser.play(({ type }) => {
     if (type === 'who-leads') say(LEADS)
@@ -152,7 +152,7 @@ test('a tab is closed although a page of 0.3.0 says that it leads, and stores no
   assert.deepEqual([isKept, isClosed], [true, true])
 })
 
-test('when one tab deletes everything, all others show nothing any more, and send nothing', () => {
+test('when one tab clears the store, the others show and send nothing', () => {
   const browser = createBrowser(drawsOf(8))
   const tabs = [browser.open(), browser.open(), browser.open()]
   browser.run(100)
@@ -171,7 +171,7 @@ test('when one tab deletes everything, all others show nothing any more, and sen
   assert.deepEqual([likesAtServer(browser), browser.records.size], [0, 0])
 })
 
-test('a page that opens while another one deletes everything begins with nothing', () => {
+test('a tab that opens during a clear starts empty', () => {
   for (let ms = 0; ms < 8; ms++) {
     const browser = createBrowser(drawsOf(4))
     const first = browser.open()

@@ -1,4 +1,4 @@
-/** The moments at which a change can arrive while others are being signed. */
+/** Tests changes that arrive while others are being signed. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../base/index.ts'

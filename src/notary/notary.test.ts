@@ -1,4 +1,4 @@
-/** Notaries in the simulator, on disks that lose what was not synced, beside clusters that fail, lie and forget. */
+/** Tests notaries in the simulator, with power losses and with clusters that fail or rewrite history. */
 import assert from 'node:assert/strict'
 import { createPrivateKey, createPublicKey, sign } from 'node:crypto'
 import { test } from 'node:test'
@@ -10,7 +10,7 @@ import type { ProcessWorld } from '../lab/sandbox/index.ts'
 import { keyText, noteKey, verifyExtension, verifyProof } from '../proof/index.ts'
 import { audit, beginTree, follow, type Journal, oldestRevision, openJournal, readTreeNote } from './index.ts'
 
-/** The head of a private key for Ed25519 in the form that Node.js reads (RFC 8410). The 32 bytes of the key follow. */
+/** The DER prefix of an Ed25519 private key (RFC 8410). The 32 key bytes follow. */
 const PRIVATE_HEAD = Buffer.from('302e020100300506032b657004220420', 'hex')
 
 const signatureOf = (name: string) => {
@@ -21,7 +21,7 @@ const signatureOf = (name: string) => {
 }
 const signatures = new Map(['n1', 'n2'].map((name) => [name, signatureOf(name)]))
 
-/** Opens the tree of this notary, which it begins if there is none on its disk. */
+/** Opens this notary's tree, creating it if necessary. */
 const open = async ({ disk }: Pick<ProcessWorld, 'disk'>, name: string, first: number): Promise<Journal> => {
   const by = signatures.get(name) as ReturnType<typeof signatureOf>
   const begun = await readTreeNote(disk, 'tree')
@@ -47,7 +47,7 @@ test('notaries that began at the same revision have equal roots at equal sizes, 
       let problem = ''
       for (const name of signatures.keys())
         world.process(name, async (own) => {
-          // Whatever the disk or the cluster refuses, an operator starts the notary again.
+          // Restart the notary after any disk or cluster error, as an operator would.
           for (;;) {
             try {
               const journal = await open(own, name, 1)
@@ -93,7 +93,7 @@ test('notaries that began at the same revision have equal roots at equal sizes, 
   )
 })
 
-/** Runs a notary until it has signed everything that the space has, or until its tree ends. */
+/** Runs a notary until it has signed the whole space or its tree is closed. */
 const signAll = async (world: ProcessWorld, client: Client, journal: Journal): Promise<void> => {
   const stop = new AbortController()
   const { header } = await client.range({ prefix: '', countOnly: true })
@@ -114,7 +114,7 @@ const signAll = async (world: ProcessWorld, client: Client, journal: Journal): P
   await idle
 }
 
-test('a cluster with another past ends the tree, and one with the same past goes on with it', async () => {
+test('a diverged history closes the tree, and an identical one continues it', async () => {
   // The simulated world has no `crypto.subtle`, so its proofs are checked at the end.
   const told = { earlier: '', extension: '', proof: '' }
   await lab.simulate(
@@ -147,7 +147,7 @@ test('a cluster with another past ends the tree, and one with the same past goes
       )
       await assert.rejects(signAll(world, shorter, journal), /has only revision 3/)
       await assert.rejects(signAll(world, same, journal), { code: 'history-changed' })
-      // The end is on disk, and what was signed can be proved.
+      // The tree's closure is persisted, and signed changes remain provable.
       const again = await open(world, 'n1', 1)
       assert.match(again.note.ended ?? '', /revision 6 was signed/)
       told.proof = await again.prove(1)
@@ -159,7 +159,7 @@ test('a cluster with another past ends the tree, and one with the same past goes
   assert.equal((await verifyProof(told.proof, change, keysOf('n1'))).size, 5)
 })
 
-test('what is signed while the history is compared is no difference', async () => {
+test('changes signed during an audit are not reported as differences', async () => {
   await lab.simulate(
     async (world) => {
       const { endpoints } = await world.cluster(1)
@@ -183,7 +183,7 @@ test('what is signed while the history is compared is no difference', async () =
   )
 })
 
-test('another last change ends the tree, and so does a compaction that overtakes the notary', async () => {
+test('a different last change, or a compaction past the notary, closes the tree', async () => {
   await lab.simulate(
     async (world) => {
       const clients: Client[] = []
@@ -202,7 +202,7 @@ test('another last change ends the tree, and so does a compaction that overtakes
           const journal = await open(own, name, 1)
           await signAll(own, first, journal)
           if (client === first) {
-            // A compaction up to the last signed change takes nothing from the notary.
+            // Compacting up to the last signed change is harmless.
             await first.compact(3)
             await signAll(own, first, journal)
             await fill(first, ['three', 'four', 'five'])
@@ -220,7 +220,7 @@ test('another last change ends the tree, and so does a compaction that overtakes
   )
 })
 
-test('a key that is not the tree’s, and leaves that were changed on disk, are refused', async () => {
+test('a wrong key and tampered leaves are rejected', async () => {
   await lab.simulate(
     async (world) => {
       const { endpoints } = await world.cluster(1)
@@ -239,7 +239,7 @@ test('a key that is not the tree’s, and leaves that were changed on disk, are 
   )
 })
 
-test('after a crash a notary has all that it has signed', async () => {
+test('all signed changes survive a crash', async () => {
   await lab.simulate(
     async (world) => {
       const { endpoints } = await world.cluster(1)

@@ -28,7 +28,7 @@ const ROOTS = [
   'ddb89be403809e325750d3d263cd78929c2942b7942a34b77e122c9594a74c8c',
   '5dc9da79a70659a9ad559cb701ded9a2ab9d823aad2f4960cfe370eff4604328',
 ]
-/** Subtrees of these leaves, named by the leaves from which and up to which they reach. */
+/** Subtree hashes, named by their leaf ranges. */
 const PARTS = {
   '0-1': '6e340b9cffb37a989ca544e6bb780a2c78901d3fb33738768511a30617afa01d',
   '1-2': '96a296d224f285c67bee93c30f8a309157f0daa35dc5b87e410b78630a09cfc7',
@@ -77,7 +77,7 @@ test('paths consist of the published subtrees, in the order of the RFC', () => {
   assert.deepEqual(consistencyPath(3, 4, subtrees).map(toHex), parts('2-3', '3-4').concat(ROOTS[2] as string))
 })
 
-test('every path leads to its root, and to no other leaf, place or size', () => {
+test('every proof verifies, and fails for another leaf, index or size', () => {
   const tree = createTree()
   const leaves: Uint8Array[] = []
   const leafAt = (index: number): Uint8Array => leaves[index] as Uint8Array

@@ -1,4 +1,4 @@
-/** Notes, checkpoints and proofs as a reader meets them, and what is refused. */
+/** Tests the verification of signed notes, checkpoints and proofs. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { toHex } from '../base/index.ts'
@@ -18,7 +18,7 @@ const treeOf = (list: readonly Change[], by = notary) => signTree(list, by)
 const bob = changes[1] as Change
 const refused = { code: 'proof-invalid' }
 
-test('a leaf has these bytes for ever', () => {
+test('the leaf encoding is stable', () => {
   assert.deepEqual(
     changes.slice(0, 3).map((change) => toHex(hashOfChange(change))),
     [
@@ -59,7 +59,7 @@ test('each change is proved, and nothing else is', async () => {
   await verifyProof(proof, bob, [notary.text])
 })
 
-test('damaged proofs are refused, wherever a character is changed or missing', async () => {
+test('a proof with any changed or missing character is rejected', async () => {
   const proof = treeOf(changes).prove(1)
   for (let at = 0; at < proof.length; at++) {
     const character = proof[at] === 'A' ? 'B' : 'A'
@@ -76,7 +76,7 @@ test('a tree of one change has a proof without hashes, and an empty one proves n
   await assert.rejects(verifyProof(empty, changes[0] as Change, [notary.text]), refused)
 })
 
-test('a tree that goes on is told from one that was rewritten, also if the notary itself signs both', async () => {
+test('an extended tree verifies and a rewritten one does not, even if the notary signed both', async () => {
   const now = treeOf(changes)
   const rewritten = treeOf(changes.with(1, { ...bob, value: 'admin' }))
   for (let old = 0; old <= changes.length; old++) {
@@ -84,7 +84,7 @@ test('a tree that goes on is told from one that was rewritten, also if the notar
     assert.equal((await verifyExtension(now.extend(old), checkpoint, [notary.text])).size, changes.length)
     if (old < 2) continue
     await assert.rejects(verifyExtension(rewritten.extend(old), checkpoint, [notary.text]), refused)
-    // The way from another old root is no way from the one that the reader has kept.
+    // A consistency proof from another old root does not verify against the saved one.
     await assert.rejects(verifyExtension(now.extend(old - 1), checkpoint, [notary.text]), refused)
   }
   const shorter = treeOf(changes.slice(0, 3))
@@ -94,7 +94,7 @@ test('a tree that goes on is told from one that was rewritten, also if the notar
   await assert.rejects(verifyExtension(treeOf(changes, other).extend(5), now.checkpoint, keys), refused)
 })
 
-test('keys that are damaged or of another kind are refused', () => {
+test('malformed keys and other key types are rejected', () => {
   assert.deepEqual(readKey(notary.text), notary.key)
   const [name, id, key] = notary.text.split('+')
   for (const wrong of ['', 'key', `${name}+00000000+${key}`, `other+${id}+${key}`, `${name}+${id}+AAAA`])

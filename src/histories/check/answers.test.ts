@@ -1,4 +1,4 @@
-/** A history whose answers are about something else than was asked is refused: its verdict would mean nothing. */
+/** Tests that histories with mismatched responses are rejected. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkHistory } from './check.ts'
@@ -26,7 +26,7 @@ function judge(text: string, model: ModelName): string {
   return result.ok ? result.value.verdict : result.error.message
 }
 
-test('a transaction whose answer has other steps is refused with the line, and so is its conversion', () => {
+test('a transaction whose completion has other steps is rejected, also on conversion', () => {
   const cases: readonly [ModelName, asked: unknown, said: unknown, RegExp][] = [
     [
       'append',
@@ -59,12 +59,12 @@ test('a transaction whose answer has other steps is refused with the line, and s
   }
 })
 
-test('the answer of a transaction adds what it read, and may be the only place that has its steps', () => {
+test('a transaction’s completion adds its reads, and may be the only event with its steps', () => {
   const write: Operation = ['txn', null, [['append', 'x', 1]]]
   assert.equal(judge(inTurn(write, ['txn', [['r', 'x', null]], [['r', 'x', [1]]]]), 'append'), 'yes')
 })
 
-test('in every other model an answer that does not fit is refused as well', () => {
+test('mismatched responses are rejected in all other models', () => {
   const repeated = /^line 2: process a ends :\w+ of .*, but on line 1 it invoked that of/
   const denied = /^line 2: process a ends :\w+ as ok with (?:false|0): what had no effect ends as fail$/
   const cases: readonly [ModelName, Operation, RegExp][] = [
@@ -84,19 +84,19 @@ test('in every other model an answer that does not fit is refused as well', () =
     assert.match(judge(inTurn(operation), model), expected, operation[0])
 })
 
-test('a history may tell only at the end what was asked of a lock, a lease or a watch', () => {
+test('lock, lease and watch arguments may appear only in the completion', () => {
   const stale = [['acquire', null, 33], { by: 'b', does: ['acquire', null, 34] }] as const
   assert.equal(judge(inTurn(...stale, { by: 'b', does: ['write', null, 34] }, ['write', null, 33]), 'lock'), 'no')
   assert.equal(judge(inTurn(['grant', null, 1_000, 'l'], ['look', null, true, 'l']), 'lease'), 'yes')
   assert.equal(judge(inTurn(['watch', null, 5], ['next', null, [[6, 'x', 1]]]), 'watch'), 'yes')
 })
 
-test("a grant may end with the lease's id, and a watch with the server's revision", () => {
+test('a grant may return the lease id, and a watch the server’s revision', () => {
   assert.equal(judge(inTurn(['grant', 1_000, 7_587, 'l'], ['look', null, true, 'l']), 'lease'), 'yes')
   assert.equal(judge(inTurn(['watch', 5, 9], ['next', null, [[6, 'x', 1]]]), 'watch'), 'yes')
 })
 
-test('a watch of one key need not be told of others', () => {
+test('a single-key watch need not deliver other keys', () => {
   const writes: readonly Operation[] = [
     ['write', 1, 5, 'x'],
     ['write', 2, 6, 'y'],

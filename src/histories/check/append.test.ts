@@ -176,7 +176,7 @@ test('each anomaly is found and named, and no other one', () => {
   assert.ok(names(judge([['append', 'x', 1]], [['r', 'x', [1, 1]]])).includes('duplicate-elements'))
 })
 
-test('a transaction without an answer took effect if its append was read, and otherwise perhaps never', () => {
+test('an indeterminate transaction counts as committed only if its append was read', () => {
   assert.deepEqual(
     judge({ body: [['append', 'x', 1]], end: 'info' }, [['r', 'x', [1]]], [['r', 'x', null]]).verdict,
     'yes',
@@ -199,7 +199,7 @@ test('a transaction without an answer took effect if its append was read, and ot
   assert.match(skew.explanation[0] ?? '', /G-single \(rules out consistent-view\): line \d/)
 })
 
-test('appends that nobody read come after all others, and after transactions that did not see them', () => {
+test('unread appends are ordered after all others, and after transactions that missed them', () => {
   const writer: readonly Micro[] = [
     ['append', 'x', 1],
     ['append', 'y', 1],
@@ -217,7 +217,7 @@ test('appends that nobody read come after all others, and after transactions tha
   assert.deepEqual(names(judge(writer, crossed, [['r', 'x', [1]]], [['r', 'y', [2]]])), ['G0', 'G-single'])
 })
 
-test('many appends that nobody read do not hide a transaction of which only a part was seen', () => {
+test('many unread appends do not hide a fractured read', () => {
   const lost: readonly Told[] = Array.from({ length: 100 }, (_, i) => ({ body: [['append', 'x', i]], end: 'info' }))
   const writer: readonly Micro[] = [
     ['append', 'x', 999],
@@ -233,7 +233,7 @@ test('many appends that nobody read do not hide a transaction of which only a pa
   assert.equal(judge(...lost, [...half, ['append', 'x', 999]], [['append', 'y', 1]]).verdict, 'yes')
 })
 
-test('the verdict on random histories is that of the definition', () => {
+test('verdicts on random histories match brute-force serializability', () => {
   const tally = { yes: 0, no: 0 }
   fc.assert(
     fc.property(interleaved(LIST), (events) => {
@@ -247,7 +247,7 @@ test('the verdict on random histories is that of the definition', () => {
   assert.ok(tally.yes > 200 && tally.no > 200, `one-sided: ${JSON.stringify(tally)}`)
 })
 
-test('the verdict on random histories in real time is that of the definition', () => {
+test('verdicts on random histories match brute-force strict serializability', () => {
   const tally = { yes: 0, no: 0, late: 0 }
   fc.assert(
     fc.property(interleaved(LIST), (events) => {
@@ -268,7 +268,7 @@ test('the verdict on random histories in real time is that of the definition', (
   assert.deepEqual(strict([['r', 'x', [1]]], write), ['G1c-realtime'])
 })
 
-test('a verdict of no is right although nobody read the last versions', () => {
+test('a verdict of no is sound even if the last versions are unread', () => {
   const tally = { found: 0, missed: 0, right: 0 }
   fc.assert(
     fc.property(interleaved(LIST), (events) => {

@@ -66,7 +66,7 @@ const inTurn = (...operations: readonly string[]): string =>
     })
     .join('\n')
 
-test('several registers, as jepsen.independent writes them, are each judged by itself', () => {
+test('jepsen.independent registers are checked separately', () => {
   const both = ['write [7 3] -> [7 3]', 'write [8 4] -> [8 4]', 'cas [8 [4 5]] -> [8 [4 5]]']
   const right = judge(inTurn(...both, 'read [7 nil] -> [7 3]', 'read [8 nil] -> [8 5]'), 'edn', 'cas-register')
   assert.deepEqual([right.verdict, right.objects], ['yes', 2])
@@ -95,7 +95,7 @@ test('a register that holds pairs is not taken for several registers', () => {
   assert.deepEqual(found('write [7 3] -> [7 3]', 'write [8 4] -> [8 4]', 'read nil -> [7 3]'), ['no', 1])
 })
 
-test('a write may tell its value only at its end, but must not tell another one there', () => {
+test('a write’s value may appear only in its completion, but must not differ there', () => {
   const found = (...operations: readonly string[]): string =>
     judge(inTurn(...operations), 'edn', 'cas-register').verdict
   assert.equal(found('write nil -> 3', 'read nil -> 3'), 'yes')
@@ -118,7 +118,7 @@ test('a write may tell its value only at its end, but must not tell another one 
   assert.equal(judge(read(x, ''), 'skein', 'register').verdict, 'yes')
 })
 
-test('a text that is no history is refused with the line', () => {
+test('malformed input is rejected with its line number', () => {
   assert.match(problem('', 'edn'), /no operation in it: is it of the format edn/)
   assert.match(problem(EVENTS, 'jepsen-log'), /no operation in it/)
   assert.match(
@@ -188,7 +188,7 @@ test('EDN: every form is read, and printed so that it reads the same', () => {
   )
 })
 
-test('EDN: a text in pieces is read or refused like the whole', () => {
+test('EDN: chunked input parses like the whole text', () => {
   const items = (chunks: readonly string[]): string => {
     const read: string[] = []
     try {
@@ -237,7 +237,7 @@ test('EDN: a text in pieces is read or refused like the whole', () => {
   assert.equal(items(['[1\n 2 ', '3']), '1 1; 2 2; 2 3; 1, 1: what [ opens here is never closed: is the file whole?')
 })
 
-test('a history is read alike in all three notations', () => {
+test('a history parses the same in all three formats', () => {
   const json = [
     { process: 4, type: 'invoke', f: 'cas', value: [0, 1] },
     { process: 4, type: 'info', f: 'cas', value: 'timed-out' },

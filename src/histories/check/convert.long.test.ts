@@ -30,45 +30,41 @@ function verdict(text: string, format: Format, model: ModelName): HistoryVerdict
 /** Every operation in these files failed or was not answered. */
 const SAYS_NOTHING = /mongodb-v0-ack-rollback-(?:9|10)\.edn$/
 
-test(
-  'recorded histories have the same verdict in every notation that can say them',
-  { skip: missingRecordings },
-  () => {
-    const tally = { equal: 0, keyless: 0, silent: 0, weaker: 0, same: 0 }
-    for (const { file, text, format: from, model, expected } of recordings()) {
-      assert.equal(guessModel(text.slice(0, 1_000), from), model, file)
-      for (const to of FORMATS) {
-        const place = `${file} in ${to}`
-        if (model === 'kv' && to === 'jepsen-log') {
-          assert.throws(() => convert(text, { from, to }), /line 1: a Jepsen log has no keys/, place)
-          tally.keyless++
-          continue
-        }
-        const options = { from, to, absent: ':none' }
-        if (SAYS_NOTHING.test(file)) {
-          assert.throws(() => convert(text, options), /no operation in it says anything/, place)
-          tally.silent++
-          continue
-        }
-        const { text: told, weakened } = convert(text, { ...options, isWeaker: true })
-        const found = verdict(told, to, model)
-        if (weakened > 0) {
-          // EDN cannot say that a :cas found another value. Such a history is refused, or says less if that is allowed,
-          // and then a correct history stays correct.
-          assert.throws(() => convert(text, options), /one that fails never took place in EDN/, place)
-          assert.ok(to === 'edn' && from === 'jepsen-log' && (expected === 'no' || found === 'yes'), place)
-          tally.weaker++
-          continue
-        }
-        assert.equal(found, expected, place)
-        assert.equal(verdict(convert(told, { from: to, to: from, absent: ':none' }).text, from, model), expected, place)
-        tally.equal++
-        if (to === from && told === text) tally.same++
+test('recorded histories keep their verdict in every format that can express them', { skip: missingRecordings }, () => {
+  const tally = { equal: 0, keyless: 0, silent: 0, weaker: 0, same: 0 }
+  for (const { file, text, format: from, model, expected } of recordings()) {
+    assert.equal(guessModel(text.slice(0, 1_000), from), model, file)
+    for (const to of FORMATS) {
+      const place = `${file} in ${to}`
+      if (model === 'kv' && to === 'jepsen-log') {
+        assert.throws(() => convert(text, { from, to }), /line 1: a Jepsen log has no keys/, place)
+        tally.keyless++
+        continue
       }
+      const options = { from, to, absent: ':none' }
+      if (SAYS_NOTHING.test(file)) {
+        assert.throws(() => convert(text, options), /no operation in it says anything/, place)
+        tally.silent++
+        continue
+      }
+      const { text: told, weakened } = convert(text, { ...options, isWeaker: true })
+      const found = verdict(told, to, model)
+      if (weakened > 0) {
+        // EDN cannot express a failed comparison. The history is rejected, or weakened if allowed, which keeps a
+        // valid one valid.
+        assert.throws(() => convert(text, options), /one that fails never took place in EDN/, place)
+        assert.ok(to === 'edn' && from === 'jepsen-log' && (expected === 'no' || found === 'yes'), place)
+        tally.weaker++
+        continue
+      }
+      assert.equal(found, expected, place)
+      assert.equal(verdict(convert(told, { from: to, to: from, absent: ':none' }).text, from, model), expected, place)
+      tally.equal++
+      if (to === from && told === text) tally.same++
     }
-    assert.deepEqual(tally, { equal: 281, keyless: 4, silent: 6, weaker: 51, same: 4 })
-  },
-)
+  }
+  assert.deepEqual(tally, { equal: 281, keyless: 4, silent: 6, weaker: 51, same: 4 })
+})
 
 const LOG = `INFO  jepsen.util - 0	:invoke	:read	nil
 INFO  jepsen.util - 0	:ok	:read	nil
@@ -78,7 +74,7 @@ INFO  jepsen.util - 1	:invoke	:cas	[1 2]
 INFO  jepsen.util - 1	:fail	:cas	[1 2]
 `
 
-test('an event whose words mean something else in another notation is written with other words', () => {
+test('events are translated where formats differ in meaning', () => {
   assert.throws(() => convert(LOG, { from: 'jepsen-log', to: 'edn' }), /^Error: line 2: a read found nothing/)
   assert.equal(
     convert(LOG, { from: 'jepsen-log', to: 'edn', absent: ':none', isWeaker: true }).text,
@@ -119,7 +115,7 @@ test('transactions are written as Elle reads them, and back', () => {
   assert.equal(convert(json, { from: 'skein', to: 'edn' }).text, edn)
 })
 
-test('a value that the other notation would take for another one is refused', () => {
+test('a value that would be ambiguous in the target format is rejected', () => {
   const write = (value: string): string => `{:process 0 :type :invoke :f :write :value ${value}}`
   const cases: readonly [string, RegExp][] = [
     [write('12345678901234567890'), /JSON does not keep the number 12345678901234567890/],
@@ -143,7 +139,7 @@ test('a value that the other notation would take for another one is refused', ()
   assert.throws(() => convert(LOG, { from: 'jepsen-log', to: 'edn', absent: '(' }), /never closed|no value/)
 })
 
-test('what the clients of a run saw becomes a history, in which a process does one thing at a time', () => {
+test('a run’s operations are exported as a history of sequential processes', () => {
   const history = createHistory()
   const lost = history.invoke('ann', 'a', { type: 'put', value: 'x' })
   const found = history.invoke('ann', 'b', { type: 'get' })

@@ -1,7 +1,4 @@
-/**
- * Recorded locks, elections, leases and watches: what is right passes, and each mistake is found, with the lines that
- * show it.
- */
+/** Tests the checkers of recorded locks, elections, leases and watches with valid and invalid histories. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkHistory, type CheckHistoryOptions, type HistoryVerdict } from './check.ts'
@@ -30,7 +27,7 @@ function found(verdict: HistoryVerdict): readonly [HistoryVerdict['verdict'], re
   return [verdict.verdict, verdict.lines, ...verdict.explanation]
 }
 
-test('locks with tokens are judged by these', () => {
+test('locks with fencing tokens are checked by token order', () => {
   const a = done('a', 'acquire', null, 3)
   const b = done('b', 'acquire', null, 5)
   const write = (process: string, token: number): readonly Event[] => done(process, 'write', token, null)
@@ -54,7 +51,7 @@ test('locks with tokens are judged by these', () => {
   assert.deepEqual([judge('lock', [...b, ...other]).verdict, judge('lock', [...b, ...other]).objects], ['yes', 2])
 })
 
-test('locks without tokens are judged by whether two processes held them at once', () => {
+test('locks without tokens are checked for mutual exclusion', () => {
   const acquire = (process: string): readonly Event[] => done(process, 'acquire', null, null)
   const release = (process: string): readonly Event[] => done(process, 'release', null, null)
   const turns = [...acquire('a'), ...release('a'), ...acquire('b'), ...release('b')]
@@ -94,7 +91,7 @@ test('elections: a term has one leader, and terms come in order', () => {
   assert.equal(judge('election', done('a', 'resign', null, null)).verdict, 'unknown')
 })
 
-test('leases: one that ends early, lives on or comes back is found', () => {
+test('leases: early expiry, late expiry and reappearance are found', () => {
   const lease = (
     ...asks: readonly (readonly [f: string, fromMs: number, toMs: number, said?: unknown, asked?: unknown])[]
   ) =>
@@ -127,23 +124,23 @@ test('leases: one that ends early, lives on or comes back is found', () => {
   // A revocation that failed does not end the lease.
   const refused = ends('fail', ...lease(['revoke', 300, 310]))
   assert.match(judge('lease', [...lease(grant), ...refused, ...lease(look(900, false))]).explanation[0] ?? '', /early/)
-  // A renewal without an answer may have taken effect as long as the lease may have existed, but not later.
+  // An indeterminate renewal can take effect only while the lease may exist.
   const unknown = ends('info', ...lease(['renew', 300, 310]))
   const seenAt = (atMs: number): HistoryVerdict['verdict'] =>
     judge('lease', [...lease(grant), ...unknown, ...lease(look(atMs, true))], { lateMs: 2_000 }).verdict
   assert.deepEqual([seenAt(6_010), seenAt(6_011)], ['yes', 'no'])
-  // A grant without an answer may have taken effect at any time, but not after somebody saw the lease.
+  // An indeterminate grant can take effect only until the lease is first seen.
   const granted = ends('info', ...lease(grant))
   assert.equal(judge('lease', [...granted, ...lease(look(90_000, true))]).verdict, 'yes')
   assert.equal(judge('lease', [...granted, ...lease(look(500, true), look(90_000, true))]).verdict, 'no')
-  // Somebody who renewed or saw the lease proves that it was granted. Then it must not end early.
+  // A renewal or sighting proves the grant, so the lease must not expire early.
   for (const proof of [look(100, true), ['renew', 100, 105] as const])
     assert.match(
       judge('lease', [...granted, ...lease(proof, look(500, false))]).explanation[0] ?? '',
       /lease-early: .* it was gone at 505 ms/,
     )
   assert.equal(judge('lease', [...granted, ...lease(look(100, false), look(500, true))]).verdict, 'yes')
-  // A lease that was gone must not come back, not even during the time for which it may outlive its end.
+  // An expired lease must not reappear, even within `lateMs`.
   for (const back of [look(3_000, true), ['renew', 3_000, 3_005] as const])
     assert.deepEqual(found(judge('lease', lease(grant, look(2_000, false), back))), [
       ...(['no', [1, 2, 3, 4, 5, 6]] as const),
@@ -188,7 +185,7 @@ test('watches: an event that is missing, repeated or different for others is fou
   assert.equal(judge('watch', writes).verdict, 'unknown')
 })
 
-test('a history that does not fit its model is refused with the reason', () => {
+test('a history that does not fit its model is rejected with the reason', () => {
   const cases: readonly [ModelName, readonly Event[], RegExp][] = [
     ['lock', done('a', 'lock', null, 1), /line 1: :lock is not one of :acquire, :release, :write/],
     ['lock', done('a', 'acquire', null, 'x'), /line 2: a fencing token is a whole number, not "x"/],

@@ -9,7 +9,7 @@ import { SEED } from '../../base/property-seed.testkit.ts'
 
 type Operation = Timed<RegisterCall, RegisterAnswer>
 
-/** Tries every order that agrees with real time, as the definition says. */
+/** Brute-force linearizability: tries every order that respects real time. */
 function isExplained(operations: readonly Operation[]): boolean {
   const place = (left: readonly Operation[], state: string): boolean =>
     left.every(({ answer }) => answer === undefined) ||
@@ -34,7 +34,7 @@ function isExplained(operations: readonly Operation[]): boolean {
 function histories(isUnique: boolean): fc.Arbitrary<readonly Operation[]> {
   const drawn = fc.record({
     type: fc.constantFrom('read' as const, 'read' as const, 'write' as const, 'cas' as const, 'delete' as const),
-    /** What was seen or expected: 0 stands for an empty register, and any other number for the value below it. */
+    /** The value read or expected: 0 is the empty register, and n the value n - 1. */
     seen: fc.nat(5),
     value: fc.nat(2),
     isSuccess: fc.boolean(),
@@ -80,7 +80,7 @@ for (const isUnique of [true, false]) {
         const found = orderRegister(operations, ABSENT)
         assert.equal(found.verdict, expected)
         if (found.verdict !== 'no') return
-        // The witness must prove it alone, even if nobody knows what the other operations were answered.
+        // The witness must be non-linearizable even with all other operations indeterminate.
         const others = operations.filter((one) => !found.witness.includes(one) && one.call.type !== 'read')
         const forgotten = others.map(({ call, invoked }) => ({ call, invoked, answer: undefined, completed: Infinity }))
         assert.ok(!isExplained([...found.witness, ...forgotten]))
@@ -91,7 +91,7 @@ for (const isUnique of [true, false]) {
   })
 }
 
-test('a search beyond its limits ends as unknown, and names the limit', () => {
+test('a search beyond its limits returns unknown and names the limit', () => {
   // Twenty writes run at once. The two reads after them see different values, which no order explains.
   const write = (i: number): Operation => ({
     call: { type: 'write', value: String(i % 9) },

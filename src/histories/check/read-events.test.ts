@@ -1,4 +1,4 @@
-/** Histories as people have them: what Jepsen's versions log, what Clojure prints, and JSON as programs write it. */
+/** Tests parsing of real-world input: Jepsen's log formats, Clojure's printed values and JSON variants. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -11,7 +11,7 @@ import { guessFormat, guessModel } from './guess.ts'
 import { readEvents } from './read-events.ts'
 import { reading } from './unreadable.ts'
 
-/** Judges a history as `lab check` does, which guesses format and model unless they are given. */
+/** Checks a history like `lab check`, guessing format and model unless given. */
 function judge(
   text: string,
   format: Format = guessFormat(text),
@@ -82,7 +82,7 @@ const CLOJURE = [
   '0x1F',
 ]
 
-test('fields that are not judged may hold whatever Clojure prints, also in pieces', () => {
+test('ignored fields may hold any Clojure value, also across chunks', () => {
   for (const value of CLOJURE) {
     const text = `{:process 0 :type :invoke :f :write :value 1}
 {:process :nemesis :type :info :f :start :value ${value}}
@@ -102,7 +102,7 @@ test('fields that are not judged may hold whatever Clojure prints, also in piece
   )
 })
 
-test('an event may leave out what other events tell', () => {
+test('an event may omit fields that can be inferred', () => {
   const elle = `{:process 0 :type :invoke :value [[:append 1 1]]} {:process 0 :type :ok :value [[:append 1 1]]}
 {:process 1 :type :invoke :value [[:r 1 nil]]} {:process 1 :type :ok :value [[:r 1 [2 1]]]}`
   assert.equal(guessModel(elle, 'edn'), 'append')
@@ -127,7 +127,7 @@ const EVENTS = [
   { process: 1, type: 'ok', f: 'read', value: 'b' },
 ]
 
-test('JSON is read however its objects stand in the file', () => {
+test('JSON events are read in any layout', () => {
   const lines = EVENTS.map((event) => JSON.stringify(event))
   const pretty = EVENTS.map((event) => JSON.stringify(event, null, 2))
   const forms: readonly string[] = [
@@ -161,7 +161,7 @@ test('JSON is read however its objects stand in the file', () => {
   )
 })
 
-test('JSON that is no history is refused with the line, and with what to do', () => {
+test('malformed JSON is rejected with its line number and a hint', () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ['[{"process": 0, "type": "invoke", "f": "read"},\n', /^line 1: not JSON: what \[ opens here is never closed/],
     ['[\n{"process": 0, "type"', /^line 2: not JSON: what \{ opens here is never closed/],
@@ -174,7 +174,7 @@ test('JSON that is no history is refused with the line, and with what to do', ()
   for (const [text, expected] of cases) assert.match(problem(text, 'skein'), expected)
 })
 
-test('a history of Jepsen’s that somebody converted to JSON still means what it meant', () => {
+test('a Jepsen history converted to JSON keeps Jepsen’s semantics', () => {
   const text = JSON.stringify([
     { process: 0, type: 'invoke', f: 'write', value: 1 },
     { process: 0, type: 'ok', f: 'write', value: 1 },

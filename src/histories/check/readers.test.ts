@@ -1,7 +1,6 @@
 /**
- * Checks that other people's checkers can read exported histories. Their readers skip a line that they do not know, and
- * then take an operation for one that never ended, or for another one. The tests list the forms of lines that they
- * know.
+ * Tests that Porcupine and Knossos can read exported histories. They silently skip unknown lines, so the tests list the
+ * forms that they accept.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -59,7 +58,7 @@ const registerCall = (value: fc.Arbitrary<unknown>): fc.Arbitrary<Call> =>
     fc.tuple(fc.constant('cas'), fc.tuple(value, value)),
   )
 
-/** Exports `text`, and checks that the verdict stays the same unless the export says less. Returns the lines. */
+/** Exports `text`, asserts that the verdict is unchanged unless weakened, and returns the lines. */
 function exported(text: string, to: Format, model: ModelName, more: Partial<ConvertOptions>): readonly string[] {
   const verdictOf = (history: string, format: Format): string => {
     const checked = checkHistory(history, { format, model })
@@ -114,7 +113,7 @@ test('a register’s log has only lines that Porcupine’s reader knows', () => 
   )
 })
 
-test('a text’s log has only lines that Porcupine’s reader knows', () => {
+test('a key-value history has only lines that Porcupine’s reader knows', () => {
   const forms = [
     ':invoke, :f :get, :key ".*", :value nil',
     ':ok, :f :get, :key ".*", :value ".*"',

@@ -51,7 +51,7 @@ test('each anomaly is found and named, and no other one', () => {
   assert.deepEqual(found('wy1 wx2', 'rx2 ry3', 'ry_ wy3'), ['G-single'])
 })
 
-test('many writes that nobody read do not hide a transaction of which only a part was seen', () => {
+test('many unread writes do not hide a fractured read', () => {
   const lost = Array.from({ length: 100 }, (_, i): Told => ({ body: [['w', 'x', 100 + i]], end: 'info' }))
   assert.deepEqual(anomalies(false, ...lost, 'wx2 wy1', 'ry1 rx_', 'rx_'), ['G-single'])
   // The same is found if a value had been read before the lost ones were written.
@@ -60,7 +60,7 @@ test('many writes that nobody read do not hide a transaction of which only a par
   assert.deepEqual(anomalies(false, ...lost, 'ry1 rx_ wx2', 'wy1'), [])
 })
 
-test('a value that was written twice is not judged, and the rest is', () => {
+test('a key with a duplicate value is skipped, and the rest is checked', () => {
   const verdict = (...all: readonly (string | Told)[]) =>
     judgeAs({ model: 'rw-register' }, ...all.map((one) => (typeof one === 'string' ? txn(one) : one)))
   const retried = verdict(told('wx1', 'fail'), 'wx1', 'rx1')
@@ -106,7 +106,7 @@ test('no serial order explains a random history whose verdict is no', () => {
   assert.ok(tally.right > 300 && tally.found > 3 * tally.missed, JSON.stringify(tally))
 })
 
-test('under strict serializability real time orders versions, and what only that shows rules out no weaker level', () => {
+test('strict serializability orders versions by real time, and such anomalies violate no weaker level', () => {
   const strict = (...all: readonly string[]) => judgeAs({ model: 'rw-register', strict: true }, ...all.map(txn))
   const stale = strict('wx1', 'wx2', 'rx1')
   assert.deepEqual([names(stale), stale.violates], [['cyclic-versions-realtime'], 'strict-serializable'])

@@ -1,4 +1,4 @@
-/** Tests the judge of available spaces on histories that are made by hand. */
+/** Tests the checker of available (CRDT) spaces on hand-written histories. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Effect, Part, Saw, Wrote } from './available.ts'
@@ -8,15 +8,12 @@ const put = (value: string): Effect => ({ type: 'put', value })
 const add = (amount: number): Effect => ({ type: 'add', amount })
 const REMOVE: Effect = { type: 'remove' }
 
-/**
- * A call to a copy. Each begins after the one before it has ended. `open` says that a write had no answer, and `lost`
- * that its disk is gone.
- */
+/** One sequential operation on a replica. `open` marks an indeterminate write, and `lost` one whose disk is gone. */
 type Step =
   | { readonly at: string; readonly write: Effect; readonly how?: 'open' | 'lost'; readonly part?: Part }
   | { readonly at: string; readonly read: readonly string[] | number; readonly isFresh?: boolean }
   | { readonly final: readonly string[] | number }
-  /** All copies have everything. */
+  /** The replicas have converged. */
   | 'equal'
 
 function problemsOf(...steps: readonly Step[]): string {
@@ -50,7 +47,7 @@ function problemsOf(...steps: readonly Step[]): string {
     .join()
 }
 
-test('an acknowledged write is there at the end, unless another one can have replaced it', () => {
+test('an acknowledged write survives unless another may have overwritten it', () => {
   const [a, b] = [
     { at: 'S1', write: put('a') },
     { at: 'S2', write: put('b') },
@@ -66,7 +63,7 @@ test('an acknowledged write is there at the end, unless another one can have rep
   assert.equal(problemsOf(a, { final: ['a', 'c'] }), 'strange-value')
 })
 
-test('a removal takes only what it can have seen, which nothing is on the other side of a cut', () => {
+test('a remove affects only values it may have observed, never across a partition', () => {
   const a = { at: 'S1', write: put('a') }
   const parts = [1, 2].map((part) => ({ cut: 1, part }))
   const [here, there] = parts as [Part, Part]
@@ -75,11 +72,11 @@ test('a removal takes only what it can have seen, which nothing is on the other 
   assert.equal(problemsOf({ ...a, part: here }, { at: 'S2', write: REMOVE, part: here }, { final: [] }), '')
 })
 
-test('what was removed where it was known never returns', () => {
+test('an observed and removed value never reappears', () => {
   const a = { at: 'S1', write: put('a') }
   assert.equal(problemsOf(a, { at: 'S1', write: REMOVE }, { final: ['a'] }), 'removed-returns')
   assert.equal(problemsOf(a, { at: 'S1', write: put('b') }, { final: ['a', 'b'] }), 'removed-returns')
-  // Nobody can say whether the copy that took the removal had the value.
+  // The replica that accepted the remove may not have had the value.
   assert.equal(problemsOf(a, { at: 'S2', write: REMOVE }, { final: ['a'] }), '')
   const seen = { at: 'S2', read: ['a'] }
   assert.equal(problemsOf(a, seen, { at: 'S2', write: REMOVE }, { final: ['a'] }), 'removed-returns')
@@ -88,7 +85,7 @@ test('what was removed where it was known never returns', () => {
   assert.equal(problemsOf(a, { at: 'S1', write: REMOVE }, { at: 'S3', write: put('a') }, { final: ['a'] }), '')
 })
 
-test('a copy shows what it has acknowledged, or what did not see that', () => {
+test('a replica shows its acknowledged writes, or concurrent ones', () => {
   const a = { at: 'S1', write: put('a') }
   const b = { at: 'S2', write: put('b') }
   assert.equal(problemsOf(a, { at: 'S1', read: [] }), 'own-write')
@@ -99,7 +96,7 @@ test('a copy shows what it has acknowledged, or what did not see that', () => {
   assert.equal(problemsOf(a, { at: 'S1', write: REMOVE }, { at: 'S1', read: ['a'] }), 'removed-returns')
 })
 
-test('what all copies had, a new one has as well from its first answer on', () => {
+test('a new replica has all converged data from its first response on', () => {
   const a = { at: 'S1', write: put('a') }
   assert.equal(problemsOf(a, 'equal', { at: 'S4', read: [] }), 'incomplete')
   assert.equal(problemsOf(a, 'equal', { at: 'S4', read: ['a'] }), '')
@@ -125,13 +122,13 @@ test('a counter lies between what was acknowledged and that plus what may have b
   assert.equal(problemsOf(two, { at: 'S1', write: add(-1) }, { final: 2 }), 'counter')
 })
 
-test('a deleted counter begins anew, without what the deletion had seen', () => {
+test('a deleted counter restarts without the increments that the delete observed', () => {
   const two = { at: 'S1', write: add(2) }
   const [here, there] = ['S1', 'S2'].map((at) => ({ at, write: REMOVE }))
   assert.ok(here && there)
   assert.equal(problemsOf(two, here, { final: 2 }), 'counter')
   assert.equal(problemsOf(two, here, two, { final: 2 }), '')
   assert.equal(problemsOf(two, here, two, { final: 0 }), 'counter')
-  // The other copy may have had the first addition or not, and its deletion may take along what was added since.
+  // The other replica may or may not have had the first increment, and its delete may also cover the second.
   for (const sum of [0, 2, 4]) assert.equal(problemsOf(two, there, two, { final: sum }), '', String(sum))
 })

@@ -1,7 +1,4 @@
-/**
- * Each judge of what clients saw passes what is right, and names what is wrong: a judge that cannot fail
- * proves nothing.
- */
+/** Tests that each checker passes valid histories and reports invalid ones. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, utf8 } from '../../base/index.ts'
@@ -63,11 +60,11 @@ const segment = (watcher: string, events: readonly WatchEvent[], from = 1, ends:
 const watched = (...segments: readonly WatchSegment[]): string[] =>
   checks(judgeWatches({ segments, acknowledged: ACKNOWLEDGED, compactAsked: 0, isEverything: false }))
 
-test('watches: a watcher that was told everything passes, and so does one that came later', () => {
+test('watches: a complete watcher and a late one both pass', () => {
   assert.deepEqual(watched(segment('w', HISTORY, 1, [5, 7, 9]), segment('late', HISTORY.slice(1), 6)), [])
 })
 
-test('watches: a gap, a repetition, a revision in pieces, a lie and a lost write are each found', () => {
+test('watches: gaps, duplicates, split revisions, wrong events and lost writes are found', () => {
   const right = segment('right', HISTORY)
   assert.deepEqual(watched(right, segment('w', [FIRST, GONE])), ['watch-gap'])
   assert.deepEqual(watched(right, segment('w', [FIRST, FIRST, SECOND, OTHER, GONE])).slice(0, 1), ['watch-agree'])
@@ -85,14 +82,14 @@ test('watches: a gap, a repetition, a revision in pieces, a lie and a lost write
   assert.deepEqual(watched(segment('w', HISTORY, 1, [6])), ['watch-batches'])
 })
 
-test('watches with a filter are told what passes it, and no more and no less', () => {
+test('watches: a filter delivers exactly the matching events', () => {
   const right = segment('right', HISTORY)
   const puts = (...events: readonly WatchEvent[]): string[] => watched(right, { ...segment('w', events), only: 'put' })
   assert.deepEqual(puts(FIRST, SECOND, OTHER), [])
   assert.deepEqual(puts(FIRST, SECOND, OTHER, GONE), ['watch-filter'])
   assert.deepEqual(puts(FIRST, OTHER), ['watch-filter'])
   assert.deepEqual(watched(right, { ...segment('w', [GONE]), only: 'delete' }), [])
-  // No watch without a filter covered this event. So it is not checked, but it must not hide an earlier mistake.
+  // No unfiltered watch covers this event, so it is unchecked, but must not hide an earlier violation.
   const later: WatchEvent = { type: 'put', kv: kv('c', '1', 20, 20, 1) }
   assert.deepEqual(puts(FIRST, SECOND, OTHER, later), [])
   assert.deepEqual(puts(FIRST, later), ['watch-filter'])
@@ -107,7 +104,7 @@ test('watches: a bookmark that comes too early, or too late, or hides a change i
   assert.deepEqual(at(9, 3, HISTORY.slice(0, 3)), ['watch-bookmark'], 'the last change never came')
 })
 
-test('watches of everything: a revision that nobody was told is a gap', () => {
+test('watches of all keys: an undelivered revision is a gap', () => {
   const segments = [segment('w', HISTORY, 5)]
   const judged = judgeWatches({ segments, acknowledged: ACKNOWLEDGED, compactAsked: 0, isEverything: true })
   assert.deepEqual(problemsOf(judged), [
@@ -116,7 +113,7 @@ test('watches of everything: a revision that nobody was told is a gap', () => {
   ])
 })
 
-test('locks: tokens belong to one holding, and what compares them takes them in order', () => {
+test('locks: fencing tokens are unique and accepted in order', () => {
   assert.deepEqual(
     judgeTokens([
       { holder: 'a', token: 3 },
@@ -158,7 +155,7 @@ test('locks without tokens: two holders at once are found', () => {
   ])
 })
 
-test('locks: a write before or after its holder’s turn is found, and so is one with nobody in line', () => {
+test('locks: a write outside its holder’s turn, or with an empty wait queue, is found', () => {
   const line: LineChange[] = [
     { revision: 3, key: 'l/a', isThere: true },
     { revision: 4, key: 'l/b', isThere: true },
@@ -205,7 +202,7 @@ test('monotonic reads: a client that sees an older revision, or an older version
   ])
 })
 
-test('leases: one that ends while its holder can still rely on it is found, unless its end was asked for', () => {
+test('leases: expiry before the holder’s deadline is found, unless revoked', () => {
   const hold = { lease: '7', holder: 'a', ttlMs: 1_000, validUntilMs: 5_000, isRevoked: false }
   // By a clock that is a tenth too fast, the last thousand milliseconds are over after 909.
   assert.deepEqual(judgeLeaseEnd(hold, 4_910, 'it was gone', 1.1), [])
@@ -214,7 +211,7 @@ test('leases: one that ends while its holder can still rely on it is found, unle
   assert.deepEqual(judgeLeaseEnd({ ...hold, isRevoked: true }, 100, 'it was gone', 1.1), [])
 })
 
-test('leases: keys go with their lease, all at once and no others; none is immortal', () => {
+test('leases: exactly the attached keys are deleted, atomically, and no lease lives forever', () => {
   const put = (key: string, revision: number, lease: bigint): WatchEvent => ({
     type: 'put',
     kv: { ...kv(key, 'x', revision, revision, 1), lease },
@@ -237,7 +234,7 @@ test('leases: keys go with their lease, all at once and no others; none is immor
   assert.deepEqual(checks(judgeLeaseKeys(told, new Set(['b'])).found), ['watch-complete'])
 })
 
-test('elections: a term has one leader, who may say so twice', () => {
+test('elections: a term has one leader, which may be reported twice', () => {
   const reigns = [
     { term: 1, leader: 'a' },
     { term: 2, leader: 'b' },

@@ -1,10 +1,10 @@
-/** Tests the judge of rate limits on calls that are made by hand. */
+/** Tests the rate limit checker on hand-written calls. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { LimitedCall, LimitKind } from './limits.ts'
 import { judgeLimit } from './limits.ts'
 
-/** Each call takes 10 ms. `+`: let through, `-`: refused, `?`: no answer. */
+/** Each call takes 10 ms. `+`: admitted, `-`: denied, `?`: unknown. */
 function problemsOf(kind: LimitKind, calls: readonly (readonly [atMs: number, answer: '+' | '-' | '?'])[]): string {
   const seen = calls.map(([atMs, answer], i): LimitedCall => ({
     by: `c${i}`,
@@ -17,7 +17,7 @@ function problemsOf(kind: LimitKind, calls: readonly (readonly [atMs: number, an
     .join()
 }
 
-test('no window lets more through than the limit, and none refuses a call that it has room for', () => {
+test('no window admits more than the limit, or denies a call below it', () => {
   const full = [
     [100, '+'],
     [200, '+'],
@@ -37,7 +37,7 @@ test('no window lets more through than the limit, and none refuses a call that i
   assert.deepEqual([problemsOf('fixed', across), problemsOf('sliding', across)], ['', 'limit-over'])
 })
 
-test('a call without an answer may have been let through or not, and one between two windows is of either', () => {
+test('an unknown outcome may count either way, and a call across windows in either', () => {
   assert.equal(
     problemsOf('fixed', [
       [100, '+'],
@@ -72,7 +72,7 @@ test('a call without an answer may have been let through or not, and one between
   )
 })
 
-test('a bucket gives what it holds at once, and then what comes back', () => {
+test('a token bucket admits its capacity at once, then the refill', () => {
   assert.equal(
     problemsOf('bucket', [
       [100, '+'],

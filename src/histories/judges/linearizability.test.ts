@@ -22,7 +22,7 @@ const operation = (
 const put = (value: string): Call => ({ type: 'put', value })
 const get: Call = { type: 'get' }
 
-test('a read may not go back behind what an earlier read saw', () => {
+test('a read may not return an older value than an earlier read', () => {
   const stale = [
     operation(0, 1, put('a'), {}),
     operation(2, 7, put('b'), {}),
@@ -63,7 +63,7 @@ test('an acknowledged write must have taken effect, and a refused compare-and-se
   assert.equal(checkLinearizable([operation(0, 1, { type: 'delete' }, { changed: true })]).verdict, 'no')
 })
 
-/** Tries every order that agrees with real time, as the definition says, which only works for a few operations. */
+/** Brute-force linearizability, feasible for a few operations only. */
 function byDefinition(operations: readonly Operation[]): boolean {
   const search = (left: readonly Operation[], state: string | undefined): boolean => {
     if (left.every((candidate) => candidate.outcome.type === 'unknown')) return true
@@ -92,7 +92,7 @@ function byDefinition(operations: readonly Operation[]): boolean {
   return search(operations, undefined)
 }
 
-test('on random small histories the verdict is that of the definition, both ways', () => {
+test('verdicts on small random histories match brute force', () => {
   const value = fc.constantFrom('a', 'b', 'c')
   const maybe = fc.option(value, { nil: undefined })
   const call: fc.Arbitrary<Call> = fc.oneof(
@@ -182,7 +182,7 @@ function working(seed: number): readonly Operation[] {
   return history.operations()
 }
 
-test('longer histories of a correct store pass, and one stale read in them is found and shown by few operations', () => {
+test('long valid histories pass, and one stale read is found with a small witness', () => {
   for (let seed = 0; seed < 60; seed++) {
     const operations = working(seed)
     assert.equal(checkLinearizable(operations).verdict, 'yes', `seed ${seed}`)

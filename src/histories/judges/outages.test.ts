@@ -1,11 +1,11 @@
-/** The judge of told outages finds what is left out, what is invented, and what is told for the wrong time. */
+/** Tests the outage checker with missing, spurious and mistimed reports. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { judgeOutages } from './outages.ts'
 
 const every = (fromMs: number, toMs: number): readonly number[] =>
   Array.from({ length: (toMs - fromMs) / 50 }, (_, i) => fromMs + i * 50)
-/** Nobody was answered from 5 s to 8 s, and from 9 s to 9.6 s. */
+/** No write was acknowledged from 5 s to 8 s, or from 9 s to 9.6 s. */
 const acknowledgedMs = [...every(0, 5_050), ...every(8_000, 9_050), ...every(9_600, 12_000)]
 const judge = (...told: readonly (readonly [number, number])[]): readonly string[] => judgeWith([], told)
 const judgeWith = (unseenMs: readonly number[], told: readonly (readonly [number, number])[]): readonly string[] =>
@@ -18,22 +18,22 @@ const judgeWith = (unseenMs: readonly number[], told: readonly (readonly [number
     toleranceMs: 1_300,
   }).map((problem) => problem.split(':')[0] as string)
 
-test('an outage that is told about rightly is no problem', () => assert.deepEqual(judge([5_200, 7_700]), []))
+test('an accurately reported outage passes', () => assert.deepEqual(judge([5_200, 7_700]), []))
 
-test('what is left out, invented or misplaced is found', () => {
+test('missing, spurious and mistimed outages are found', () => {
   assert.deepEqual(judge(), ['untold'])
   assert.deepEqual(judge([5_000, 8_000], [9_000, 10_100]), ['invented'])
   assert.deepEqual(judge([2_000, 5_000]), ['untold', 'invented'])
 })
 
-test('a time in which clients tried no living server needs no word, and may have one', () => {
+test('reporting is optional for a gap in which clients tried no live server', () => {
   assert.deepEqual(judgeWith([6_000], []), [])
   assert.deepEqual(judgeWith([6_000], [[5_000, 8_000]]), [])
   assert.deepEqual(judgeWith([8_500], []), ['untold'])
 })
 
-test('an outage may be shorter than a silence in which clients reached no server, and never longer', () => {
-  // Seed 1439000019 of past failed once: the servers that clients tried had been replaced by others.
+test('an outage may be shorter, but not longer, than a gap in which clients reached no server', () => {
+  // Regression for seed 1439000019 of the `past` scenario: the servers that clients tried had been replaced.
   const limits = { acknowledgedMs: [0, 100, 10_000, 10_100], leastMs: 1_000, marginMs: 300, toleranceMs: 50 }
   const count = (unseenMs: readonly number[], toMs: number): number =>
     judgeOutages({ ...limits, unseenMs, told: [{ fromMs: 5_000, toMs }] }).length

@@ -15,7 +15,7 @@ const config = (voters: readonly MemberId[], votersOutgoing: readonly MemberId[]
 })
 const [one, two, three, four] = ids(1, 2, 3, 4) as [MemberId, MemberId, MemberId, MemberId]
 
-test('a minority of the voters may lose something, each once, until others have their places', () => {
+test('a minority of voters may lose data, once each, until they are replaced', () => {
   let configs = [config(ids(1, 2, 3, 4, 5))]
   const budget = createBudget(() => configs)
   assert.deepEqual(
@@ -29,7 +29,7 @@ test('a minority of the voters may lose something, each once, until others have 
   assert.equal(budget.take(four), true)
 })
 
-test('of two servers nobody may lose anything, nor of one; of who does not vote everybody', () => {
+test('clusters of one or two tolerate no loss, but non-voters may always lose data', () => {
   for (const size of [1, 2]) {
     const voters = ids(1, 2).slice(0, size)
     const budget = createBudget(() => [config(voters)])
@@ -40,7 +40,7 @@ test('of two servers nobody may lose anything, nor of one; of who does not vote 
   }
 })
 
-test('every configuration that anybody goes by counts, and both halves of a joint one', () => {
+test('every configuration in use counts, including both halves of a joint one', () => {
   const joint = createBudget(() => [config(ids(1, 2, 3), ids(2, 3))])
   assert.deepEqual(
     [two, one].map((id) => joint.take(id)),
@@ -53,7 +53,7 @@ test('every configuration that anybody goes by counts, and both halves of a join
   )
 })
 
-test('who is too far away to take part is as good as lost, and loses nothing', () => {
+test('a distant member counts as lost, and may not lose data', () => {
   const budget = createBudget(
     () => [config(ids(1, 2, 3))],
     (id) => id === three,
@@ -64,7 +64,7 @@ test('who is too far away to take part is as good as lost, and loses nothing', (
   )
 })
 
-test('a learner that has lost something may be a voter soon, and counts as one', () => {
+test('a learner with data loss counts as a voter', () => {
   const joining = { ...config(ids(1, 2, 3)), learners: ids(4) }
   const budget = createBudget(() => [joining])
   assert.deepEqual(
@@ -78,7 +78,7 @@ test('a learner that has lost something may be a voter soon, and counts as one',
   )
 })
 
-test('who joins may take the place of a voter that is well', () => {
+test('a joining member may replace a healthy voter', () => {
   const joining = { ...config(ids(1, 2, 3, 4)), learners: ids(5) }
   const budget = createBudget(() => [joining])
   const [five] = ids(5) as [MemberId]
@@ -88,7 +88,7 @@ test('who joins may take the place of a voter that is well', () => {
   )
 })
 
-test('whatever is asked for, and whoever takes whose place, a majority of the voters has lost nothing', () => {
+test('a majority of voters stays intact under any sequence of losses and replacements', () => {
   const size = fc.integer({ min: 1, max: 7 })
   const steps = fc.array(fc.tuple(fc.constantFrom('lose', 'replace'), fc.nat({ max: 6 })), { maxLength: 40 })
   fc.assert(

@@ -4,7 +4,7 @@ import type { Connection } from '../../world/index.ts'
 import { yieldMacrotask } from '../../world/node/index.ts'
 import { createSimCluster, createSimulation, type FaultPlan, scenarioOf, startNemesis } from '../index.ts'
 
-test('a slow reader takes nothing between two looks, and its server must wait', () => {
+test('a slow reader applies backpressure to its server', () => {
   const simulation = createSimulation({ seed: 1 })
   const cluster = createSimCluster(simulation, 1)
   const { world } = simulation.process('client')
@@ -37,7 +37,7 @@ test('a slow reader takes nothing between two looks, and its server must wait', 
   assert.deepEqual(nemesis.injected, { 'slow-reader': 1 })
 })
 
-test('who repeats the requests of others, or writes under their sessions, does not get in their way', async () => {
+test('replayed requests and stolen sessions do not affect the session’s owner', async () => {
   const plan: FaultPlan = [
     { kind: 'repeated-requests', atMs: 1_000, untilMs: 1_750, params: { everyMs: 20 } },
     { kind: 'stolen-sessions', atMs: 1_750, untilMs: 2_250, params: { everyMs: 20, ahead: 1 } },

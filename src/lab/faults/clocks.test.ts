@@ -28,7 +28,7 @@ function clocksUnder(faults: readonly Omit<Fault, never>[], atMs: readonly numbe
   return seen
 }
 
-test('what each fault does to the two clocks and to timers, and that its end undoes it alone', () => {
+test('each clock fault affects clocks and timers as specified, and is healed independently', () => {
   const during = { atMs: 20, untilMs: 60 }
   const target = 0
   assert.deepEqual(clocksUnder([{ kind: 'clock-drift', ...during, params: { target, rate: 0.5 } }], [50, 80, 200]), {
@@ -78,7 +78,7 @@ test('what each fault does to the two clocks and to timers, and that its end und
   assert.deepEqual(both, { monotonic: [-30, -50, -135], wall: [1_040, 950, 865], fired: 220 })
 })
 
-test('a cluster stands wrong clocks, the leader’s first of all', async () => {
+test('a cluster tolerates clock faults, also on the leader', async () => {
   const target = 'leader'
   const plan: FaultPlan = [
     { kind: 'clock-leap', atMs: 1_000, params: { targets: [target], byMs: 5_000 } },

@@ -1,4 +1,4 @@
-/** Tests what each fault of a disk does, and that its end undoes it. */
+/** Tests each disk fault and its healing. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../../base/index.ts'
@@ -27,7 +27,7 @@ const isSound = (text: string): boolean => {
   }
 }
 
-test('write-errors and sync-errors: the server ends, is started again and again, and is well in the end', () => {
+test('write-errors and sync-errors: the server exits and restarts repeatedly, then recovers', () => {
   for (const kind of ['write-errors', 'sync-errors'] as const) {
     const fault: Fault = { kind, ...FIRST, params: { target: 0, chance: 1 } }
     const crash: Fault = {
@@ -45,7 +45,7 @@ test('write-errors and sync-errors: the server ends, is started again and again,
   }
 })
 
-test('read-errors: what is read is refused, until the end', () => {
+test('read-errors: reads fail until the fault is healed', () => {
   const it = scene([{ kind: 'read-errors', ...FIRST, params: { target: 0, chance: 1 } }])
   it.runTo(2_000)
   assert.deepEqual(reads(it, 3), ['disk-failed', 'disk-failed', 'disk-failed'])
@@ -54,7 +54,7 @@ test('read-errors: what is read is refused, until the end', () => {
   assertWell(it)
 })
 
-test('wrong-reads: what is read is wrong now and then, until the end', () => {
+test('wrong-reads: some reads are corrupt until the fault is healed', () => {
   const it = scene([{ kind: 'wrong-reads', ...FIRST, params: { target: 0, chance: 0.5 } }])
   it.runTo(2_000)
   const whole = new Set(reads(it, 40))
@@ -64,7 +64,7 @@ test('wrong-reads: what is read is wrong now and then, until the end', () => {
   assertWell(it)
 })
 
-test('stalled-disk: the leader goes on with what its followers have on disk', () => {
+test('stalled-disk: the leader keeps committing through its followers’ disks', () => {
   const it = scene([{ kind: 'stalled-disk', ...FIRST, params: { target: 'leader' } }])
   it.runTo(2_000)
   const leader = it.cluster.leader()

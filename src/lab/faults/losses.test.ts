@@ -1,7 +1,4 @@
-/**
- * Tests servers that lose what was on their disks. Each must lose its vote and be told why, and a new member must take
- * its place.
- */
+/** Tests data-loss faults. The server must stop voting, learn why, and be replaced. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Fault, FaultPlan } from '../index.ts'
@@ -18,7 +15,7 @@ async function repaired(it: Scene, before: bigint | undefined): Promise<void> {
   assertWell(it)
 }
 
-test('lost-disk: its peers refuse the server and tell it why; its end brings a new member in its place', async () => {
+test('lost-disk: peers reject the server with a reason, and healing replaces the member', async () => {
   const it = scene([{ kind: 'lost-disk', ...FIRST, params: { target: 0 } }])
   await it.awaitTo(1_999)
   const before = it.one.member?.id
@@ -29,7 +26,7 @@ test('lost-disk: its peers refuse the server and tell it why; its end brings a n
   await repaired(it, before)
 })
 
-test('lost-disk of who began the cluster alone: started with the others in its list, it begins nothing', async () => {
+test('lost-disk: the founding member does not bootstrap a new cluster when given its peers', async () => {
   const joins = [800, 1_400].map((atMs): Fault => ({ kind: 'add-member', atMs, params: { isLearner: false } }))
   const it = scene([...joins, { kind: 'lost-disk', ...FIRST, params: { target: 0 } }], 1)
   await it.awaitTo(1_999)
@@ -64,7 +61,7 @@ test('missing-files: a server without its log does not take part again until it 
   await repaired(it, before)
 })
 
-test('damage that nobody reads before it is written over is none', async () => {
+test('corruption that is overwritten before being read is not a loss', async () => {
   const params = { ...DAMAGE, part: 'engine', count: 1, restarts: false } as const
   const it = scene([{ kind: 'flipped-bits', ...FIRST, params }])
   await it.awaitTo(1_999)
@@ -76,7 +73,7 @@ test('damage that nobody reads before it is written over is none', async () => {
   assert.deepEqual(it.nemesis.injected, { 'flipped-bits': 1 })
 })
 
-test('the budget: while one of three has lost something, no other loses anything', async () => {
+test('the loss budget allows only one of three members to lose data', async () => {
   const plan: FaultPlan = [
     { kind: 'lost-disk', ...FIRST, params: { target: 0 } },
     { kind: 'lost-disk', atMs: 2_500, params: { target: 1 } },

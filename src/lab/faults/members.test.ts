@@ -1,4 +1,4 @@
-/** Tests changes of the membership that a plan asks for, and that the operator does not ask for dangerous ones. */
+/** Tests planned membership changes, and that the operator avoids unsafe ones. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connectClient } from '../../client/index.ts'
@@ -6,7 +6,7 @@ import type { FaultPlan } from '../index.ts'
 import { settledMembers } from '../members.ts'
 import { scene, type Scene } from './faults.testkit.ts'
 
-/** Returns the members of the cluster once it has come to rest. */
+/** Returns the members once the cluster has settled. */
 async function membersOf({ simulation, cluster }: Scene): Promise<{ voters: string[]; learners: string[] }> {
   const { servers, problems } = await simulation.runAsync(async () => settledMembers(simulation, cluster))
   assert.deepEqual(problems, [])
@@ -40,19 +40,19 @@ test('servers join, as voters or as learners that are promoted', async () => {
   assert.deepEqual([promoted.nemesis.changes.learners, promoted.nemesis.changes.promoted], [1, 1])
 })
 
-test('a cluster rests only once it has answered whoever still asks to join', async () => {
+test('a cluster settles only after answering all join requests', async () => {
   const it = await after([])
   const late = it.cluster.join?.('N1')
   late?.crash({ keepWrites: true, silent: false })
   assert.deepEqual(await membersOf(it), { voters: ['N1', 'S1', 'S2', 'S3'], learners: [] })
-  // A server with another key is refused each time, so nobody may wait until it has joined.
+  // A server with the wrong cluster key is always rejected, so do not wait for it to join.
   const refused = it.cluster.join?.('N2')
   refused?.configure?.(() => ({ clusterKey: new Uint8Array(32).fill(1) }))
   refused?.crash({ keepWrites: true, silent: false })
   assert.deepEqual(await membersOf(it), { voters: ['N1', 'S1', 'S2', 'S3'], learners: [] })
 })
 
-test('a member is replaced, and another one removed, be it the leader', async () => {
+test('one member is replaced and the leader removed', async () => {
   const it = await after([
     { kind: 'replace-member', atMs: 2_000, params: { target: 1 } },
     { kind: 'remove-member', atMs: 4_000, params: { target: 'leader' } },
@@ -64,7 +64,7 @@ test('a member is replaced, and another one removed, be it the leader', async ()
   assert.deepEqual([it.nemesis.changes.replaced, it.nemesis.changes.removed], [1, 1])
 })
 
-test('nobody is removed whom the others could not spare', async () => {
+test('no member is removed if that endangers the quorum', async () => {
   const two = await after([{ kind: 'remove-member', atMs: 2_000, params: { target: 0 } }], 2)
   assert.deepEqual(two.nemesis.injected, {})
   const lost = await after([
@@ -74,7 +74,7 @@ test('nobody is removed whom the others could not spare', async () => {
   assert.deepEqual(lost.nemesis.injected, { 'lost-disk': 1 })
 })
 
-test('who loses its disk while its place is given to another is refused, and after that joins as a new member', async () => {
+test('a member that loses its disk during replacement is rejected, then joins as a new member', async () => {
   const grown: FaultPlan = [800, 1_400].map((atMs) => ({ kind: 'add-member', atMs, params: { isLearner: false } }))
   const during = await after(
     [
@@ -98,7 +98,7 @@ test('who loses its disk while its place is given to another is refused, and aft
   assert.deepEqual(await membersOf(afterwards), { voters: ['N1', 'N2', 'N3', 'S1'], learners: [] })
 })
 
-test('a newcomer does not start if its place may have been promised to another machine', async () => {
+test('a new member does not start if another machine may have replaced it', async () => {
   const it = await after([
     {
       kind: 'change-newcomer',

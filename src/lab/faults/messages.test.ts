@@ -85,7 +85,7 @@ function heardOf100(effect: MessageEffect): { readonly heard: readonly number[];
   return { heard, told }
 }
 
-test('messages are lost, said again, overtaken and answered by a liar, as wholes and as often as is said', () => {
+test('messages are dropped, duplicated, reordered and forged at the given rates', () => {
   const all = Array.from({ length: 100 }, (_, i) => i)
   assert.deepEqual(heardOf100({}).heard, all)
   const lost = heardOf100({ lost: 0.3 }).heard
@@ -119,7 +119,7 @@ const kvRun = async (plan: FaultPlan, servers: number, durationMs: number, onLog
   return kv.run({ ...kv.draw(3, { servers, clients: 1, durationMs }), plan }, doors)
 }
 
-test('a cluster stands messages that are lost, repeated and overtaken', async () => {
+test('a cluster tolerates lost, duplicated and reordered messages', async () => {
   const plan: FaultPlan = [
     { kind: 'lost-messages', atMs: 1_000, untilMs: 2_000, params: { chance: 0.2 } },
     { kind: 'repeated-messages', atMs: 1_500, untilMs: 2_500, params: { chance: 0.5 } },
@@ -131,7 +131,7 @@ test('a cluster stands messages that are lost, repeated and overtaken', async ()
   assert.ok(run.answered > 40, `${run.answered} answers`)
 })
 
-test('a server that lies breaks the cluster, and the checks see it', async () => {
+test('a Byzantine server breaks the cluster, and the checkers detect it', async () => {
   // A run is the same up to its first fault. So this run, which has none, shows who will lead when the fault comes.
   let leader = 0
   await kvRun([], 3, 1_500, (name, atMs, _level, event, fields) => {

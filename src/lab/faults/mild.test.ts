@@ -9,7 +9,7 @@ const STORY: FaultPlan = [
   { kind: 'remove-member', atMs: 900, params: { target: 0 } },
 ]
 
-test('every seed tells the whole story, about half of them alone, and the others among different kinds of faults', () => {
+test('every seed has all scripted faults, and about half add varied mild ones', () => {
   const workload = { servers: 3, clients: 2, durationMs: 4_000 }
   const plans = Array.from({ length: 100 }, (_, seed) => withMildFaults(STORY, seed, workload))
   for (const plan of plans) {

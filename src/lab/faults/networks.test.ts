@@ -14,20 +14,20 @@ function sceneOf(servers: number, plan: FaultPlan): Scene {
   return { simulation, cluster, nemesis: startNemesis({ seed: 1, simulation, cluster, clients: ['client'] }, plan) }
 }
 
-/** Returns for each server the positions of all servers that it hears, itself included. */
+/** For each server, the indexes of the servers that can reach it, itself included. */
 function heard({ simulation, cluster: { servers } }: Scene): readonly string[] {
   return servers.map((to) =>
     servers.flatMap((from, i) => (from === to || !simulation.link(from.name, to.name).blocked ? [i] : [])).join(''),
   )
 }
 
-/** Returns how many milliseconds a piece of this size takes if it is sent now over an idle link. */
+/** The latency in milliseconds of a chunk of this size on an idle link. */
 function lateMs({ simulation }: Scene, from: string, to: string, sizeBytes: number): number {
   const link = simulation.link(from, to)
   return link.arrivalMs(link.nextItem(), sizeBytes) - simulation.nowMs
 }
 
-test('partitions: who hears whom, and everybody everybody after their ends', () => {
+test('each partition blocks the specified links, and healing restores all', () => {
   const cases: readonly [number, FaultPlan[number], readonly string[]][] = [
     [
       5,
@@ -81,7 +81,7 @@ test('partitions: who hears whom, and everybody everybody after their ends', () 
   }
 })
 
-test('late, narrow and still lines: only those meant, only while it lasts, and none undoes another', () => {
+test('latency, bandwidth and stall faults affect only their links and are healed independently', () => {
   const scene = sceneOf(3, [
     { kind: 'slow-links', atMs: 10, untilMs: 100, params: { target: 0, addedMs: 50, tailMs: 0 } },
     { kind: 'slow-pair', atMs: 20, params: { one: 0, other: 1, addedMs: 1_000, tailMs: 0 } },
@@ -125,7 +125,7 @@ test('the tail of delays is long: half come early, and one in a thousand takes 3
   assert.ok((after[990] ?? 0) < 0.5, `99 % ${after[990]} ms once it is over`)
 })
 
-test('a cluster stands every fault of the network, one after the other', async () => {
+test('a cluster tolerates every network fault in turn', async () => {
   const plan: FaultPlan = [
     { kind: 'slow-pair', atMs: 1_000, params: { one: 0, other: 1, addedMs: 40, tailMs: 10 } },
     { kind: 'ring', atMs: 1_050, untilMs: 1_550, params: { order: [0, 2, 4, 1, 3], mode: 'reset' } },
@@ -136,7 +136,7 @@ test('a cluster stands every fault of the network, one after the other', async (
       untilMs: 2_550,
       params: { one: 'leader', other: 3, direction: 'out', mode: 'hold' },
     },
-    // If the fourth server leads, the fault before this one has nothing to cut.
+    // If the fourth server leads, the previous fault has no link to block.
     { kind: 'cut-pair', atMs: 2_150, untilMs: 2_550, params: { one: 3, other: 4, direction: 'out', mode: 'hold' } },
     { kind: 'slow-links', atMs: 2_550, untilMs: 2_950, params: { target: 'leader', addedMs: 20, tailMs: 20 } },
     { kind: 'narrow-links', atMs: 2_950, untilMs: 3_350, params: { target: 'leader', bytesPerMs: 130 } },

@@ -7,7 +7,7 @@ import { KINDS } from './kinds.ts'
 
 const SHAPE = { servers: 5, fromMs: 1_000, untilMs: 9_000 }
 
-test('a plan is drawn from its seed, and is the same after it was written down', () => {
+test('a plan is determined by its seed and round-trips through JSON', () => {
   const seen = new Set<string>()
   let quiet = 0
   let aimed = 0
@@ -31,14 +31,14 @@ test('a plan is drawn from its seed, and is the same after it was written down',
     // Most seeds leave some kinds out.
     if (new Set(plan.map(({ kind }) => kind)).size < FAULT_KINDS.length) quiet++
   }
-  // Kinds of weight 0 come only in plans that are given.
+  // Kinds of weight 0 appear only in explicit plans.
   const drawn = FAULT_KINDS.filter((kind) => KINDS[kind].weight > 0)
   assert.deepEqual([...seen].sort(), drawn.sort())
   assert.ok(quiet > 90)
   assert.ok(aimed > 40 && aimed < 60, `${aimed} of 100 wait for a moment`)
 })
 
-test('what is no plan is refused, and why', () => {
+test('an invalid plan is rejected with a reason', () => {
   const cases: readonly [unknown, RegExp][] = [
     [{}, /not a list/],
     [[1], /fault 0 is not an object/],
@@ -73,7 +73,7 @@ test('docs/faults.md has every kind, with every parameter', () => {
   assert.equal(rows.length, FAULT_KINDS.length, 'a row for what is no kind')
 })
 
-test('a given plan is what happens; what is taken out of it changes nothing before its time', async () => {
+test('an explicit plan is executed, and removing a fault changes nothing before its time', async () => {
   const plan: FaultPlan = [
     { kind: 'crash', atMs: 1_500, untilMs: 1_900, params: { targets: ['leader'], keepWrites: false, silent: false } },
     { kind: 'isolate', atMs: 2_200, untilMs: 2_800, params: { targets: [0, 1], direction: 'both', mode: 'hold' } },

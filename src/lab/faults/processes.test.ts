@@ -1,11 +1,11 @@
-/** Tests what each fault of a process does, and that its end undoes it. */
+/** Tests each process fault and its healing. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { assertWell, scene } from './faults.testkit.ts'
 
 const FIRST = { atMs: 2_000, untilMs: 5_000 } as const
 
-test('pause: a leader that does not run is replaced, thinks that it leads, and learns better afterwards', () => {
+test('pause: a paused leader is replaced, and steps down after resuming', () => {
   const it = scene([{ kind: 'pause', ...FIRST, params: { targets: ['leader'] } }])
   it.runTo(1_999)
   const leader = it.cluster.leader()
@@ -18,7 +18,7 @@ test('pause: a leader that does not run is replaced, thinks that it leads, and l
   assertWell(it)
 })
 
-test('pause: who is down cannot be stopped, and a kill ends a pause', () => {
+test('pause: a down server cannot be paused, and a crash cancels a pause', () => {
   const it = scene([
     { kind: 'crash', ...FIRST, params: { targets: [0], keepWrites: true, silent: false } },
     { kind: 'pause', atMs: 3_000, untilMs: 4_000, params: { targets: [0] } },
@@ -32,7 +32,7 @@ test('pause: who is down cannot be stopped, and a kill ends a pause', () => {
   assertWell(it)
 })
 
-test('slow-processor: a leader whose turns take too long is not heard, and replaced', () => {
+test('slow-processor: a leader with slow turns is replaced', () => {
   const it = scene([{ kind: 'slow-processor', ...FIRST, params: { target: 'leader', turnMs: 400 } }])
   it.runTo(1_999)
   const leader = it.cluster.leader()
@@ -41,7 +41,7 @@ test('slow-processor: a leader whose turns take too long is not heard, and repla
   assertWell(it)
 })
 
-test('crash-in-recovery: as many lives as are said, and then a good one', () => {
+test('crash-in-recovery: the server crashes as often as specified, then recovers', () => {
   const params = { target: 0, keepWrites: false, afterMs: [1, 2, 0.5] }
   const it = scene([{ kind: 'crash-in-recovery', ...FIRST, params }])
   it.runTo(4_999)

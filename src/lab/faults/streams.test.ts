@@ -42,7 +42,7 @@ function heard(simulation: Simulation, from: string, pieces: readonly Uint8Array
 const OPENING = Buffer.from(MAGIC).toString('latin1')
 const MEMBER = [MAGIC, utf8('abcdefgh'), utf8('ijklmnop')]
 
-test('bytes are changed, said again, and cut off in the middle, and only between those meant', () => {
+test('bytes are flipped, replayed and truncated, only on the targeted links', () => {
   const under = (kind: 'broken-frames' | 'changed-bytes' | 'replayed-bytes', from: string, pieces = MEMBER) => {
     const simulation = createSimulation({ seed: 4 })
     const cluster = createSimCluster(simulation, 3)
@@ -72,7 +72,7 @@ test('bytes are changed, said again, and cut off in the middle, and only between
   }
 })
 
-test('a refusal is excused at the two ends of a connection that somebody changed, once each, and soon', () => {
+test('a corrupted handshake excuses one prompt rejection at each end', () => {
   const dialled = { localAddress: 'S1:49152', remoteAddress: 'S2:2379' }
   const excusedOf = (sentBytes: number, process: string, address: string, atMs: number): boolean => {
     const tampered = createTampered()
@@ -94,7 +94,7 @@ test('a refusal is excused at the two ends of a connection that somebody changed
   )
 })
 
-test('members find out who is on their lines, and the cluster goes on', async () => {
+test('members detect tampered streams, and the cluster stays available', async () => {
   const plan: FaultPlan = [
     { kind: 'changed-bytes', atMs: 1_000, untilMs: 1_600, params: { target: 'leader', chance: 0.05 } },
     { kind: 'replayed-bytes', atMs: 1_700, untilMs: 2_300, params: { target: 'leader', chance: 0.05 } },

@@ -7,7 +7,7 @@ const PLAN: FaultPlan = [
   { kind: 'crash', atMs: 600, untilMs: 900, params: { targets: ['leader'], keepWrites: true, silent: false } },
 ]
 
-test('who looks on changes nothing, and has seen what was said, when it came, and what servers were like', async () => {
+test('recording leaves the trace unchanged, and captures messages, timings and server states', async () => {
   const kv = scenarioOf('kv')
   assert.ok(kv !== undefined)
   const given: Case = { ...kv.draw(3, { servers: 3, clients: 1, durationMs: 1_000 }), plan: PLAN }

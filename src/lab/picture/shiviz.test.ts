@@ -6,7 +6,7 @@ import { shivizLines } from './shiviz.ts'
 /** ShiViz reads a log by this expression if the log names none of its own. Its documentation gives it. */
 const DEFAULT = /(?<event>.*)\n(?<host>\S*) (?<clock>{.*})/g
 
-test('a log for ShiViz is read by its default expression, and its clocks tell what came of what', () => {
+test('a ShiViz log matches the default regex, and its vector clocks reflect causality', () => {
   const picture: Picture = {
     scenario: 'kv',
     seed: 1,

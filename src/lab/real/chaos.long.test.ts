@@ -58,13 +58,17 @@ test('etcd under chaos is linearizable', { skip: missing('etcd') }, async () => 
   assert.deepEqual([verdict, explanation], ['yes', []])
 })
 
-test('a naive lock on Redis does not exclude: an increment is lost', { skip: missing('redis-server') }, async () => {
-  const { verdict, explanation, lines } = await chaos('redis-lock', 5_000)
-  assert.equal(verdict, 'no')
-  assert.ok(lines.length > 0 && explanation.length > 1)
-})
+test(
+  'a naive Redis lock violates mutual exclusion and loses an increment',
+  { skip: missing('redis-server') },
+  async () => {
+    const { verdict, explanation, lines } = await chaos('redis-lock', 5_000)
+    assert.equal(verdict, 'no')
+    assert.ok(lines.length > 0 && explanation.length > 1)
+  },
+)
 
-test('stopped early it judges what there is, and leaves no process', async () => {
+test('a run stopped early checks its partial history and leaves no process', async () => {
   let stop = (): void => undefined
   const run = startChaos({
     target: 'skein',
@@ -80,7 +84,7 @@ test('stopped early it judges what there is, and leaves no process', async () =>
   assert.ok(result.seconds < 600 && existsSync(result.report))
 })
 
-test('the judge of the lock: two increments from one value are no, one after the other are yes', () => {
+test('the lock check fails two increments from one value, and passes sequential ones', () => {
   const event = (process: number, type: string, from: string | null, to: string): string =>
     JSON.stringify({ process, type, f: 'cas', key: 'counter0', value: [from, to], time: 0 })
   const judge = (...events: readonly string[]): string | false => {
@@ -93,7 +97,7 @@ test('the judge of the lock: two increments from one value are no, one after the
   assert.equal(judge(a, event(0, 'ok', null, '1'), event(1, 'invoke', '1', '2'), event(1, 'ok', '1', '2')), 'yes')
 })
 
-test('a plan depends on its seed alone, fits its time, and ends before the end', () => {
+test('a plan depends only on its seed, and heals all faults before the run ends', () => {
   const shape = { servers: ['S1', 'S2', 'S3'], singleLinks: true, clients: 4 }
   const plans = Array.from({ length: 50 }, (_, seed) => drawPlan(seed, shape, 60_000))
   assert.deepEqual(drawPlan(7, shape, 60_000), plans[7])
@@ -107,7 +111,7 @@ test('a plan depends on its seed alone, fits its time, and ends before the end',
   assert.ok(alone.every(({ fault }) => fault.type !== 'link' && fault.type !== 'member'))
 })
 
-test('replies of Redis are read at any cut, and refused where they are none', () => {
+test('Redis replies parse at any chunk boundary, and malformed ones are rejected', () => {
   const whole = Buffer.from('+OK\r\n:-3\r\n$2\r\nhi\r\n$-1\r\n-ERR no\r\n')
   const found = []
   for (let at = 0; at < whole.length;) {

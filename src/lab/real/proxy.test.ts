@@ -35,7 +35,7 @@ async function heard(socket: Socket, said: () => string, expected: string): Prom
   }
 }
 
-test('passes bytes and the end of each side', async () => {
+test('forwards bytes and each side’s FIN', async () => {
   await withEcho(async (_, socket, said) => {
     socket.end('hello')
     await once(socket, 'end')
@@ -50,7 +50,7 @@ for (const direction of ['up', 'down', undefined] as const) {
       await heard(socket, said, 'a')
       proxy.set({ type: 'cut', ...(direction !== undefined && { direction }) })
       socket.write('b')
-      // Without the cut the answer would come within this time.
+      // Without the partition the echo would arrive within this time.
       await new Promise((resolve) => setTimeout(resolve, 60))
       assert.equal(said(), 'a')
       proxy.set(undefined)
@@ -82,7 +82,7 @@ test('a delay holds each byte for its time at least, in order; a throttle passes
   })
 })
 
-test('a reset ends what stands with an error, and takes new connections', async () => {
+test('a reset breaks open connections, and new ones are accepted', async () => {
   await withEcho(async (proxy, socket, said) => {
     socket.write('a')
     await heard(socket, said, 'a')

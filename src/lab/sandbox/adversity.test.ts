@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import { test } from 'node:test'
 import { type FaultPlan, lab, type Scene, SimulationFailed, type SimulateOptions } from './index.ts'
 
-/** The counter forgets its count when it crashes, which the author of this scenario did not think of. */
+/** A deliberately buggy scenario: the counter loses its state on a crash. */
 async function scenario(world: Scene): Promise<void> {
   world.process('other')
   world.process('counter', () => {
@@ -31,7 +31,7 @@ async function failureOf(options: SimulateOptions<unknown>): Promise<SimulationF
   }
 }
 
-test('a failure says what had broken, and fails in the same way with these faults given, or with the one that matters', async () => {
+test('a failure lists its faults, and reproduces with all of them or just the relevant one', async () => {
   const failed = await failureOf({ seeds: 30, faults: true })
   assert.ok(failed !== undefined)
   const { seed, faults, message } = failed
@@ -52,7 +52,7 @@ test('a failure says what had broken, and fails in the same way with these fault
   assert.deepEqual(shrunk?.faults, needed)
 })
 
-test('a voter loses nothing while another one has lost its disk and nobody has its place', async () => {
+test('no voter loses data while another’s lost disk is not yet replaced', async () => {
   const damage = { part: 'log', count: 4, restarts: true } as const
   const plan: FaultPlan = [
     { kind: 'lost-disk', atMs: 2_000, untilMs: 2_300, params: { target: 0 } },

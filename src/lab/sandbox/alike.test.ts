@@ -25,7 +25,7 @@ async function assertAlike(program: () => Promise<unknown>): Promise<void> {
   assert.deepEqual(inside, outside)
 }
 
-test('functions of timers that a program took before a simulation follow the simulated clock', async () => {
+test('timer functions captured before a simulation follow the simulated clock', async () => {
   await assertAlike(async () => [await sleep(5, 'slept'), await turn('turned')])
   await assertAlike(async () => {
     const ran: unknown[] = []
@@ -51,7 +51,7 @@ test('functions of timers that a program took before a simulation follow the sim
   assert.ok(performance.now() - began < 3_000_000)
 })
 
-test('a timer that a library keeps from one simulation to the next, and beyond, goes on by the time that there is', async () => {
+test('a timer kept across and beyond simulations follows the current clock', async () => {
   let ticks = 0
   let hear = (): void => {}
   const tick = (): void => {
@@ -97,7 +97,7 @@ test('a timer can be cleared by its number, is `this` in its callback, and stays
   })
 })
 
-test('what is no callback is refused as by Node.js', async () => {
+test('a non-function callback is rejected as in Node.js', async () => {
   const names = ['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask']
   await assertAlike(async () =>
     names.map((name) => {
@@ -110,7 +110,7 @@ test('what is no callback is refused as by Node.js', async () => {
   )
 })
 
-test('what a program keeps in an AsyncLocalStorage is there in timers, sockets and requests', async () => {
+test('AsyncLocalStorage context propagates through timers, sockets and requests', async () => {
   const storage = new AsyncLocalStorage<string>()
   const seen: string[] = []
   const see = (where: string): unknown => seen.push(`${where}: ${storage.getStore()}`)
@@ -144,7 +144,7 @@ async function printed(program: string): Promise<string> {
   return stdout + stderr
 }
 
-test('what loggers write to the descriptors of standard output and error is printed', async () => {
+test('writes to descriptors 1 and 2 are printed', async () => {
   const program = `
     import fs from 'node:fs'
     import { promisify } from 'node:util'
@@ -166,7 +166,7 @@ import zlib from 'node:zlib'
   )
 })
 
-test('names are looked up as they are connected to', async () => {
+test('dns.lookup resolves process names', async () => {
   await lab.simulate(async () => {
     assert.deepEqual(await dns.promises.lookup('api', { all: true }), [{ address: 'api', family: 4 }])
     const { address } = await promisify(dns.lookup)('localhost')
@@ -186,7 +186,7 @@ test('web streams work in a process that has used none before', async () => {
   assert.equal(await printed(program), 'sent\n')
 })
 
-test('what could be computed at once need not be refused for its threads', async () => {
+test('thread-pool functions with synchronous equivalents are allowed', async () => {
   await assertAlike(async () => {
     const packed = await promisify(zlib.gzip)('a text')
     const told = await promisify(zlib.gunzip)(Buffer.from('no archive')).catch((error: Error) => error.message)

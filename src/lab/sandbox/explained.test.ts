@@ -18,7 +18,7 @@ async function waitsOf(scenario: (world: Scene) => unknown): Promise<string> {
   return waits.map((line) => line.trim()).join('\n')
 }
 
-test('a scenario that does not end says who waits for what, and where', async () => {
+test('a hung scenario reports its pending awaits and their locations', async () => {
   const here = /^scenario waits for (.*) at \S*explained\.test\.[jt]s:\d+: (.*)$/
   const cases: readonly [(world: Scene) => unknown, kind: string, code: string][] = [
     [async () => await new Promise(() => {}), 'a promise', 'new Promise'],
@@ -55,7 +55,7 @@ test('each process that waits is named, and the scenario first', async () => {
   assert.match(waits, /^scenario waits for a promise at .*\napi waits for an event at .*'asked'\)$/)
 })
 
-test('a test of node:test may be a simulation and nothing else', () => lab.simulate(() => {}, { seeds: 1 }))
+test('a node:test test can return a simulation directly', () => lab.simulate(() => {}, { seeds: 1 }))
 
 const FAULT = { kind: 'stop', params: { target: 0 }, on: ['api'] } as const
 const CAME = Array.from({ length: 8 }, (_, i) => ({ ...FAULT, atMs: 1_000 + i }))
@@ -68,13 +68,13 @@ const FAILED: Run = {
   problem: { check: 'sold once', why: 'sold twice' },
 }
 
-test('a failure is printed before it is shrunk, and what was found by then is told when the time is over', async (t) => {
+test('a failure is printed before shrinking, and the best result is reported at the deadline', async (t) => {
   const printed: string[] = []
   t.mock.method(process.stderr, 'write', (text: string) => printed.push(text) > 0)
   let nowMs = 0
   t.mock.method(performance, 'now', () => nowMs)
   let runs = 0
-  // Notes of an earlier run of this test must not count.
+  // A fresh trace hash avoids saved progress from an earlier run of this test.
   const run = { ...FAILED, traceHash: randomUUID() }
   const failed = await redirected((redirect) =>
     explained(redirect, {
@@ -99,7 +99,7 @@ test('a failure is printed before it is shrunk, and what was found by then is to
   assert.equal(printed.join('').includes('what had broken'), false, 'the faults are listed once, in the error')
 })
 
-test('a search that had too little time goes on when it is called again, and repeats no run that did not fail', async () => {
+test('interrupted shrinking resumes, and repeats no passing run', async () => {
   let notes: Notes | undefined
   const notebook: Notebook = { read: () => notes, write: (now) => ((notes = now), true) }
   const tried: string[] = []
@@ -121,7 +121,7 @@ test('a search that had too little time goes on when it is called again, and rep
   }
   const all = CAME.map(({ atMs }) => atMs)
   let calls = 1
-  // Nothing can be left out, and each call has time for two runs only.
+  // All faults are needed, and each call has time for only two runs.
   let found = await search(all, 2)
   assert.match(found.search ?? '', /^8 of 8 faults left after 2 runs with fewer, and 30 s were over; the next/)
   while (found.search?.endsWith('each of them is needed') !== true && calls++ < 20) found = await search(all, 2)
@@ -129,7 +129,7 @@ test('a search that had too little time goes on when it is called again, and rep
   assert.ok(calls > 3 && calls < 20, `${calls} calls`)
   assert.equal(new Set(tried).size, tried.length)
 
-  // Notes of another state of the code are of no use once the fewest faults do not suffice any more.
+  // Saved progress is discarded once its smallest fault list no longer fails.
   notes = undefined
   for (const needed of [1_003, 1_005]) {
     found = await search([needed], 100)

@@ -79,7 +79,7 @@ const ASKS: Readonly<Record<string, Ask>> = {
   'no body for HEAD': async (url) => (await fetch(`${url}/echo`, { method: 'HEAD' })).text(),
 }
 
-test('fetch gives inside of a simulation what it gives outside', async (t) => {
+test('fetch behaves the same inside and outside a simulation', async (t) => {
   const server = serve(0, '127.0.0.1')
   t.after(() => {
     server.close()

@@ -1,7 +1,4 @@
-/**
- * Checks that everything in Node.js is simulated, refused, or known only to compute. So nobody can forget to decide
- * about a new function.
- */
+/** Checks that every Node.js API is simulated, rejected or known to be pure, so new ones cannot be overlooked. */
 import assert from 'node:assert/strict'
 import buffer from 'node:buffer'
 import crypto from 'node:crypto'
@@ -18,9 +15,9 @@ import { redirected } from './redirect.ts'
 import { createReplacer } from './replace.ts'
 import { SimulationFailed } from './failure.ts'
 
-/** Modules that need no decision for each of their functions. */
+/** Modules that are allowed as a whole. */
 const SOUND: ReadonlySet<string> = new Set([
-  // Modules that only compute on what they are given.
+  // Pure modules.
   'assert',
   'assert/strict',
   'async_hooks',
@@ -56,7 +53,7 @@ const SOUND: ReadonlySet<string> = new Set([
   'console',
   'process',
   'timers/promises',
-  // Modules for people who look for a mistake.
+  // Debugging modules.
   'inspector',
   'inspector/promises',
   'repl',
@@ -68,7 +65,7 @@ const SOUND: ReadonlySet<string> = new Set([
   'sqlite',
 ])
 
-test('every module of Node.js is decided on', () => {
+test('every Node.js module is classified', () => {
   const decided = new Set(MODULES.map(({ name }) => name))
   const open = builtinModules
     .map((name) => name.replace(/^node:/, ''))
@@ -76,7 +73,7 @@ test('every module of Node.js is decided on', () => {
   assert.deepEqual(open, [])
 })
 
-test('every function of the modules that reach out is replaced, or allowed by its name', async () => {
+test('every function of the impure modules is replaced or allowlisted', async () => {
   const functionsOf = (module: object): ReadonlyMap<string, unknown> =>
     new Map(Object.keys(module).map((key) => [key, Reflect.get(module, key) as unknown]))
   const before = new Map(MODULES.map(({ name, module }) => [name, functionsOf(module)]))
@@ -126,7 +123,7 @@ const GLOBALS = new RegExp(
   ].join('|')})$`,
 )
 
-test('every global function is replaced, or known to compute', async () => {
+test('every global function is replaced or known to be pure', async () => {
   const ofLanguage = new Set(vm.runInNewContext('Object.getOwnPropertyNames(globalThis)') as string[])
   const real = Object.getOwnPropertyNames(globalThis).map(
     (key) => [key, Reflect.get(globalThis, key) as unknown] as const,
@@ -143,7 +140,7 @@ test('every global function is replaced, or known to compute', async () => {
   })
 })
 
-test('a machine is the same for every run of a seed, whatever it runs on', async () => {
+test('host information is the same in every run of a seed', async () => {
   const seen: string[] = []
   for (let i = 0; i < 2; i++)
     await lab.simulate(
@@ -175,7 +172,7 @@ test('a machine is the same for every run of a seed, whatever it runs on', async
   assert.notEqual(process.pid, 1)
 })
 
-test('whatever takes the present time where it is given none takes the simulated one', async () => {
+test('APIs that default to the current time use simulated time', async () => {
   const format = new Intl.DateTimeFormat('en', { dateStyle: 'short', timeStyle: 'medium', timeZone: 'UTC' })
   const reads: readonly (() => unknown)[] = [
     () => format.format(),
@@ -208,7 +205,7 @@ test('whatever takes the present time where it is given none takes the simulated
   assert.ok(Math.abs(new File([], 'x').lastModified - Date.now()) < 1_000)
 })
 
-test('whatever of crypto draws is drawn from the seed, in each form that it has', async () => {
+test('all random functions of crypto are seeded, in every overload', async () => {
   const filled = (target: ArrayBuffer | ArrayBufferView): unknown => crypto.randomFillSync(target as Uint8Array)
   const draws: readonly (() => unknown)[] = [
     () => filled(new ArrayBuffer(8)),
@@ -239,7 +236,7 @@ test('whatever of crypto draws is drawn from the seed, in each form that it has'
   assert.doesNotMatch(first ?? '', /<00 00 00/)
 })
 
-test('intervals of timers/promises go on while somebody is busy with one, as in Node.js', async () => {
+test('intervals of timers/promises keep ticking while the consumer is busy, as in Node.js', async () => {
   await lab.simulate(
     async () => {
       const began = Date.now()
@@ -273,12 +270,11 @@ const RSA = crypto.generateKeyPairSync('rsa', { modulusLength: 1_024 }).privateK
 const PEM = { type: 'pkcs8', format: 'pem' } as const
 const PSS = { key: RSA, padding: crypto.constants.RSA_PKCS1_PSS_PADDING }
 
-test('signatures that follow from their key are made and looked at in the simulation’s own order', async () => {
+test('deterministic signatures are made and verified in simulation order', async () => {
   const ed25519 = crypto.generateKeyPairSync('ed25519')
   const signature = crypto.sign(null, TEXT, ed25519.privateKey)
   const pem = RSA.export(PEM)
-  // Four long computations keep the threads of Node.js busy. A signature that was computed in a thread would come
-  // behind them, and so too late.
+  // Saturate the thread pool, so a signature computed there would arrive too late.
   const busy = [1, 2, 3, 4].map(() => promisify(crypto.pbkdf2)('', '', 100_000, 64, 'sha512'))
   await lab.simulate(
     async () => {
@@ -294,7 +290,7 @@ test('signatures that follow from their key are made and looked at in the simula
   await Promise.all(busy)
 })
 
-test('what computes in other threads, draws by itself or ends the test is refused', async () => {
+test('APIs that use other threads, unseeded randomness or process control are rejected', async () => {
   const cases: readonly [string, () => unknown][] = [
     ['crypto.generateKeyPairSync()', () => crypto.generateKeyPairSync('ed25519')],
     ['crypto.generatePrimeSync()', () => crypto.generatePrimeSync(8)],
@@ -323,13 +319,13 @@ test('what computes in other threads, draws by itself or ends the test is refuse
     })
 })
 
-test('WebAssembly that is compiled at once is no matter of time', async () => {
+test('synchronous WebAssembly compilation is allowed', async () => {
   await lab.simulate(() => assert.ok(new wasm.Module(WASM) instanceof wasm.Module), { seeds: 1 })
   assert.ok((await wasm.compile(WASM)) instanceof wasm.Module)
   assert.ok(performance.nodeTiming.duration > 0)
 })
 
-test('a value is another one for who is inside, and put back for all', () => {
+test('a patched value differs only inside the sandbox, and is restored', () => {
   const holder = { name: 'real' }
   let isInside = true
   const guest = { pid: 7 } as never

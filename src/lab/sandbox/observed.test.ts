@@ -7,7 +7,7 @@ const reads = async (seen: Observed, ...values: readonly (string | number | null
   return seen.problem()
 }
 
-test('a key begins with what the option says, and with nothing where it says nothing', async () => {
+test('keys start with the `initial` option’s value, or absent', async () => {
   assert.equal(await reads(lab.observe(), undefined), '')
   assert.match(await reads(lab.observe(), 0), /ann read 0 from x: nobody had written that, .* the option initial/)
   for (const initial of [0, null, '', 'old']) {
@@ -20,7 +20,7 @@ test('a key begins with what the option says, and with nothing where it says not
   assert.equal(await reads(byKey, 0), '')
 })
 
-test('what a key began with is gone once somebody has written', async () => {
+test('reading the initial value after a write is a violation', async () => {
   const seen = lab.observe({ initial: 0 })
   await seen.write('ann', 'x', 1, () => {})
   assert.match(await reads(seen, 0), /ann read 0 from x; before that or at the same time[^]*ann wrote 1 to x/)
@@ -29,7 +29,7 @@ test('what a key began with is gone once somebody has written', async () => {
   assert.equal(await reads(gone, undefined), '')
 })
 
-test('values that cannot be told apart, and options that there are not, are refused', async () => {
+test('object values and unknown options are rejected', async () => {
   await assert.rejects(reads(lab.observe(), { a: 1 } as never), /not a value of type object/)
   assert.throws(() => lab.observe({ inital: 0 } as object), /did you mean initial\?/)
 })

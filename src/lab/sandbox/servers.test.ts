@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Skein } from '../../index.ts'
 import { lab } from './index.ts'
 
-/** A program as people write it, with nothing in it about simulations. */
+/** An ordinary HTTP server that is unaware of the simulation. */
 function countingServer(): Server {
   let count = 0
   return createServer((request, response) => {
@@ -62,7 +62,7 @@ test('an HTTP server and fetch speak over the simulated network, which fails on 
   assert.equal(await scenario(), first)
 })
 
-test('a server of plain TCP: bytes both ways, an end, an address, and nobody there', async () => {
+test('plain TCP: data both ways, FIN, addresses and refused connections', async () => {
   await lab.simulate(async (world) => {
     world.process('echo', () => void net.createServer((socket) => socket.pipe(socket)).listen({ port: 7 }))
     await sleep(10)
@@ -96,7 +96,7 @@ test('an application that uses Skein as it always does, with a simulated cluster
   )
 })
 
-test('a second cluster is another one, and one without servers is refused', async () => {
+test('a second cluster is separate, and an empty one is rejected', async () => {
   const scenario = lab.simulate(
     async (world) => {
       const clusters = [await world.cluster(1), await world.cluster(3)]
@@ -113,7 +113,7 @@ test('a second cluster is another one, and one without servers is refused', asyn
   await assert.rejects(scenario, /a cluster has one server or more, not 0/)
 })
 
-test('a server of Skein that ends because its disk fails begins again, and the simulation goes on', async () => {
+test('a Skein server that exits on a disk failure is restarted, and the simulation continues', async () => {
   const disk = { kind: 'sync-errors', atMs: 2_000, untilMs: 2_500, params: { target: 'leader', chance: 1 } } as const
   await lab.simulate(
     async (world) => {

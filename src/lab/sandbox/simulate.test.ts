@@ -37,7 +37,7 @@ function failsWith(check: string, why: RegExp): (error: unknown) => true {
   }
 }
 
-test('ordinary code has the clock, chance and timers of its own process, and the same ones with the same seed', async () => {
+test('user code gets its process’s clock, randomness and timers, deterministically per seed', async () => {
   const seen: string[] = []
   const scenario = async (): Promise<void> => {
     const began = [Date.now(), performance.now(), process.hrtime.bigint()] as const
@@ -63,7 +63,7 @@ test('ordinary code has the clock, chance and timers of its own process, and the
   assert.equal(new Set(seen).size, 3)
 })
 
-test('everything is put back, also after a failure, and who is outside keeps the real things meanwhile', async () => {
+test('globals are restored even after a failure, and outside code is unaffected', async () => {
   let outside = 0
   const watching = setInterval(() => (outside = Math.abs(Date.now() - RealDate.now())), 0)
   const failing = lab.simulate(
@@ -80,7 +80,7 @@ test('everything is put back, also after a failure, and who is outside keeps the
   assert.ok(!Object.hasOwn(performance, 'now'))
 })
 
-test('a scenario that waits for ever, that never ends, that spins: each is told as what it is', async () => {
+test('deadlocks, endless scenarios and busy-waits are reported distinctly', async () => {
   await assert.rejects(
     lab.simulate(() => new Promise(() => {})),
     failsWith('ends', /a deadlock: at \d+ ms it waits, and nothing is left that could happen/),
@@ -99,7 +99,7 @@ test('a scenario that waits for ever, that never ends, that spins: each is told 
   )
 })
 
-test('real I/O throws where it was asked for, and fails the run also where that is swallowed', async () => {
+test('real I/O throws at the call site, and fails the run even if caught', async () => {
   const scenario = async (): Promise<void> => {
     try {
       readFileSync('package.json')
@@ -118,7 +118,7 @@ test('real I/O throws where it was asked for, and fails the run also where that 
   )
 })
 
-test('processes speak through their doors, crash, and begin again on their disks', async () => {
+test('processes communicate through their World, crash, and restart on their disks', async () => {
   await lab.simulate(async (world) => {
     const heard: string[] = []
     const echo = world.process('echo', (own) => {
@@ -148,7 +148,7 @@ test('processes speak through their doors, crash, and begin again on their disks
   )
 })
 
-test('checks judge what a scenario returns, and what must always hold is looked at after every step', async () => {
+test('checks receive the scenario’s result, and invariants run after every step', async () => {
   await assert.rejects(
     lab.simulate(() => 3, { checks: { even: (n) => n % 2 === 0 } }),
     failsWith('even', /does not hold/),
@@ -175,7 +175,7 @@ test('checks judge what a scenario returns, and what must always hold is looked 
   )
 })
 
-test('what must always hold is judged as checks are, and cannot be a promise', async () => {
+test('invariants are evaluated like checks, but must be synchronous', async () => {
   const always = (holds: () => unknown): Promise<unknown> =>
     lab.simulate(async (world) => {
       world.always('one leader', holds as () => boolean)
@@ -200,7 +200,7 @@ test('what must always hold is judged as checks are, and cannot be a promise', a
   )
 })
 
-test('an option that there is not is refused, with the one that was meant', async () => {
+test('an unknown option is rejected with a suggestion', async () => {
   const mistyped = { fault: true } as object
   await assert.rejects(
     lab.simulate(() => 1, mistyped),
@@ -213,7 +213,7 @@ test('an option that there is not is refused, with the one that was meant', asyn
   for (const [act, why] of acts) await assert.rejects(lab.simulate(act), failsWith('throws', why))
 })
 
-test('what is to be typed to see a failure again has the arguments of the program', async () => {
+test('the rerun command includes the program’s arguments', async () => {
   const failing = lab.simulate(() => assert.fail('on purpose'))
   process.argv.push('twopc', "it's")
   try {
@@ -223,7 +223,7 @@ test('what is to be typed to see a failure again has the arguments of the progra
   }
 })
 
-test('what has doors and reaches around them is told by its place, also when it swallows the refusal', async () => {
+test('guarded code that bypasses its World is reported with its location, even if it catches the error', async () => {
   for (const isAlone of [false, true]) {
     const kept = await guarded(() => Promise.resolve(new Date(0).getTime() + Math.max(1, 2)), isAlone)
     assert.deepEqual(kept, { result: 2, problems: [] })
@@ -249,7 +249,7 @@ async function assertGuarded(isAlone: boolean): Promise<void> {
   }
 }
 
-test('a check may return a list of what is wrong, as the judges of the lab do', async () => {
+test('a check may return a list of violations, like the lab’s checkers', async () => {
   const simulated = (found: readonly string[]): Promise<unknown> =>
     lab.simulate(async () => found, { seeds: 1, checks: { judged: (result) => result } })
   await simulated([])
@@ -259,7 +259,7 @@ test('a check may return a list of what is wrong, as the judges of the lab do', 
   await assert.rejects(elected, /elections: one-leader: ann and bob both led in term 1/)
 })
 
-test('a check passes by saying that all is well, and whatever else it returns is told', async () => {
+test('a check passes only with a recognized success value', async () => {
   const simulated = (said: unknown): Promise<unknown> =>
     lab.simulate(() => {}, { seeds: 1, checks: { judged: () => said } })
   for (const fine of [
@@ -289,14 +289,14 @@ test('a check passes by saying that all is well, and whatever else it returns is
   for (const [said, why] of wrong) await assert.rejects(simulated(said), failsWith('judged', why))
 })
 
-test('where nothing would be simulated it says so', async () => {
+test('a run with no seeds is rejected', async () => {
   await assert.rejects(
     lab.simulate(async () => {}, { seeds: 0 }),
     /nothing would be simulated/,
   )
 })
 
-test('a scenario that runs differently with one seed is found, and where', async () => {
+test('verify detects nondeterminism and reports where runs diverge', async () => {
   const verified = { seeds: 2, verify: true }
   await lab.simulate((world) => world.sleep(Math.random() * 10), verified)
   let runs = 0
@@ -307,7 +307,7 @@ test('a scenario that runs differently with one seed is found, and where', async
   await assert.rejects(drifting, failsWith('deterministic', /trace \w+, then \w+; event \d+: \{"atMs":\d.*"timer"/))
 })
 
-test('what nobody catches is the end of its process, and names the seed', async () => {
+test('an uncaught error crashes its process and reports the seed', async () => {
   const cases: readonly [(world: Scene) => unknown, RegExp][] = [
     [() => void Promise.reject(new Error('left alone')), /scenario failed at 0 ms: left alone/],
     [
@@ -325,7 +325,7 @@ test('what nobody catches is the end of its process, and names the seed', async 
   }
 })
 
-test('a simulation in a simulation, and a fault that there is not, are refused', async () => {
+test('nested simulations and unknown faults are rejected', async () => {
   await assert.rejects(
     lab.simulate(() => lab.simulate(() => 1)),
     /cannot run inside a simulation/,

@@ -14,7 +14,7 @@ function bench(seed = 1): Bench {
   return { simulation, a }
 }
 
-/** Returns how the operation ended: `ok`, or the code of its failure. */
+/** Returns `ok` or the operation's error code. */
 function tryTo<T>({ simulation }: Bench, start: (done: (result: Result<T>) => void) => void): string {
   let result: Result<T> | undefined
   start((got) => (result = got))
@@ -56,7 +56,7 @@ function wrongSectors(bytes: Uint8Array, fills: readonly number[]): readonly num
   )
 }
 
-test('errors: the operations that are named fail, as often as is said, until the end', () => {
+test('errors: the named operations fail at the given rate until healed', () => {
   const b = bench()
   const file = written(b, [1])
   const end = b.a.disk.impair({ failing: { operations: ['read'], chance: 0.5 } })
@@ -76,7 +76,7 @@ test('errors: the operations that are named fail, as often as is said, until the
     )
 })
 
-test('a sync that fails: what it was for may be gone after a crash, though later syncs succeed', () => {
+test('data of a failed fsync may be lost in a crash, even after later syncs succeed', () => {
   const left = new Set<number | undefined>()
   for (let seed = 0; seed < 40; seed++) {
     const b = bench(seed)
@@ -95,7 +95,7 @@ test('a sync that fails: what it was for may be gone after a crash, though later
   assert.deepEqual(left, new Set([1, 2]))
 })
 
-test('a stall: nothing ends before it does, and two stalls are one long one', () => {
+test('a stall blocks all operations, and overlapping stalls combine', () => {
   const b = bench()
   const file = written(b, [1, 2])
   const ended = new Set<string>()
@@ -112,7 +112,7 @@ test('a stall: nothing ends before it does, and two stalls are one long one', ()
   assert.deepEqual(ended, new Set(['read', 'write']))
 })
 
-test('a stall that a crash ends: who waited hears nothing, the next life works', () => {
+test('a crash during a stall drops pending callbacks, and the next incarnation works', () => {
   const b = bench()
   const file = written(b, [1])
   const end = b.a.disk.impair({ stalled: true })
@@ -128,7 +128,7 @@ test('a stall that a crash ends: who waited hears nothing, the next life works',
   )
 })
 
-test('short reads: all is read in the end, but no longer of one moment', () => {
+test('short reads return all data, but not atomically', () => {
   const torn = new Set<string>()
   for (let seed = 0; seed < 60; seed++) {
     const b = bench(seed)
@@ -147,7 +147,7 @@ test('short reads: all is read in the end, but no longer of one moment', () => {
   assert.ok(torn.has('12'), `no read saw old and new: ${[...torn].join()}`)
 })
 
-test('wrong bits on read: one in a read, never in the last write, and the disk is as it was', () => {
+test('misreads flip one bit, never in the last write, and leave the disk intact', () => {
   const b = bench()
   const fills = [1, 2, 3, 4]
   const file = written(b, fills)
@@ -160,7 +160,7 @@ test('wrong bits on read: one in a read, never in the last write, and the disk i
   assert.equal(b.a.disk.isDamaged, false)
 })
 
-test('damage at rest: a flipped bit, a write that went elsewhere, neither in what nothing bears witness of', () => {
+test('bit flips and misdirected writes hit only detectable locations', () => {
   const fills = [1, 2, 3, 4, 5]
   const hit = { flip: new Set<number>(), misdirect: new Set<number>() }
   for (const how of ['flip', 'misdirect'] as const) {
@@ -183,7 +183,7 @@ test('damage at rest: a flipped bit, a write that went elsewhere, neither in wha
   }
 })
 
-test('a file that is replaced as a whole can be damaged anywhere; where there is nothing, nothing is', () => {
+test('an atomically replaced file can be corrupted anywhere, and an empty directory not at all', () => {
   const b = bench()
   assert.equal(b.a.disk.damage('flip', 'd'), undefined)
   ask<void>(b, (done) => b.a.world.disk.replace('d/whole', [sector(7)], done))
@@ -192,7 +192,7 @@ test('a file that is replaced as a whole can be damaged anywhere; where there is
   assert.deepEqual(wrongSectors(b.a.disk.peek('d/whole') ?? new Uint8Array(0), [7]), [0])
 })
 
-test('effects of one kind stand beside each other, and each ends alone', () => {
+test('effects of one kind overlap and are removed independently', () => {
   const b = bench()
   const end = (effect: DiskEffect): (() => void) => b.a.disk.impair(effect)
   const [small, large] = [end({ capacityBytes: 10 }), end({ capacityBytes: 20 })]
@@ -204,7 +204,7 @@ test('effects of one kind stand beside each other, and each ends alone', () => {
   assert.equal(b.a.disk.capacityBytes, Number.POSITIVE_INFINITY)
 })
 
-test('a disk that lies: what was synced meanwhile is gone where the power goes, and there where it does not', () => {
+test('with a lying fsync, synced data is lost only on a power loss', () => {
   const b = bench()
   written(b, [1, 2])
   const end = b.a.disk.lie()
@@ -221,7 +221,7 @@ test('a disk that lies: what was synced meanwhile is gone where the power goes, 
   assert.equal(b.a.disk.peek('d/f')?.[0], 6)
 })
 
-test('an image of a disk brings back what was on it, and nothing that came later', () => {
+test('restoring a disk image discards later changes', () => {
   const b = bench()
   written(b, [1])
   const restore = b.a.disk.image()

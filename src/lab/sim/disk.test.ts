@@ -40,7 +40,7 @@ function sectors(fill: readonly number[]): Uint8Array {
   return bytes
 }
 
-test('what was synced survives every crash', () => {
+test('synced data survives every crash', () => {
   for (let seed = 0; seed < 50; seed++) {
     const b = bench(seed)
     durableFile(b, sectors([1, 2, 3]))
@@ -49,7 +49,7 @@ test('what was synced survives every crash', () => {
   }
 })
 
-test('what a durable file has written survives every crash, what it was writing may not', () => {
+test('a durable file’s completed writes survive a crash, but one in flight may not', () => {
   const left = new Set<number | undefined>()
   for (let seed = 0; seed < 100; seed++) {
     const b = bench(seed)
@@ -89,7 +89,7 @@ test('unsynced sectors survive in any combination: torn, lost and reordered', ()
   for (const outcome of outcomes) assert.match(outcome, /^[123][12][02]?$/)
 })
 
-test('a process that dies leaves every write with the system', () => {
+test('a process crash without power loss keeps all writes', () => {
   const b = bench('kill')
   const file = durableFile(b, sectors([1]))
   settle<void>(b, (done) => file.write(0, [sectors([2, 2])], done))
@@ -109,7 +109,7 @@ test('a process that dies leaves every write with the system', () => {
   assert.deepEqual(outcomes, new Set([1, 2]))
 })
 
-test('a write or sync in flight at the crash may or may not have happened, and nobody is told', () => {
+test('a write or sync in flight at a crash may or may not apply, and never calls back', () => {
   const outcomes = new Set<number | undefined>()
   for (let seed = 0; seed < 40; seed++) {
     const b = bench(seed)
@@ -123,7 +123,7 @@ test('a write or sync in flight at the crash may or may not have happened, and n
   assert.deepEqual(outcomes, new Set([1, 2]))
 })
 
-test('names that were not synced may vanish or come back; replace is atomic', () => {
+test('unsynced directory entries may vanish or reappear; replace is atomic', () => {
   const outcomes = new Set<string>()
   for (let seed = 0; seed < 60; seed++) {
     const b = bench(seed)
@@ -146,7 +146,7 @@ test('names that were not synced may vanish or come back; replace is atomic', ()
   assert.deepEqual([...outcomes].sort(), expected.sort())
 })
 
-test('names are durable after syncDirectory', () => {
+test('directory entries are durable after syncDirectory', () => {
   for (let seed = 0; seed < 20; seed++) {
     const b = bench(seed)
     const { disk } = b.a.world
@@ -158,7 +158,7 @@ test('names are durable after syncDirectory', () => {
   }
 })
 
-test('the sync of a directory vouches for what stood when it began, and for nothing that came meanwhile', () => {
+test('a directory sync covers only changes made before it started', () => {
   const outcomes = new Set<string>()
   for (let seed = 0; seed < 60; seed++) {
     const b = bench(seed)
@@ -180,7 +180,7 @@ test('the sync of a directory vouches for what stood when it began, and for noth
   assert.deepEqual([...outcomes].sort(), ['---', '--0', '-0-', '-00', '0--', '0-0', '00-', '000'])
 })
 
-test('a sync of a directory that ends after a replacement brings nothing back', () => {
+test('a directory sync that completes after a replace does not undo it', () => {
   for (let seed = 0; seed < 60; seed++) {
     const b = bench(seed)
     const { disk } = b.a.world
@@ -216,7 +216,7 @@ test('a replacement that fails may have taken place, and a crash may still undo 
   assert.deepEqual([...outcomes].sort(), ['new new', 'new old', 'old old'])
 })
 
-test('locks, timers and callbacks of the dead are gone', () => {
+test('a crash releases locks and drops timers and callbacks', () => {
   const b = bench('gone')
   settle<{ release(): void }>(b, (done) => b.a.world.disk.lock('', done))
   const dead = b.a.world
@@ -231,7 +231,7 @@ test('locks, timers and callbacks of the dead are gone', () => {
   assert.deepEqual(b.simulation.findings, [])
 })
 
-test('after a failed sync no later sync vouches for the data', () => {
+test('after a failed fsync, later syncs do not make the data durable', () => {
   const outcomes = new Set<number | undefined>()
   for (let seed = 0; seed < 40; seed++) {
     const b = bench(seed)
@@ -252,7 +252,7 @@ test('after a failed sync no later sync vouches for the data', () => {
   assert.deepEqual(outcomes, new Set([1, 2]))
 })
 
-test('after a failed sync what is written again and synced is durable', () => {
+test('data rewritten and synced after a failed fsync is durable', () => {
   for (let seed = 0; seed < 40; seed++) {
     const b = bench(seed)
     const file = durableFile(b, sectors([1]))
@@ -294,14 +294,14 @@ function afterFailedWrite(seed: number, durable: boolean): string {
   return `${before?.[0]}${before?.[2 * SECTOR_BYTES - 1]} ${left[0]}${left[2 * SECTOR_BYTES - 1]}`
 }
 
-test('a write that fails has written all, nothing or a part, and of a durable file no later sync vouches for it', () => {
+test('a failed write applies fully, partly or not at all, and later syncs of a durable file do not cover it', () => {
   const outcomes = (durable: boolean): string[] =>
     [...new Set(Array.from({ length: 200 }, (_, seed) => afterFailedWrite(seed, durable)))].sort()
   assert.deepEqual(outcomes(false), ['11 11', '21 21', '22 22'])
   assert.deepEqual(outcomes(true), ['11 11', '21 11', '21 21', '22 11', '22 12', '22 21', '22 22'])
 })
 
-test('a full disk refuses, and takes writes again when there is space', () => {
+test('a full disk rejects writes until there is space', () => {
   const b = bench('full')
   const file = durableFile(b, sectors([1]))
   b.a.disk.capacityBytes = SECTOR_BYTES + 10
@@ -316,7 +316,7 @@ test('a full disk refuses, and takes writes again when there is space', () => {
   settle<void>(b, (done) => file.write(SECTOR_BYTES, [new Uint8Array(10)], done))
 })
 
-/** Refuses a write of three sectors, two of them within the file and one sector of them fitting behind it. */
+/** A three-sector write that overflows a full disk: two sectors overwrite, and one more fits. */
 function leftOfRefused(seed: number, copiesOnWrite: boolean): string {
   const b = bench(`refused ${seed}`)
   const file = durableFile(b, sectors([1, 1, 1]))
@@ -332,7 +332,7 @@ function leftOfRefused(seed: number, copiesOnWrite: boolean): string {
   return Array.from({ length: Math.ceil(left.length / SECTOR_BYTES) }, (_, i) => left[i * SECTOR_BYTES]).join('')
 }
 
-test('a full disk keeps of a refused write what fits, and if it copies on write, anything', () => {
+test('a full disk keeps the part of a write that fits, or any part with copy-on-write', () => {
   const seeds = Array.from({ length: 100 }, (_, seed) => seed)
   assert.deepEqual([...new Set(seeds.map((seed) => leftOfRefused(seed, false)))], ['1222'])
   const left = new Set(seeds.map((seed) => leftOfRefused(seed, true)))

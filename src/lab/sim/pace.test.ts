@@ -8,7 +8,7 @@ type Pair = {
   readonly simulation: Simulation
   readonly a: SimProcess
   readonly b: SimProcess
-  /** What b has heard, in order. */
+  /** What process b has received, in order. */
   readonly heard: string[]
 }
 
@@ -47,7 +47,7 @@ function dial({ simulation, a }: Pair): { readonly connection: Connection; reado
   return { connection, drained: () => isDrained }
 }
 
-test('a paused process: its peers stay connected, and it hears in order what came meanwhile', () => {
+test('a paused process keeps its connections, and receives queued data in order', () => {
   const all = pair()
   const { simulation, b, heard } = all
   const { connection } = dial(all)
@@ -83,7 +83,7 @@ test('a paused process takes connections, and no more bytes than fit into its bu
   assert.equal(heard[0], 'accepted')
 })
 
-test('who hung up before the pause ended is never heard of', () => {
+test('a connection reset during a pause is never accepted', () => {
   const all = pair()
   const resume = all.b.pause()
   dial(all).connection.reset()
@@ -108,7 +108,7 @@ test('of two timers that came due in a pause the first can cancel the second', (
   assert.deepEqual(heard, ['first'])
 })
 
-test('a paused process can be killed; the next one runs, and the end of the pause is nothing to it', () => {
+test('a paused process can be killed, and the pause does not affect its successor', () => {
   const { simulation, b, heard } = pair()
   const resume = b.pause()
   b.world.clock.setTimer(5, () => heard.push('dead'))

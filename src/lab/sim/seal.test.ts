@@ -5,7 +5,7 @@ import { seal } from './seal.ts'
 
 const KEY = new Uint8Array(32).fill(1)
 
-test('a seal is the same for the same key and parts, and differs with every bit of either', () => {
+test('the fake HMAC is deterministic, and changes with every bit of key or data', () => {
   for (const size of [0, 1, 3, 4, 7, 100, 301]) {
     const parts = [Uint8Array.of(0, 0, 0, 1), Uint8Array.from({ length: size }, (_, i) => i * 7)]
     const seen = new Set([toHex(seal(KEY, parts))])
@@ -23,7 +23,7 @@ test('a seal is the same for the same key and parts, and differs with every bit 
   }
 })
 
-test('bytes that are missing, added or swapped change the seal', () => {
+test('missing, added or swapped bytes change the fake HMAC', () => {
   const whole = Uint8Array.from({ length: 64 }, (_, i) => i)
   const swapped = whole.slice()
   swapped.copyWithin(0, 4, 8)

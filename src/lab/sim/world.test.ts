@@ -77,7 +77,7 @@ function pair(seed: string): { simulation: Simulation; a: SimProcess; b: SimProc
   return { simulation, a: simulation.process('a'), b: simulation.process('b') }
 }
 
-test('a crash resets the connections of the dead at the others', () => {
+test('a crash resets the peers’ connections', () => {
   const { simulation, a, b } = pair('crash')
   const { near, far } = join(simulation, a, b)
   b.crash({ silent: false })
@@ -86,7 +86,7 @@ test('a crash resets the connections of the dead at the others', () => {
   assert.equal(far.closed, undefined, 'the dead hear nothing')
 })
 
-test('a silent crash is noticed only by what is sent, and after a restart by the answer', () => {
+test('a silent crash is detected only on send, by a reset after the restart', () => {
   const { simulation, a, b } = pair('silent')
   const { near, end } = join(simulation, a, b)
   b.crash({ silent: true })
@@ -149,7 +149,7 @@ test('a partition that holds delivers everything in order after the heal', () =>
   assert.equal(near.closed, undefined)
 })
 
-test('a partition that lasts breaks a connection that has something to say', () => {
+test('a long partition times out a connection with unsent data', () => {
   const { simulation, a, b } = pair('lasting')
   const { far, end, near } = join(simulation, a, b)
   simulation.partition('a', 'b')
@@ -212,7 +212,7 @@ test('bandwidth is finite', () => {
   assert.ok(simulation.nowMs - startMs >= 1000)
 })
 
-test('played TLS: both sides or neither, and identities are seen', () => {
+test('fake TLS: both sides or neither, and identities are visible', () => {
   const { simulation, a, b } = pair('tls')
   const told: (string | undefined)[] = []
   const tls = { cert: 'sim-cert:b;b.example', requestClientCert: true, allowedCommonNames: ['a'] }
@@ -243,7 +243,7 @@ test('played TLS: both sides or neither, and identities are seen', () => {
   ])
 })
 
-test('an exception ends a process as a finding; its writes stay with the system', () => {
+test('an exception kills a process as a finding, and its writes are kept', () => {
   const { simulation, a, b } = pair('finding')
   const { near } = join(simulation, b, a)
   a.world.disk.open('f', { create: true }, (result) => {
@@ -383,7 +383,7 @@ test('runAsync: time does not pass between a step and its continuations', async 
   assert.deepEqual(seen, [5, 8, 8])
 })
 
-test('runAsync: a scenario that waits for ever, or fails, says so', async () => {
+test('runAsync: a deadlocked or failing scenario rejects', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   await assert.rejects(
     simulation.runAsync(() => new Promise(() => {})),
@@ -404,7 +404,7 @@ test('runAsync: a scenario that waits for ever, or fails, says so', async () => 
   )
 })
 
-test('what a slow line holds back comes once it is fast again, and nothing after it is late', () => {
+test('delayed data arrives promptly once a latency fault is healed', () => {
   const simulation = createSimulation({ seed: 1 })
   const [a, b] = [simulation.process('a'), simulation.process('b')]
   const { end, far } = join(simulation, a, b)
