@@ -60,7 +60,7 @@ function Campaign({ campaign }: { readonly campaign: CampaignPicture }): JSX.Ele
 
 function Failure({ failure }: { readonly failure: ShownFailure }): JSX.Element {
   const { scenario, seed, problems, replay, page, whole } = failure
-  // Hundreds of large pictures would make the page slow, so each is drawn when it is opened.
+  // Render each chart only when expanded: hundreds would slow the page.
   const [isOpen, setOpen] = useState(false)
   const [first, ...others] = problems
   return (

@@ -7,7 +7,7 @@ import { createMemoryStore, openOn } from './index.ts'
 
 type Told = { readonly warnings: string[]; readonly asked: string[] }
 
-/** Opens a device without servers. */
+/** Opens an offline client with no reachable server. */
 async function open(token: () => string | Promise<string>): Promise<Told & { readonly edge: Edge }> {
   const told: Told = { warnings: [], asked: [] }
   const platform = {

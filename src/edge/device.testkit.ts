@@ -213,7 +213,7 @@ export type TestStore = Store & {
   crash(done: number): void
 }
 
-/** A store in memory that outlives its device. `draw` says whether a broken store has taken a commit. */
+/** An in-memory store that survives client restarts. `draw` decides whether a broken store applies a commit. */
 export function createTestStore(draw: () => boolean = () => false, isLate = false): TestStore {
   const records = new Map<string, string>()
   const change = (store: TestStore, changes: ReadonlyMap<string, string | undefined>): boolean | undefined => {

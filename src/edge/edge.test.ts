@@ -8,7 +8,7 @@ import { inOrder } from './in-order.ts'
 import { LIKES, play, put, shown, type Stage, TITLE } from './stage.testkit.ts'
 import type { Store } from './types.ts'
 
-/** A store that answers when the test says so, once the device is open. */
+/** Opens a client whose later commits complete only when the test says so. */
 function openSlowly(): { readonly stage: Stage; readonly edge: Edge; readonly answer: (isStored: boolean) => void } {
   const store = createTestStore()
   const waiting: ((isStored: boolean) => void)[] = []

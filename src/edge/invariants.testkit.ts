@@ -5,7 +5,7 @@ import { readRecords } from './records.ts'
 import type { DeviceState } from './state.ts'
 import type { Store } from './types.ts'
 
-/** Returns everything that a program can read of a device. */
+/** Serializes the client's visible state. */
 export function visibleOf(device: SharedDevice): string {
   const { state, trouble, unsent } = device
   const cells = device.cellsOf('').flatMap((cell) => {
@@ -23,7 +23,7 @@ export type Watched = {
   check(): void
 }
 
-/** `deviceOf` returns undefined until the device is open. */
+/** `deviceOf` returns undefined until the client is open. */
 export function watched(store: Store, deviceOf: () => Device | undefined): Watched {
   const records = new Map<string, string>()
   let commits = 0

@@ -29,7 +29,7 @@ export type Stage = {
   readonly counts: { pulls: number; changes: number; ended: number }
   /** The requests of the open pull streams. */
   readonly streams: ReadonlySet<Parameters<Remote['pull']>[0]>
-  /** The number of the device's timers that wait. */
+  /** The number of the client's pending timers. */
   timers(): number
   /** Suspends the program for this long, so its timers fire late. */
   standStill(forMs: number): void

@@ -169,7 +169,7 @@ test('each anomaly is found and named, and no other one', () => {
   assert.deepEqual(names(judge([['append', 'x', 1]], [['append', 'x', 2]], [['r', 'x', [1, 2]]], [['r', 'x', [2]]])), [
     'incompatible-order',
   ])
-  // A failed append was tried again. A read does not tell which of the two attempts it saw.
+  // A failed append was retried, so a read of it is ambiguous.
   const again = judge({ body: [['append', 'x', 1]], end: 'fail' }, [['append', 'x', 1]], [['r', 'x', [1]]])
   assert.deepEqual([again.verdict, names(again)], ['unknown', []])
   assert.match(again.explanation[0] ?? '', /^1 is written to "x" twice, in lines 1 and 3/)

@@ -260,7 +260,7 @@ test('a history parses the same in all three formats', () => {
     ],
   ]
   const read = notations.map(([text, format]) => {
-    // The text comes in pieces that end anywhere in a line, as from a file.
+    // Chunks may end mid-line, as when streamed from a file.
     const chunks = text.match(/[^]{1,7}/g) ?? []
     const paired = [...pair(readEvents(chunks, format), 'cas-register')]
     return paired.map(({ f, end, asked, line, completed }) => [f, end, printEdn(asked), line, completed])

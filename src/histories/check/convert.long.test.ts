@@ -27,7 +27,7 @@ function verdict(text: string, format: Format, model: ModelName): HistoryVerdict
   return result.value.verdict
 }
 
-/** Every operation in these files failed or was not answered. */
+/** Every operation in these files failed or is indeterminate. */
 const SAYS_NOTHING = /mongodb-v0-ack-rollback-(?:9|10)\.edn$/
 
 test('recorded histories keep their verdict in every format that can express them', { skip: missingRecordings }, () => {
@@ -91,8 +91,7 @@ test('events are translated where formats differ in meaning', () => {
   const told = convert(LOG, { from: 'jepsen-log', to: 'skein' }).text
   assert.match(told, /\{"process":1,"type":"ok","f":"cas","value":false\}\n$/)
   assert.equal(convert(told, { from: 'skein', to: 'jepsen-log' }).text, LOG)
-  // Knossos counts neither a failure nor a read of nil as an answer. Porcupine's notation cannot say that, so both are
-  // left out.
+  // Knossos ignores failures and reads of nil. Porcupine's format cannot express that, so both are dropped.
   const edn = `{:process 0 :type :invoke :f :cas :value [0 1]} {:process 0 :type :fail :f :cas :value [0 1]}
 {:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value nil}
 {:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value 0}`
@@ -151,7 +150,7 @@ test('a run’s operations are exported as a history of sequential processes', (
   assert.equal(verdict(text, 'skein', 'cas-register'), 'yes')
   const options = { from: 'skein', to: 'jepsen-log', key: 'a' } as const
   assert.throws(() => convert(text, options), /line 4: Porcupine knows no :cas of nil/)
-  // Porcupine's reader knows only numbers as values. Here 0 stands for none, 1 for x and 2 for y.
+  // Porcupine accepts only integer values: here 0 is absent, 1 is x and 2 is y.
   assert.equal(
     convert(text, { ...options, absent: ':none' }).text,
     `INFO  jepsen.util - 0	:invoke	:write	0

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { checkHistory, type CheckHistoryOptions, type HistoryVerdict } from './check.ts'
 import { type ModelName } from './answers.ts'
 
-/** One event of a history. `judge` writes it as a line of JSON. */
+/** One event of a test history, written as a line of JSON. */
 type Event = readonly [process: string, type: string, f: string, key: unknown, value: unknown, time?: number]
 
 function judge(model: ModelName, events: readonly Event[], more: Partial<CheckHistoryOptions> = {}): HistoryVerdict {
@@ -60,7 +60,7 @@ test('locks without tokens are checked for mutual exclusion', () => {
     ...(['no', [1, 2, 3, 4]] as const),
     'lock-overlap: a and b both had it (lines 1, 2, 3, 4)',
   ])
-  // After a failed release the process still holds the lock. A release without an answer may have taken effect.
+  // A failed release leaves the lock held. An indeterminate one may have released it.
   const releaseAs = (end: string): readonly Event[] => [
     ['a', 'invoke', 'release', null, null],
     ['a', end, 'release', null, null],

@@ -22,8 +22,7 @@ const MAX_LINE = 64 * 1024 * 1024
 const BEGINNING = 'INFO  jepsen.util'
 
 /**
- * In a log copied from a terminal the tabs are spaces. Without the logger's name only a tab tells an operation from
- * other text.
+ * Matches an operation line. After the logger's name any white space may separate fields; without it only a tab does.
  */
 const OPERATION = /(?:\bjepsen\.util(?:\s+-|:)?\s+(\d+|:\S+)\s+|^\s*(\d+|:\S+) *\t\s*):(\S+)(?:\s+:?(\S+)\s+(.*))?$/
 

@@ -92,7 +92,7 @@ for (const isUnique of [true, false]) {
 }
 
 test('a search beyond its limits returns unknown and names the limit', () => {
-  // Twenty writes run at once. The two reads after them see different values, which no order explains.
+  // Twenty concurrent writes, then two reads of different values: not linearizable.
   const write = (i: number): Operation => ({
     call: { type: 'write', value: String(i % 9) },
     answer: { type: 'write' },

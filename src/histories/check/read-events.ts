@@ -9,7 +9,7 @@ import { Unreadable } from './unreadable.ts'
 /** Jepsen's `:time` is in nanoseconds; ours is in milliseconds. */
 const NS_PER_MS = 1e6
 
-/** `chunks`: the text in pieces of any length. Throws Unreadable. */
+/** Streams events from text chunks of any size. Throws `Unreadable`. */
 export function readEvents(chunks: Iterable<string>, format: Format): Generator<Event, void> {
   return completed(READERS[format](chunks))
 }

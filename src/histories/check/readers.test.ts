@@ -15,7 +15,7 @@ import { pair } from './recorded.ts'
 
 type Told = { readonly process: string; readonly type: string; readonly f: string; readonly value: unknown }
 
-/** Draws histories of one register or text, with right and wrong answers, failures, and operations without an end. */
+/** Generates single-key histories with valid and invalid results, failures and unfinished operations. */
 function histories(model: ModelName): fc.Arbitrary<string> {
   const value = fc.constantFrom('a', 'b', 'a "quoted" one')
   const none = model === 'kv' ? fc.constant('') : fc.constant(null)

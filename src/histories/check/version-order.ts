@@ -5,7 +5,7 @@ import { type Key, touchesOf, type Transaction, type Version } from './transacti
 /** Each version's immediate successors. A `Key` represents the initial state. */
 export type VersionOrder = ReadonlyMap<Version | Key, ReadonlySet<Version>>
 
-/** The first and the last version of a key that a transaction saw or wrote. Undefined stands for the initial state. */
+/** The first and last version of a key that a transaction read or wrote. Undefined is the initial state. */
 type Visit = { readonly by: Transaction; readonly first: Version | undefined; readonly last: Version | undefined }
 
 type Known = { readonly next: Map<Version | Key, Set<Version>>; readonly visits: Map<Key, Visit[]> }

@@ -46,7 +46,7 @@ test('a write of unknown outcome may take effect at any time, or never', () => {
   assert.equal(checkLinearizable(once).verdict, 'no')
 })
 
-test('an acknowledged write must have taken effect, and a refused compare-and-set must not have', () => {
+test('an acknowledged write must have taken effect, and a failed compare-and-set must not have', () => {
   assert.equal(
     checkLinearizable([operation(0, 1, put('a'), {}), operation(2, 3, get, { value: undefined })]).verdict,
     'no',
@@ -132,16 +132,13 @@ test('verdicts on small random histories match brute force', () => {
   assert.ok(tally.yes > 50 && tally.no > 50, `one-sided: ${JSON.stringify(tally)}`)
 })
 
-/** Removes `changed` from the answer to a put, because stores do not answer that. */
+/** Removes `changed` from a put's response, which real stores omit. */
 function withoutChanged(one: Operation): Operation {
   if (one.outcome.type !== 'answered') return one
   return { ...one, outcome: { type: 'answered', answer: { revision: 0 } } }
 }
 
-/**
- * Simulates a correct store: 3 to 12 clients do about two hundred operations on one key at once. Each takes effect at a
- * moment between its beginning and its end. Some answers are lost.
- */
+/** Generates a linearizable history: 3 to 12 clients, about 200 operations on one key, and some lost responses. */
 function working(seed: number): readonly Operation[] {
   const draws = drawsOf(seed, 'client', 'linearizability')
   const clients = 3 + (seed % 10)

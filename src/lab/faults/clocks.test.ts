@@ -74,7 +74,7 @@ test('each clock fault affects clocks and timers as specified, and is healed ind
     ],
     [50, 80, 250],
   )
-  // A clock that stands still does not drift. When it goes on, it drifts again.
+  // A freeze overrides drift, which resumes afterwards.
   assert.deepEqual(both, { monotonic: [-30, -50, -135], wall: [1_040, 950, 865], fired: 220 })
 })
 

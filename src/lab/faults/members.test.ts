@@ -105,7 +105,7 @@ test('a new member does not start if another machine may have replaced it', asyn
       atMs: 2_000,
       params: { first: 'learner', changes: ['replace'], startsAfterMs: 0, target: 0 },
     },
-    // The second change reaches the log, and its answer comes too late for the operator.
+    // The second change reaches the log, but the operator times out first.
     { kind: 'pause', atMs: 2_006, untilMs: 4_500, params: { targets: [0, 1, 2] } },
   ])
   const { endpoints } = it.cluster

@@ -14,7 +14,7 @@ import {
 } from '../index.ts'
 import { createTampered } from '../sim/tampered.ts'
 
-/** Writes these pieces to a connection from `from` to S2. Returns what S2 receives, and how the connection ended. */
+/** Writes these chunks from `from` to S2. Returns what S2 receives, and how the connection closed. */
 function heard(simulation: Simulation, from: string, pieces: readonly Uint8Array[]): { text: string; end: string } {
   const seen = { text: '', end: 'open' }
   const tell = (bytes: Uint8Array): void => void (seen.text += Buffer.from(bytes).toString('latin1'))

@@ -57,7 +57,7 @@ test('recording leaves the trace unchanged, and captures messages, timings and s
   assert.ok(rolesOf.includes('down 600'), rolesOf.join())
   for (const { commit, last, durable, applied } of states) {
     const [committed = 0, ...others] = [commit, last, durable, applied].map((column) => column.at(-1) ?? 0)
-    // The run ends once every client has been answered, and servers may still have work left then.
+    // The run stops when all clients are done, possibly with server work pending.
     assert.ok(
       committed > 10 && others.every((index) => Math.abs(index - committed) <= 5),
       `${committed}, ${others.join()}`,

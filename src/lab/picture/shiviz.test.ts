@@ -20,7 +20,7 @@ test('a ShiViz log matches the default regex, and its vector clocks reflect caus
     lanes: ['S1', 'S2', 'client0'],
     texts: ['put a\nb', 'done', 'lost'],
     messages: {
-      // The answer is sent at the moment at which the question arrives. The last message never arrives.
+      // The response is sent when the request arrives. The last message is lost.
       from: [2, 0, 1],
       to: [0, 2, 0],
       sentMs: [1, 2, 3],

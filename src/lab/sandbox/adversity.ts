@@ -75,7 +75,7 @@ export function startAdversity(simulation: Simulation, seed: number, faults: Fau
   }
 }
 
-/** All faults end at `MENDED_MS`, also those that were meant to last longer. */
+/** Clamps a fault's end to `MENDED_MS`, when all faults are healed. */
 function untilMended(fault: FaultThatCame): FaultThatCame {
   const { untilMs = 0 } = fault
   return untilMs <= MENDED_MS ? fault : { ...fault, untilMs: MENDED_MS }

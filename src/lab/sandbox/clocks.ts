@@ -1,7 +1,4 @@
-/**
- * Makes `Date`, `performance.now`, `process.hrtime` and everything else that tells the time use the simulated clocks of
- * a process.
- */
+/** Redirects `Date`, `performance.now`, `process.hrtime` and other time sources to the process's simulated clocks. */
 import buffer from 'node:buffer'
 import type { MarkOptions, MeasureOptions } from 'node:perf_hooks'
 import { blaming, type Guest } from './guest.ts'

@@ -76,8 +76,7 @@ export function refuseTheRest({ replace, value, has }: Replacer, leave: <T>(body
   refuse('performance', performance, ['eventLoopUtilization', 'timerify'])
   // `nodeTiming` exposes the real process's timings, also through `performance.toJSON`.
   value(performance, 'nodeTiming', (guest) => guest.refuse('performance.nodeTiming'))
-  // The refused functions of WebAssembly compute in other threads. `new WebAssembly.Module` computes in this one, and
-  // stays allowed.
+  // WebAssembly's asynchronous compilation uses other threads. `new WebAssembly.Module` is synchronous and allowed.
   const wasm = (Reflect.get(globalThis, 'WebAssembly') ?? {}) as object
   refuse('WebAssembly', wasm, ['compile', 'instantiate', 'compileStreaming', 'instantiateStreaming'], FETCH_ITSELF)
   refuse('Atomics', Atomics, ['wait', 'waitAsync'])

@@ -159,10 +159,7 @@ function problemOf({ process, atMs, violation }: Finding): Problem {
   return { check: 'throws', why: `${process} failed at ${Math.round(atMs)} ms: ${sentenceOf(cause)}`, cause }
 }
 
-/**
- * Returns the first line of the stack that does not belong to Node.js, because functions such as `promisify` may stand
- * before the user's line.
- */
+/** The first stack frame outside Node.js, skipping wrappers such as `promisify`. */
 function placeOf({ stack = '' }: Error): readonly string[] {
   const place = stack.split('\n').find((line) => /^ *at .*:\d+:\d+\)?$/.test(line) && !/\bnode:/.test(line))
   return place === undefined ? [] : [place.trim()]

@@ -112,7 +112,7 @@ export class SimulatedSocket extends Duplex {
   override _final(done: () => void): void {
     if (this.connecting) return void this.once('connect', () => this._final(done))
     this.#connection?.close()
-    // Nothing more is received. Without this, a program that waits for `end` or `close` would wait for ever.
+    // Emit `end`, or a program that waits for it or for `close` would hang.
     this.#hearNoMore()
     done()
   }

@@ -19,7 +19,7 @@ export interface Waits {
 }
 
 const MOST_TOLD = 8
-/** A library and Skein's client may stand between the user's line and the promise, so long stacks are needed. */
+/** The stack depth to capture: library and client frames may precede the user's. */
 const FRAMES = 40
 
 /** The call site of the simulator's own await of the scenario. */

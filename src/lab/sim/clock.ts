@@ -31,10 +31,7 @@ export interface SimClockState {
    */
   freezeWall(): () => void
   localMs(trueMs: number): number
-  /**
-   * Returns the simulated time at which the monotonic clock shows `localMs`, or infinity if the clock stands still
-   * before it.
-   */
+  /** The simulated time at which the monotonic clock reaches `localMs`; Infinity if the clock is frozen. */
   trueMs(localMs: number): number
   wallMs(trueMs: number): number
   /** Called when the rate or the value of the monotonic clock has changed. There is only one listener. */

@@ -201,7 +201,7 @@ export function imageOf(disk: DiskState, directory?: string): () => void {
   }
 }
 
-/** Removes every file below the directory for good. */
+/** Durably deletes every file below the directory. */
 export function removeAll(disk: DiskState, directory: string): void {
   const { files, durableFiles } = disk
   disk.losses++
@@ -213,7 +213,7 @@ export function removeAll(disk: DiskState, directory: string): void {
   }
 }
 
-/** Removes the newest segment of the log in the directory for good. Returns false if it is the only one. */
+/** Durably deletes the newest WAL segment. Returns false if it is the only one. */
 export function removeNewest(disk: DiskState, directory: string): boolean {
   const isSegment = (path: string): boolean => parentOf(path) === normal(directory) && path.endsWith('.log')
   const names = [...disk.files.keys()].filter(isSegment).toSorted()

@@ -1,6 +1,6 @@
 /**
- * Keyed draws: `hash(seed, purpose, subject, item)`. A draw depends on its key alone and not on how many draws came
- * before, so that taking one fault out of a run changes only that fault's consequences.
+ * Counter-based random numbers: `hash(seed, purpose, subject, item)`. A draw depends only on its key, so removing a
+ * fault from a run changes only that fault's consequences.
  */
 
 export type Seed = number | bigint | string

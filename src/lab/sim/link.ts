@@ -20,9 +20,9 @@ export type LinkProfile = {
   /** A probability in [0, 1]. */
   readonly tailChance: number
   readonly bytesPerMs: number
-  /** The probability, in [0, 1], that a write arrives in two pieces. */
+  /** The probability that a write is split into two TCP segments. */
   readonly splitChance: number
-  /** The probability, in [0, 1], that a piece waits for the next one and arrives joined with it. */
+  /** The probability that a segment is coalesced with the next one. */
   readonly mergeChance: number
 }
 
@@ -37,11 +37,11 @@ export const LAN: LinkProfile = {
   mergeChance: 0.1,
 }
 
-/** The result of a fault that changes one piece of a stream. */
+/** A stream chunk after a tampering fault. */
 export type Tampered = {
-  /** The pieces that arrive instead. */
+  /** The chunks delivered instead of the original. */
   readonly pieces: readonly Uint8Array[]
-  /** If true, the connection breaks after these pieces. */
+  /** If true, the connection is reset after these chunks. */
   readonly breaks: boolean
 }
 
@@ -113,7 +113,7 @@ function longTail(u: number, meanMs: number): number {
   return Math.min(1 / Math.sqrt(1 - u) - 1, LONGEST_TAIL) * meanMs
 }
 
-/** The number of draws that a `Tamper` may make for one piece. */
+/** The number of random draws that a `Tamper` may make per chunk. */
 const TAMPER_DRAWS = 8
 
 /** Each kind of draw for an item has its own key offset. */

@@ -51,8 +51,8 @@ export interface SimProcess {
   readonly disk: SimDisk
   readonly clock: SimClockState
   /**
-   * Pauses the process as SIGSTOP does, until the returned function is called or the process crashes. Its operating
-   * system goes on: peers stay connected, and what they send waits.
+   * Pauses the process like SIGSTOP, until the returned function is called or it crashes. Peers stay connected, and
+   * their data is buffered.
    */
   pause(): () => void
   readonly paused: boolean

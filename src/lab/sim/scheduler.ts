@@ -1,8 +1,6 @@
 /**
- * Simulated time: one queue of events, ordered by time and then by the order of scheduling. Nothing else decides the
- * order in a simulation. The queue is a binary heap in an array. Cancelled events stay in it until they are due. Once
- * they are the majority, the heap is rebuilt without them, so that timers that are set and cancelled for ever take no
- * memory.
+ * The simulator's event queue and only source of order: a binary heap by time, then insertion. Cancelled events are
+ * removed lazily, and the heap is rebuilt once they are the majority, which bounds memory.
  */
 import type { Writable } from '../../base/index.ts'
 

@@ -156,7 +156,7 @@ export function createSimulation(options: SimulationOptions): Simulation {
     note,
   }
 
-  /** Returns why a run must stop before its next event, or undefined if it goes on. */
+  /** Returns the limit that the run has reached, if any. */
   function limit(limits: RunLimits, firstEvent: number): RunEnd | undefined {
     if (trace.events - firstEvent >= (limits.maxEvents ?? DEFAULT_MAX_EVENTS)) return 'events'
     const { untilMs } = limits

@@ -39,7 +39,7 @@ export type EndOptions = {
   readonly tlsIdentity: TlsIdentity | undefined
   /** How long this end waits for a silent other side before the connection counts as lost. */
   readonly giveUpMs: number
-  /** Called when this end is gone for good. */
+  /** Called when this socket is fully closed. */
   readonly onGone: (end: SimEnd) => void
   /** Returns whether the process takes anything out of its buffers. */
   readonly isReading: () => boolean
@@ -65,7 +65,7 @@ export class SimEnd implements Connection {
    * Nothing may arrive at the other end before this time. That keeps the order, and keeps data behind the handshake.
    */
   lastArrivalMs = 0
-  /** True once this end has closed. It answers whatever still arrives with a reset. */
+  /** True once this socket has closed. Further data is answered with a reset. */
   gone = false
   readonly #core: SimCore
   readonly #options: EndOptions

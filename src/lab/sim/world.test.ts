@@ -109,7 +109,7 @@ test('a silent crash without a restart: the sender gives up', () => {
   assert.match(near.closed ?? '', /does not answer/)
 })
 
-test('dialling a machine that is off runs into the timeout; one whose process is down refuses', () => {
+test('dialling a powered-off machine times out, and a dead process refuses the connection', () => {
   const { simulation, a, b } = pair('off')
   const told: string[] = []
   const dial = (): void => {
@@ -293,7 +293,7 @@ test('clocks differ by rate and offset, and timers count the clock of their proc
   assert.equal(b.world.clock.wallMs() - 1000, a.world.clock.wallMs() - a.world.clock.monotonicMs() - 5000)
 })
 
-test('timers that are set and cancelled for ever take no memory', () => {
+test('repeatedly set and cancelled timers leak no memory', () => {
   const { simulation, a } = pair('timers')
   let rounds = 0
   const beat = (): void => {
