@@ -39,7 +39,7 @@ export function Locks(): JSX.Element {
       </h1>
       <Search />
       {problem !== undefined && !needsLogin(problem) && (
-        <p class="late">While no majority of the servers can be reached, no lease ends, so nobody loses a lock.</p>
+        <p class="late">While this space has no quorum, no lease ends, so nobody loses a lock.</p>
       )}
       <Shown of={locks}>
         {({ lines, hidden, more }) => (

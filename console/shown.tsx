@@ -65,8 +65,8 @@ export function Shown<T>({ of, space, children }: Props<T>): JSX.Element {
 export function MayBeOld(): JSX.Element {
   return (
     <p class="late">
-      No majority of the servers can be reached. What you see is what one server has, which may be old, and nothing can
-      be saved.
+      No quorum of this space has answered. What you see is what one server has, which may be old, and nothing can be
+      saved.
     </p>
   )
 }

@@ -235,11 +235,11 @@ describe('the console', { skip: missing('chromium') }, () => {
     await page.getByLabel('Value').fill('new')
     for (const i of [1, 2]) servers.signal(i, 'SIGSTOP')
     await page.getByRole('button', { name: 'Save' }).click()
-    await shows(page, 'No majority of the servers can be reached')
+    await shows(page, 'No quorum of this space has answered')
     await page.getByRole('alert').waitFor()
     assert.ok(await page.getByRole('button', { name: 'Save' }).isDisabled())
     for (const i of [1, 2]) servers.signal(i, 'SIGCONT')
-    await page.getByText('No majority of the servers').waitFor({ state: 'detached' })
+    await page.getByText('No quorum of this space').waitFor({ state: 'detached' })
     // The first attempt may have been carried out once the servers went on.
     await page
       .locator('button:enabled', { hasText: /^(?:Save|Close)$/ })

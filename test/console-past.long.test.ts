@@ -21,9 +21,9 @@ describe('the past in the console', { skip: missing('chromium') }, () => {
     const { page } = tab
     await shows(page, 'No server was away, and every space took writes all the time.')
     await Promise.all([servers.kill(1), servers.kill(2)])
-    await page.getByText(/^Since \d\d:\d\d:\d\d\. Nothing can be written now\.$/).waitFor()
+    await page.getByText(/^Since \d\d:\d\d:\d\d\. Nothing can be written to default now\.$/).waitFor()
     await shows(page, 'until now nothing could be written to default')
-    await shows(page, 'S2 and S3 do not answer, so this is what S1 knows.')
+    await shows(page, 'S2 and S3 have sent no history, so this is what S1 knows.')
 
     for (const i of [1, 2]) servers.start(i)
     for (const i of [1, 2]) await servers.healthy(i)

@@ -4,7 +4,7 @@ import { KINDS } from './failure.ts'
 
 const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'not-leader': 'This server does not lead the group, so it cannot decide the request.',
-  'no-leader': 'The Raft group that the message names has no leader. It needs a quorum of its replicas to elect one.',
+  'no-leader': 'The space has no leader, or too few of its replicas can be reached for a quorum.',
   'timed-out': 'The deadline passed before the servers agreed on the request. It may still take effect.',
   'outcome-unknown':
     'The connection or the leader was lost after the request was sent. It may or may not have taken effect.',
