@@ -1,6 +1,6 @@
 /**
- * Applies requests to the versioned store of one space. A request that may change or read many keys does its work in
- * slices, and `StoreState` remembers it from one turn to the next.
+ * Applies write requests to the MVCC store of one space. A large request runs in time slices, and `StoreState` holds
+ * its progress between turns.
  */
 import type { Result } from '../base/index.ts'
 import { EMPTY, err, failure, invariant, ok } from '../base/index.ts'
@@ -35,20 +35,17 @@ export type MvccOperation =
   | { readonly type: 'put'; readonly request: PutRequest }
   | { readonly type: 'deleteRange'; readonly request: DeleteRangeRequest }
   | { readonly type: 'txn'; readonly request: TxnRequest }
-  /** A transaction that may have Skein's own operations. `timeMs` is the cluster's time, or 0 if it has none yet. */
+  /** A transaction that may contain Skein's `take` operation. `timeMs` is the cluster time, or 0 if not yet known. */
   | { readonly type: 'do'; readonly request: TxnRequest; readonly timeMs: number }
   | { readonly type: 'compact'; readonly request: CompactionRequest }
   | { readonly type: 'leaseGrant'; readonly request: LeaseGrantRequest }
   | { readonly type: 'leaseRevoke'; readonly request: LeaseRevokeRequest }
-  /**
-   * Ends leases whose time is over. The leader proposes it for its own term, and the caller must have checked that the
-   * entry has this term.
-   */
+  /** Revokes expired leases. The caller must have checked that the entry's term is that of the proposing leader. */
   | { readonly type: 'leaseExpiry'; readonly request: LeaseExpiry }
   | { readonly type: 'leaseCheckpoints'; readonly request: LeaseCheckpoints }
-  /** Notes which revision is the newest at `timeMs`, the cluster's time, which is 0 if it has none yet. */
+  /** Records which revision is current at `timeMs`, the cluster time (0 if not yet known). */
   | { readonly type: 'clock'; readonly request: ClockNote; readonly timeMs: number }
-  /** What an etcd has done that the cluster follows. */
+  /** Changes mirrored from the upstream etcd that this cluster follows. */
   | { readonly type: 'followed'; readonly request: FollowNews }
 
 type FollowNews = Extract<FollowEntry, { type: 'news' }>
@@ -57,22 +54,19 @@ type FollowNews = Extract<FollowEntry, { type: 'news' }>
 export type Answered = { readonly body: Uint8Array; readonly revision: number }
 
 export type StoreOptions = {
-  /** Called from inside `apply` with the changes of each write that takes a revision, in order. */
+  /** Called inside `apply`, in order, with the changes of each write that creates a revision. */
   readonly onWritten?: (changes: readonly WrittenChange[]) => void
   /** Called from inside `apply` with each change of a lease. */
   readonly onLease?: (change: LeaseChange) => void
-  /**
-   * Called instead of `onWritten` after a write that took several slices. Its changes are not kept in memory and can be
-   * read from the store.
-   */
+  /** Called instead of `onWritten` after a write that spanned several time slices; read its changes from the store. */
   readonly onManyWritten?: () => void
-  /** Called from inside `apply` each time that a job can be taken or is delayed, in a queue whose jobs are indexed. */
+  /** Called inside `apply` whenever an indexed queue gains an unclaimed or delayed job. */
   readonly onJob?: () => void
   /** Replaces MAX_PAIRS_PER_WRITE in tests. It must be equal on all replicas, or their states differ. */
   readonly maxPairsPerWrite?: number
-  /** The same for MAX_INDEXED. */
+  /** Overrides `MAX_INDEXED` in tests. Must be equal on all replicas. */
   readonly maxIndexed?: number
-  /** The most pairs that a store hands over at once, in tests. */
+  /** Test override: maximum key-value pairs per batch that a shard split transfers. */
   readonly maxPairsHanded?: number
 }
 
@@ -83,16 +77,16 @@ export type StoreState = StoreParts & {
   readonly notes: RevisionNotes
   revision: number
   compactedRevision: number
-  /** How far the versions are removed that compactions have hidden. */
+  /** Progress of removing compacted versions. */
   compaction: CompactionState
   /** Undefined if an older version created the store and did not count its keys. */
   keyCount: number | undefined
   addedBytes: number
-  /** The revision of the unfinished write that the engine held when the store was opened, until it is taken back. */
+  /** Revision of an incomplete write found when the store was opened. Cleared once it is rolled back. */
   leftover: number | undefined
-  /** The slice of the present turn. It is set whenever something is applied. */
+  /** Work budget and engine writer of the current turn. Set on every apply. */
   slice: Slice | undefined
-  /** The unfinished write, if there is one. */
+  /** The write in progress, if it spans several time slices. */
   running: { readonly type: MvccOperation['type']; readonly work: Work<Result<Answered>> } | undefined
 }
 
@@ -155,7 +149,7 @@ function sliceOf({ slice }: StoreState): Slice {
   return slice as Slice
 }
 
-/** Makes the changes of a finished write readable and reports them. */
+/** Publishes a completed write: advances the revision and notifies listeners. */
 function finish(state: StoreState, write: Write): void {
   write.finish()
   if (write.revision === state.revision) return
@@ -190,14 +184,15 @@ function* change(state: StoreState, make: (write: Write) => Work<Result<Uint8Arr
 
 function* carryOut(state: StoreState, request: TxnRequest, timeMs: number): Work<Result<Answered>> {
   const { leases, queues } = state
-  // These leases stay if the transaction fails, and end by themselves.
+  // Leases granted for `take` outlive a failed transaction and simply expire.
   for (const op of request.success) {
     if (op.type !== 'take' || op.take.ttl === 0 || leases.has(op.take.lease)) continue
     const granted = grant(state, { id: op.take.lease, ttl: BigInt(op.take.ttl) })
     if (!granted.ok) return granted
   }
   const alone = takeAlone(request)
-  // Within a transaction this would hold up what else it does, so other requests find the queue not ready.
+  // Only a lone `take` backfills the queue index: in a larger transaction that would delay the other operations, so
+  // those see the queue as not ready.
   if (alone !== undefined && timeMs > 0) yield* queues.prepare(alone.queue, state.revision, () => sliceOf(state))
   const take = (write: Write, asked: TakeRequest): Result<Uint8Array> => takeJobs(write, queues, asked, timeMs)
   return yield* change(state, (write) => runTransaction(write, request, state, leases, take))
@@ -235,14 +230,13 @@ function* revoke(state: StoreState, id: bigint): Work<Result<Answered>> {
 function* expire(state: StoreState, { ids }: LeaseExpiry): Work<Result<Answered>> {
   for (const id of ids) {
     if (sliceOf(state).left <= 0) yield
-    // A lease may be missing: it was revoked in the meantime, or the expiry was interrupted and is applied again.
-    // That is no error.
+    // A missing lease is not an error: it was revoked meanwhile, or this expiry is being replayed.
     yield* revoke(state, id)
   }
   return ok({ body: EMPTY, revision: state.revision })
 }
 
-/** A revision that is here already is skipped, because the follower may have been interrupted and begun again. */
+/** Applies changes from the upstream etcd. Skips revisions already applied: the mirroring may have restarted. */
 function* follow(state: StoreState, { revisions, granted, gone }: FollowNews): Work<Result<Answered>> {
   const { leases } = state
   for (const { id, ttl } of granted) {
@@ -258,7 +252,7 @@ function* follow(state: StoreState, { revisions, granted, gone }: FollowNews): W
   }
   for (const id of gone) {
     if (!leases.has(id)) continue
-    // The etcd deletes the keys of a lease by changes, which come like all others.
+    // The upstream etcd's deletions of the lease's keys arrive as ordinary changes.
     leases.remove(id, sliceOf(state).writer)
     state.options.onLease?.({ type: 'revoked', id })
   }
@@ -278,8 +272,8 @@ function compact(state: StoreState, asked: number): Result<Answered> {
   if (asked > state.revision) return err(revisionInFuture(asked, state.revision))
   state.compaction = { ...compaction, compacted: asked }
   state.compactedRevision = asked
-  // The progress is read from the engine, where it may lag behind `compaction`. Versions that were discarded since
-  // then may still be found there, so the new record must not say that they are gone.
+  // Use the removal progress stored in the engine, which may lag `compaction`: versions discarded since then may still
+  // be there, so the record must not claim they are gone.
   writeCompaction(sliceOf(state).writer, space, { ...readCompaction(reader, space), compacted: asked })
   return ok({ body: EMPTY, revision: state.revision })
 }

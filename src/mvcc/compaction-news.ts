@@ -1,6 +1,6 @@
 /**
- * Remembers which streams have yet to be told of the last compaction, and for how long old versions still wait for
- * watchers that had not received everything at that moment.
+ * Tracks which watch streams still need to be notified of the last compaction, and the grace period during which old
+ * versions are kept for lagging watchers.
  */
 import { MAX_TURNS_OF_GRACE } from './limits.ts'
 
@@ -13,12 +13,12 @@ export class CompactionNews<Stream> {
     this.#compacted = compacted
   }
 
-  /** Whether streams wait for `tell`. */
+  /** Whether any stream still awaits its compaction notice. */
   get isWaiting(): boolean {
     return this.#uninformed.size > 0
   }
 
-  /** Begins a turn, with the revision at which the store is compacted now and the streams that want to hear of it. */
+  /** Call once per turn with the current compacted revision and the streams that want compaction notices. */
   look(compacted: number, streams: Iterable<Stream>): void {
     if (compacted === this.#compacted) {
       if (this.#turnsOfGrace > 0) this.#turnsOfGrace--
@@ -29,12 +29,12 @@ export class CompactionNews<Stream> {
     for (const stream of streams) this.#uninformed.add(stream)
   }
 
-  /** Whether old versions should wait for watchers that need them. */
+  /** Whether removal of compacted versions should still wait for lagging watchers. */
   isGrace(compacted: number): boolean {
     return this.#turnsOfGrace > 0 || compacted !== this.#compacted
   }
 
-  /** Tells the streams for which `isSynced` holds. The others follow in a later turn. */
+  /** Notifies the synced streams of the compaction. The others are notified in a later turn. */
   tell(isSynced: (stream: Stream) => boolean, inform: (stream: Stream) => void): void {
     for (const stream of this.#uninformed) {
       if (!isSynced(stream)) continue

@@ -1,8 +1,7 @@
 /**
- * Compaction has two steps. The first records the compacted revision, and older revisions cannot be read from then on.
- * The second removes the versions that only older revisions could show. It takes many slices: see old-versions.ts.
- *
- * The record of both is `CompactionState`. If a server stops during the second step, it continues from this record.
+ * The persistent compaction record. Compaction first records the compacted revision, which makes older revisions
+ * unreadable, then removes obsolete versions in time slices (`old-versions.ts`). After a restart the removal resumes
+ * from `CompactionState`.
  */
 import type { SpaceId } from '../base/index.ts'
 import { invariant } from '../base/index.ts'
@@ -13,7 +12,7 @@ export type CompactionState = {
   readonly compacted: number
   readonly finished: number
   readonly target: number
-  /** The running pass continues at this main and sub revision. */
+  /** Main and sub revision at which the current removal pass resumes. */
   readonly main: number
   readonly sub: number
 }
@@ -39,10 +38,7 @@ export function writeCompaction(writer: EngineWriter, space: SpaceId, state: Com
   writer.put(metaKey(space), encodeCompaction(state))
 }
 
-/**
- * Records the progress of the removal. Readers see this record only after everything is gone that was discarded before
- * it.
- */
+/** Records removal progress. The record becomes visible only after all earlier discards have taken effect. */
 export function noteCompaction(writer: EngineWriter, space: SpaceId, state: CompactionState): void {
   writer.note(metaKey(space), encodeCompaction(state))
 }
@@ -57,10 +53,9 @@ function encodeCompaction(state: CompactionState): Uint8Array {
 }
 
 /**
- * Makes the compaction record for a state that is restored from a copy, such as a backup. `copied` is the copy's
- * record, or undefined if it has none. The new record is compacted at `revision`, which must be above every revision of
- * the copy, and the restored state starts at this revision. This record is the first one of a space in the order of
- * keys.
+ * Builds the compaction record (a space's first record in key order) for a state restored from, e.g., a backup.
+ * `copied` is the source's record, if any. The restored state starts and is compacted at `revision`, which must exceed
+ * every revision of the source.
  */
 export function recompacted(
   space: SpaceId,

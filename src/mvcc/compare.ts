@@ -14,7 +14,7 @@ export function holdsForNothing(compare: Compare): boolean {
   return compare.target !== COMPARE_TARGET.value && holds(compare, ABSENT)
 }
 
-/** Whether the condition holds for a pair. */
+/** Whether a transaction's compare holds for one key-value pair. */
 export function holds(compare: Compare, kv: KeyValue): boolean {
   const order = orderOf(compare, kv)
   switch (compare.result) {

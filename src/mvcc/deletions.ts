@@ -1,7 +1,4 @@
-/**
- * A set of key intervals that answers whether one of them contains a key. Overlapping intervals are joined at the next
- * question and not at each `add`, so that adding many stays cheap.
- */
+/** A set of key intervals with a membership test. Overlaps are merged lazily on lookup, so `add` stays cheap. */
 import { compareBytes } from '../base/index.ts'
 
 /** The interval `[start, end)`. It is empty if `end` is not above `start`. */

@@ -1,10 +1,9 @@
 /**
- * Computes the checksum of a space that etcd prints for the same data (`etcdctl endpoint hashkv`), in slices. So
- * whoever moves between etcd and Skein can compare both with one command.
+ * Computes, in time slices, the hash that `etcdctl endpoint hashkv` prints for the same data, so that a migration
+ * between etcd and Skein can be verified.
  *
- * It covers the changes in the order of their revisions, as an etcd stores them. Of those up to the compacted revision
- * only the versions count that keys still have at the revision that is asked about. If no key exists there, etcd counts
- * all versions that its compaction has left.
+ * It covers changes in revision order, in etcd's storage format. At or below the compacted revision, only versions that
+ * are live at the requested revision count. If no key is live there, etcd counts all versions that survived compaction.
  * Source: etcd 3.5 `server/storage/mvcc/hash.go`.
  */
 import type { Failure, SpaceId } from '../base/index.ts'
@@ -18,9 +17,9 @@ import { revisionCompacted, revisionInFuture } from './revisions.ts'
 import { isTombstone, stepsOf, storedMain, storedSub } from './stored.ts'
 import { liveVersion, versionAt } from './versions.ts'
 
-/** The computation fails after it was restarted this often by compactions. */
+/** The hash fails after compactions have restarted it this many times. */
 const MAX_RESTARTS = 3
-/** etcd begins with the name of the bucket. */
+/** etcd seeds the hash with its bbolt bucket name. */
 const START = crc32c(utf8('key'))
 
 const isAt = (stored: Uint8Array | undefined, main: number, sub: number): stored is Uint8Array =>
@@ -30,7 +29,7 @@ const isAt = (stored: Uint8Array | undefined, main: number, sub: number): stored
 export function openEtcdHash(reader: EngineReader, space: SpaceId, store: RevisionView, asked: number): HashCursor {
   let main = asked > 0 ? asked : store.revision
   let compacted = store.compactedRevision
-  /** The checksum with the versions that keys have at `main`, and the one with those that they had at `compacted`. */
+  /** Two running hashes: `present` over the versions live at `main`, `left` over those live at `compacted`. */
   let present = START
   let left = START
   let hasKeys = false
@@ -50,10 +49,10 @@ export function openEtcdHash(reader: EngineReader, space: SpaceId, store: Revisi
     const newest = isOld || !hasKeys ? liveVersion(reader, space, key, main) : undefined
     hasKeys ||= newest !== undefined
     const isNewest = isAt(newest, at, sub)
-    // With a key there, the other checksum is not needed.
+    // Once a live key is found, the fallback hash `left` is not needed.
     if (isOld && !isNewest && hasKeys) return 1
     const stored = isNewest ? newest : versionAt(reader, space, key, at, sub)
-    // Each server removes old versions at its own pace, and a deletion at the compacted revision goes with them.
+    // Skip compacted versions and tombstones: each server removes them at its own pace.
     if (stored === undefined || (isOld && isTombstone(stored))) return 1
     const record = etcdRecord(key, at, sub, stored)
     const added = (seed: number): number => crc32c(record.value, crc32c(record.key, seed))

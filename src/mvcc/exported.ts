@@ -1,6 +1,6 @@
 /**
- * Returns what a space has as an etcd keeps it: changes by their revisions, and leases. It is the way back of
- * `imported.ts`. Deletions have their key, and everything else is the same bytes.
+ * Exports a space in etcd's storage format: changes in revision order, and leases. The inverse of `imported.ts`.
+ * Tombstones gain their key; other versions keep their bytes.
  */
 import type { SpaceId } from '../base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
@@ -22,7 +22,7 @@ export function* exportedChanges(reader: EngineReader, space: SpaceId): Generato
       const [main, sub] = [revisionMain(cursor.key), revisionSub(cursor.key)]
       const key = cursor.value.subarray(1)
       const stored = versionAt(reader, space, key, main, sub)
-      // The removal of old versions has taken the version, and not yet its record in this index.
+      // Compaction has removed the version but not yet its revision index entry.
       if (stored === undefined) continue
       yield etcdRecord(key, main, sub, stored)
     }
@@ -44,7 +44,7 @@ export function* exportedLeases(reader: EngineReader, space: SpaceId): Generator
     while (cursor.next()) {
       const id = leaseIdOf(cursor.key)
       const { ttl, remaining } = decodeLease(id, cursor.value)
-      // etcd counts whole seconds, and a lease must not end earlier than it was promised.
+      // Round up: etcd stores whole seconds, and a lease must not expire early.
       const value = encodeEtcdLease({ id, ttl: Math.ceil(ttl), remaining: Math.ceil(remaining) })
       yield { key: leaseKey(space, id).subarray(-LEASE_BYTES), value }
     }

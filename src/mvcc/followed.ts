@@ -1,7 +1,6 @@
 /**
- * Applies what an etcd has done. Each of its revisions becomes the one with the same number here, so that clients which
- * have seen the one can go on with the other. Its leases come and go without a look at the time, because the etcd
- * decides when they end.
+ * Applies changes mirrored from an upstream etcd. Revision numbers are preserved, so clients can switch over and
+ * resume. Leases never expire here: the upstream etcd decides that.
  */
 import type { Result } from '../base/index.ts'
 import { EMPTY, err, failure, ok } from '../base/index.ts'
@@ -10,10 +9,7 @@ import type { Work } from './slice.ts'
 import { isTombstone } from './stored.ts'
 import type { Write } from './write.ts'
 
-/**
- * Makes the changes of one revision. Failures: invalid-request if the store cannot have been equal to the etcd before,
- * or a key is too long.
- */
+/** Applies one upstream revision. Fails with `invalid-request` if the store has diverged or a key is too long. */
 export function* makeFollowed(
   write: Write,
   { main, changes }: FollowedRevision,

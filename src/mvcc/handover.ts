@@ -1,11 +1,9 @@
 /**
- * Hands an interval of keys from one store to another. The first store keeps writing meanwhile. The second one gets
- * the newest version of each key, and then the newest version, or the deletion, of every key that has changed since
- * the first page was read. Versions keep their revisions, so the second store ends as one that was compacted at the
- * last of them.
+ * Transfers a key range from a parent shard's store to its child during a split, while the parent keeps accepting
+ * writes. The child first gets the newest version of each key, then the newest version or tombstone of each key changed
+ * since the first page. Revisions are preserved, and the child ends up compacted at the last one.
  *
- * The first store must not remove old versions meanwhile, or it could forget a deletion that the second has not
- * heard of.
+ * The parent must not remove old versions meanwhile, or it could drop a tombstone that the child has not received.
  */
 import { compareBytes, latin1 } from '../base/index.ts'
 import type { EngineWriter } from '../engine/index.ts'
@@ -27,43 +25,41 @@ import {
 } from './keys.ts'
 import { isTombstone, storedMain, storedSub } from './stored.ts'
 
-/** The keys from `start` up to, but without, `end`. If `end` is empty, all keys from `start` on. */
+/** The key range `[start, end)`. An empty `end` means unbounded. */
 export type HandedKeys = { readonly start: Uint8Array; readonly end: Uint8Array }
-/** A change by its revision and its number within that. */
+/** The position of a change: main and sub revision. */
 export type ChangeAt = { readonly main: number; readonly sub: number }
 
-/** One step reads this many pairs, bytes or records at most, but at least one record. */
+/** Limits for one step of a range transfer. A step always reads at least one record. */
 const MAX_PAIRS = 400
 const MAX_BYTES = 256 * 1024
 const MAX_RECORDS = 4_000
 
 export interface Handover {
   /**
-   * Reads the newest versions of the first keys in the interval. `next` is the key from which to go on, or undefined if
-   * that was all. The store must be whole.
+   * Reads one page of the range's newest versions. `next` is the key to resume from, or undefined at the end. No write
+   * may be in progress.
    */
   page(keys: HandedKeys): { readonly pairs: readonly TakenPair[]; readonly next: Uint8Array | undefined }
   /**
-   * Reads the newest versions of keys in the interval that have changed, from a change on. `next` is the first change
-   * that was not looked at. The store must be whole.
+   * Reads the newest versions of keys in the range changed at or after `from`. `next` is the first unread change. No
+   * write may be in progress.
    */
   changes(keys: HandedKeys, from: ChangeAt): { readonly pairs: readonly TakenPair[]; readonly next: ChangeAt }
-  /** Stores pairs of another store. An older version never replaces a newer one. Call it inside `applyBatch`. */
+  /** Stores pairs from the parent shard; an older version never replaces a newer one. Call inside `applyBatch`. */
   take(pairs: readonly TakenPair[], writer: EngineWriter): void
-  /** Goes on after `revision`, the last one of the other store. Everything up to it counts as compacted. */
+  /** Continues from `revision`, the parent shard's last. Everything up to it counts as compacted. */
   open(revision: number, writer: EngineWriter): void
   /**
-   * Forgets the interval, which has had no changes since `revision`. Nothing up to that revision can be read or watched
-   * from now on, also of other keys. The pairs are removed with the old versions.
+   * Drops a transferred range, unchanged since `revision`, and compacts the whole store past that revision. The pairs
+   * are removed in the background, with old versions.
    */
   discard(keys: HandedKeys, revision: number, writer: EngineWriter): void
-  /** Goes on with the removal of an interval after the store was opened. */
+  /** Resumes removing a dropped key range after the store is reopened. */
   resumeDiscard(keys: HandedKeys): void
-  /** Whether pairs are left that `discard` has hidden. */
+  /** Whether pairs dropped by `discard` still await removal. */
   hasDiscarded(): boolean
-  /**
-   * Removes up to `maxRecords` of these pairs. Returns true once none is left. Each replica does this at its own pace.
-   */
+  /** Removes up to `maxRecords` records dropped by `discard`, at this replica's own pace. Returns true when done. */
   removeDiscarded(maxRecords: number, writer: EngineWriter): boolean
 }
 
@@ -86,7 +82,8 @@ export function createHandover(state: StoreState): Handover {
       for (let records = 0; isMore && records < MAX_RECORDS; records++) {
         const { key: record, value: stored } = cursor
         if (pairs.length >= maxPairs || (pairs.length > 0 && sizeBytes + stored.length > MAX_BYTES)) break
-        // A deletion since the first page comes with the changes, and an earlier one hides nothing in the other store.
+        // Skip tombstones: one written since the first page arrives via `changes`, and an older one hides nothing in
+        // the child shard.
         if (!isTombstone(stored)) {
           pairs.push({ key: userKeyOf(record), stored })
           sizeBytes += stored.length
@@ -124,16 +121,14 @@ export function createHandover(state: StoreState): Handover {
       for (const pair of pairs) takePair(state, pair, writer)
     },
     open(revision, writer) {
-      // The newest version of a key may be a deletion, and nobody has noted which keys these are. So the removal of old
-      // versions has to look at all keys.
+      // Transferred tombstones are not tracked, so the removal of old versions must scan all keys.
       const compaction = { compacted: revision, finished: -1, target: revision, main: 0, sub: 0 }
       writeCompaction(writer, space, compaction)
       Object.assign(state, { compaction, compactedRevision: revision, revision })
     },
     discard(keys, revision, writer) {
       discarded = [...discarded, intervalOf(keys)]
-      // A revision without changes follows, so that even a watch that needs the last changes is told that they
-      // are gone.
+      // Compact at an extra, empty revision, so that even a watch on the last changes gets `compacted`.
       const after = revision + 1
       if (after <= state.compactedRevision) return
       state.revision = Math.max(state.revision, after)
@@ -147,7 +142,7 @@ export function createHandover(state: StoreState): Handover {
       const [first, ...others] = discarded
       if (first === undefined) return true
       const gone: Uint8Array[] = []
-      // Discarded records may still be found until they are gone from the disk, so the walk never begins anew.
+      // Discarded records stay visible until they leave the disk, so the scan resumes rather than restarts.
       const cursor = reader.scan(first.start, first.end, { headsOnly: true })
       let isMore = cursor.next()
       for (let records = 0; isMore && records < Math.max(1, maxRecords); records++) {

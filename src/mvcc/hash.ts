@@ -1,14 +1,12 @@
 /**
- * Computes a checksum of a space's keys at one revision and of all changes since the compacted revision, in slices.
- * Replicas with the same compacted revision get the same checksum, no matter how many old versions each of them has
- * already removed.
+ * Computes, in time slices, a hash of a space's keys at one revision and of all changes since the compacted revision.
+ * Replicas with the same compacted revision agree, however many old versions each has removed.
  *
- * For each key the checksum covers all versions above the compacted revision, deletions included, and the newest
- * version at or below it unless that is a deletion. Keys are visited in order, and the versions of a key from the
- * newest to the oldest. Versions never change, so each slice continues where the last one ended. If the store is
- * compacted in between, the work starts again.
+ * For each key, in order, it covers all versions above the compacted revision (newest first, tombstones included) and
+ * the newest one at or below it, unless that is a tombstone. Versions are immutable, so each slice resumes where the
+ * last stopped. A compaction restarts the hash.
  *
- * The checksum is not equal to etcd's, which depends on etcd's own file format. Source: etcd 3.4 `mvcc/hash.go`,
+ * The result differs from etcd's, which depends on etcd's file format. Source: etcd 3.4 `mvcc/hash.go`,
  * `mvcc/kvstore.go`.
  */
 import type { Failure, Result, SpaceId } from '../base/index.ts'
@@ -19,15 +17,12 @@ import type { RevisionView } from './range-cursor.ts'
 import { revisionCompacted, revisionInFuture } from './revisions.ts'
 import { isTombstone, stepsOf, storedMain, storedSub } from './stored.ts'
 
-/** The computation fails after it was restarted this often by compactions. */
+/** The hash fails after compactions have restarted it this many times. */
 const MAX_RESTARTS = 3
 
 export type Checksum = (bytes: Uint8Array, seed?: number) => number
 
-/**
- * `own` is what members compare with each other. `etcd` is the number that an etcd has for the same data, which
- * takes longer.
- */
+/** `own` is the hash that members compare. `etcd` matches etcd's HashKV and is slower. */
 export type HashKind = 'own' | 'etcd'
 
 export type KeysHash = {
@@ -37,14 +32,11 @@ export type KeysHash = {
   readonly compactedRevision: number
 }
 
-/**
- * What a checksum covers while keys leave the store. Each replica deletes them at its own pace, so only those count
- * that stay.
- */
+/** Limits a hash to the keys that a shard keeps after a split: each replica deletes the others at its own pace. */
 export type HashScope = {
-  /** The state up to this revision cannot be compared any more. */
+  /** Revisions up to this one can no longer be hashed. */
   readonly after: number
-  /** Only keys before this one count. If it is empty, all keys count. */
+  /** Exclusive end of the hashed keys; empty means unbounded. */
   readonly end: Uint8Array
 }
 
@@ -127,8 +119,8 @@ export function openHash(
       const of = newest
       const at = { main: storedMain(value), sub: storedSub(value) }
       if (at.main > main) {
-        // This version is newer than the revision that is hashed. It may belong to an unfinished write and be taken
-        // back, so the next slice must not continue from it.
+        // Newer than the hashed revision. The version may belong to an incomplete write and be rolled back, so the next
+        // slice must not resume from it.
         found = key === of ? cursor.seek(supersededFrom(of, main)) : cursor.next()
         if (found && isSuperseded(cursor.key, of)) continue
         position = { newest: of, main: at.main, sub: at.sub, isDone: true }
@@ -152,7 +144,7 @@ export function openHash(
     step(maxRecords) {
       if (problem === undefined && !isOver) {
         if (compacted !== store.compactedRevision) begin()
-        // Keys have left since the checksum began, and it may have covered some of them.
+        // A shard split since the hash began has moved keys that the hash may already cover.
         const { after = -1 } = scope() ?? {}
         if (main <= after) problem ??= revisionCompacted(main, after)
         if (problem === undefined) slice(Math.max(1, maxRecords))

@@ -1,7 +1,6 @@
 /**
- * Reads past changes in slices, with their times and users. It reads the revision index, which has the changes of all
- * keys, so the time for an answer depends on all of them. So an answer ends after a limited number of them, even if
- * none of them was wanted.
+ * Reads past changes with their timestamps and users, in time slices. It scans the revision index of all keys, so a
+ * response stops after a bounded number of records, even if none matched.
  */
 import type { Failure, Result, SpaceId } from '../base/index.ts'
 import { compareBytes, EMPTY, err, invariant, ok } from '../base/index.ts'
@@ -15,14 +14,14 @@ import { revisionCompacted } from './revisions.ts'
 import { isTombstone, stepsOf, storedKeyValue } from './stored.ts'
 import { versionAt } from './versions.ts'
 
-/** An answer ends after this many changes, this many bytes of them, or this many records of the revision index. */
+/** Limits of one history response: changes, bytes, and revision index records scanned. */
 const MOST_CHANGES = 1_000
 const MOST_BYTES = 1024 * 1024
 const MOST_LOOKS = 100_000
 /** Finding a version, its time and its user takes about as long as reading this many records of the index. */
 const LOOKS_PER_CHANGE = 10
 
-/** `nowMs` is the cluster's time. It counts as the time of the newest changes until the leader has noted one. */
+/** `nowMs` is the cluster time, reported for recent changes that the leader has not timestamped yet. */
 export type HistoryQuery = HistoryRequest & { readonly nowMs: number }
 
 type Position = { readonly main: number; readonly sub: number }
@@ -36,7 +35,7 @@ export function openHistory(
   const { notes, revision } = store
   const { key: first, rangeEnd, nowMs } = request
   const afterMs = Math.max(request.afterMs, request.withinMs === 0 ? 0 : nowMs - request.withinMs)
-  // Changes that no note has followed yet were made by now, so none of them is later than a time in the future.
+  // Changes without a timestamp happened by `nowMs`, so none matches a future start time.
   const firstAsked = afterMs > nowMs ? revision + 1 : notes.firstAfter(afterMs)
   const asked = request.revision > 0 ? request.revision : firstAsked
   // The first change of a space has revision 2.
@@ -55,8 +54,7 @@ export function openHistory(
 
   const add = (key: Uint8Array, { main, sub }: Position): void => {
     const stored = versionAt(reader, space, key, main, sub)
-    // A compaction that began after this answer may have removed the change already. The next answer says that changes
-    // are missing.
+    // A concurrent compaction may have removed the change. The next response reports the gap.
     if (stored === undefined) return
     looks += LOOKS_PER_CHANGE + stepsOf(stored)
     const noted = notes.timeOf(main)
@@ -69,7 +67,7 @@ export function openHistory(
 
   const isFull = (): boolean => changes.length >= MOST_CHANGES || sizeBytes >= MOST_BYTES || looks >= MOST_LOOKS
 
-  /** Visits changes until the answer or the slice is full. Returns where the rest begins. */
+  /** Scans changes until the response is full or the time slice is used up. Returns the resume position. */
   const visit = ({ main, sub }: Position, mostLooks: number): Position | undefined => {
     const cursor = reader.scan(revisionKey(space, main, sub), revisionKey(space, revision + 1, 0))
     const until = looks + mostLooks

@@ -1,7 +1,6 @@
 /**
- * Makes the records of a space from the history of an etcd. Revisions, versions and leases keep their numbers. etcd has
- * its changes by revision, and a space has them by key as well, so they are sorted in between, which the caller does
- * outside of the memory.
+ * Builds a space's records from an etcd's history, preserving revisions, versions and lease ids. etcd orders changes by
+ * revision and a space also by key, so the caller supplies an external sort.
  */
 import type { SpaceId } from '../base/index.ts'
 import { compareBytes, EMPTY, equalBytes, writeU32 } from '../base/index.ts'
@@ -24,7 +23,7 @@ import type { Lease } from './leases.ts'
 import { leaseRecord } from './leases.ts'
 import { encodeStored, encodeTombstone, isTombstone, storedLease } from './stored.ts'
 
-/** Sorts pairs by their keys, however many there are. */
+/** External sort of key-value pairs by key. */
 export interface PairSorter {
   /** Copies the pair. Two pairs never have the same key. */
   add(key: Uint8Array, value: Uint8Array): void
@@ -40,7 +39,7 @@ export type ImportedChange = {
 }
 
 export interface Import {
-  /** Takes the next change in the order of revisions. Returns false if the key is too long for a space. */
+  /** Adds the next change, in revision order. Returns false if the key is too long for a space. */
   add(change: ImportedChange): boolean
   /** The record of the revision index, which the caller writes in the order of revisions, and before `rest`. */
   indexed(change: Pick<ImportedChange, 'main' | 'sub' | 'key'>, isDeletion: boolean): BackupPair
@@ -48,7 +47,7 @@ export interface Import {
   rest(): Generator<BackupPair, number>
 }
 
-/** The first record of a space. `finished` is up to where old versions have been removed. */
+/** The compaction record, first in a space. Old versions are already removed up to revision `finished`. */
 export function importedCompaction(space: SpaceId, compacted: number, finished: number): BackupPair {
   return compactionRecord(space, { compacted, finished, target: finished, main: 0, sub: 0 })
 }

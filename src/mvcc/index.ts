@@ -1,14 +1,13 @@
 /**
- * mvcc: etcd's versioned key-value store over an engine: revisions, transactions, ranges, leases, watches, compaction.
- * Begin with `apply.ts`, which applies requests, `store.ts`, which reads, and `watch-hub.ts`, which tells watchers.
+ * mvcc: etcd's versioned key-value store on a storage engine: revisions, transactions, ranges, leases, watches,
+ * compaction. Start with `apply.ts` (writes), `store.ts` (reads) and `watch-hub.ts` (watches).
  *
- * Promises: (1) applying a request depends on nothing but the state and the request, neither on time nor on randomness,
- * so that replicas agree; (2) a request that fails changes nothing; (3) a range shows one revision, however many slices
- * reading it takes; (4) keys are kept in the engine only, so memory does not grow with their number; (5) records do not
- * name a Raft group. Never: ends a lease because its time is over; reads a clock; keeps an engine cursor open between
- * calls, except the one that removes old versions. Bounds: see limits.ts. A key has at most MAX_KEY_BYTES bytes, and
- * zero bytes count twice. A request that reads or changes many keys takes several turns, at a revision that nobody can
- * read before the request is finished: see unfinished.ts. Source: etcd 3.4 `mvcc/`, `etcdserver/apply.go`,
+ * Guarantees: (1) applying a request is deterministic, so replicas agree; (2) a failed request changes nothing; (3) a
+ * range reads one revision, however many time slices it takes; (4) keys live only in the engine, so memory does not
+ * grow with their number; (5) records do not name a Raft group. Never: expires a lease on its own; reads a clock; keeps
+ * an engine cursor open between calls, except to remove old versions. Limits: see `limits.ts`. A key has at most
+ * `MAX_KEY_BYTES` bytes (zero bytes count twice). A large request spans several turns, at a revision that is invisible
+ * until it completes: see `unfinished.ts`. Source: etcd 3.4 `mvcc/`, `etcdserver/apply.go`,
  * `etcdserver/api/v3rpc/key.go`.
  */
 export { type JobEnds, jobEndsIn } from './job-ends.ts'

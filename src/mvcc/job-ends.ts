@@ -1,7 +1,6 @@
 /**
- * Finds the jobs that a write has ended, for people who want to know how many a queue has done. A queue is a set of keys that clients write
- * (client/queue/records.ts). The transaction that ends a job removes it together with its worker's claim. If the job comes again, or is
- * dead, it writes the job elsewhere at the same time.
+ * Counts completed and failed jobs in a write, for queue metrics. A transaction finishes a job by deleting it with its
+ * claim; for a retry or dead letter it also writes the job elsewhere (client/queue/records.ts).
  */
 import { fromLatin1, latin1, text } from '../base/index.ts'
 import { isTombstone } from './stored.ts'
@@ -11,7 +10,7 @@ export type JobEnds = { readonly queue: string; readonly done: number; readonly 
 
 const CLAIMS = '/claims/'
 
-/** Returns what has ended in each queue. `changes` are all changes of one write. Most writes end no job, and cost hardly anything here. */
+/** Counts, per queue, the jobs that one write's `changes` complete or dead-letter. Cheap if there are none. */
 export function jobEndsIn(changes: readonly WrittenChange[]): readonly JobEnds[] {
   let keys: ReadonlyMap<string, boolean> | undefined
   const ends = new Map<string, { done: number; failed: number }>()

@@ -1,36 +1,32 @@
 /**
- * Defines the keys of all records that a space has in the engine. A space is one interval of keys, so that a snapshot
- * is one scan. Two Raft groups never share the number of a space, because both would write the same revisions.
+ * The engine key layout of a space. A space is one key interval, so a snapshot is one scan. Two Raft groups never share
+ * a space number, because both would write the same revisions.
  *
  *   root u8, space u16, kind u8, then by kind
- *     meta:     (nothing)                                       -> progress of compaction, see compaction.ts
- *     replica:  records that the replica itself keeps beside the keys
- *     revision: main u64, sub u32                               -> flag u8 (1: deletion), the user's key
- *     version:  escaped key, 0x00 0x01                          -> the key's newest version, see stored.ts
- *               escaped key, 0x00 0x01, ~main u64, ~sub u32     -> a superseded version
+ *     meta:     (nothing)                                       -> compaction progress, see compaction.ts
+ *     replica:  the replica's own metadata
+ *     revision: main u64, sub u32                               -> flag u8 (1: deletion), user key
+ *     version:  escaped key, 0x00 0x01                          -> newest version, see stored.ts
+ *               escaped key, 0x00 0x01, ~main u64, ~sub u32     -> superseded version
  *     lease:    id u64                                          -> see leases.ts
- *     attached: id of the lease u64, the user's key             -> (nothing)
+ *     attached: lease id u64, user key                          -> (nothing)
  *     leases:   0                                               -> number of leases
- *               1                                               -> revision of an unfinished write, see unfinished.ts
+ *               1                                               -> revision of an incomplete write, see unfinished.ts
  *               2                                               -> number of keys, f64
- *     queue:    what all keys of a queue begin with            -> see queue-index.ts
- *     ready:    number of the queue u32, list u8, order, job    -> (nothing)
+ *     queue:    the queue's key prefix                          -> see queue-index.ts
+ *     ready:    queue number u32, list u8, order, job           -> (nothing)
  *     time:     main u64                                        -> see revision-notes.ts
  *     user:     main u64                                        -> the same
- *     holder:   id of the lease u64                             -> name of the client that it was granted to
+ *     holder:   lease id u64                                    -> name of the client holding the lease
  *
- * The record key of the newest version does not contain its revision, so that reading or writing one key takes one
- * lookup. The superseded versions follow it from the newest to the oldest, because their revisions are stored inverted.
- * A byte 0x00 in a user's key is stored as 0x00 0xff; with the terminator 0x00 0x01 this keeps the order of keys and
- * marks where a key ends. Numbers are big-endian.
+ * The newest version's record key has no revision, so a read or write of one key takes one lookup. Superseded versions
+ * follow, newest first, because their revisions are inverted. 0x00 in a user key is escaped as 0x00 0xff; with the
+ * terminator 0x00 0x01 this preserves key order. Numbers are big-endian.
  */
 import type { SpaceId } from '../base/index.ts'
 import { readU32, readU53, writeU32, writeU53 } from '../base/index.ts'
 
-/**
- * The longest key after escaping, in which each zero byte takes two. It is what lmdb can hold minus the bytes around
- * the user's key.
- */
+/** Maximum key length after escaping (a zero byte takes two): lmdb's key limit minus the record overhead. */
 export const MAX_KEY_BYTES: number = 1900
 
 const ROOT = 0x10
@@ -52,11 +48,11 @@ const HEAD_BYTES = 4
 const TERMINATOR_BYTES = 2
 const REVISION_BYTES = 12
 const LEASE_BYTES = 8
-/** The bytes of a queue's index entry before those that give its order. */
+/** Length of a queue index key's header, before its sort order bytes. */
 export const READY_BYTES: number = HEAD_BYTES + 5
 const ESCAPE = 0xff
 const TERMINATOR = 0x01
-/** Replaces the terminator to make a position that is behind all versions of the key and before all longer keys. */
+/** Replaces the terminator to form a seek position after all versions of a key and before all longer keys. */
 const AFTER = 0x02
 const TWO_32 = 2 ** 32
 const SHORT_KEY = 64
@@ -72,10 +68,7 @@ export function spaceInterval(space: SpaceId): Interval {
   }
 }
 
-/**
- * The prefix of the records that a replica keeps for itself. They lie inside the space's interval, so snapshots contain
- * them.
- */
+/** Prefix of the replica's own metadata records. They are inside the space's interval, so snapshots include them. */
 export function replicaPrefix(space: SpaceId): Uint8Array {
   return head(space, KIND.replica, HEAD_BYTES)
 }
@@ -89,7 +82,7 @@ export function metaKey(space: SpaceId): Uint8Array {
   return head(space, KIND.meta, HEAD_BYTES)
 }
 
-/** Undefined if no record of a space has such a key. */
+/** The kind of an engine record, or undefined if its kind byte is unknown. */
 export function recordKindOf(record: Uint8Array): keyof typeof KIND | undefined {
   const number = record[HEAD_BYTES - 1]
   return (Object.keys(KIND) as (keyof typeof KIND)[]).find((kind) => KIND[kind] === number)
@@ -121,7 +114,7 @@ export function escapedLength(key: Uint8Array): number {
   return length
 }
 
-/** Whether the store can hold the key. */
+/** Whether the escaped key is within `MAX_KEY_BYTES`. */
 export function keyFits(key: Uint8Array): boolean {
   return key.length * 2 <= MAX_KEY_BYTES || escapedLength(key) <= MAX_KEY_BYTES
 }
@@ -142,18 +135,16 @@ export function supersededKey(newest: Uint8Array, main: number, sub: number): Ui
   return record
 }
 
-/** The record key of the newest version of the same user key. */
+/** Derives the newest version's record key from that of a superseded version. */
 export function newestOfSuperseded(record: Uint8Array): Uint8Array {
   return record.subarray(0, record.length - REVISION_BYTES)
 }
 
-/** Reads the main revision from the record key of a superseded version. */
 export function supersededMain(record: Uint8Array): number {
   const at = record.length - REVISION_BYTES
   return (~readU32(record, at) >>> 0) * TWO_32 + (~readU32(record, at + 4) >>> 0)
 }
 
-/** Reads the sub revision from the record key of a superseded version. */
 export function supersededSub(record: Uint8Array): number {
   return ~readU32(record, record.length - 4) >>> 0
 }
@@ -166,7 +157,7 @@ export function supersededFrom(newest: Uint8Array, main: number): Uint8Array {
   return supersededKey(newest, main, 0xffff_ffff)
 }
 
-/** The position behind all versions of a key. `newest` is the record key of its newest version. */
+/** Seek position after all versions of a key. `newest` is the record key of its newest version. */
 export function versionsAfter(newest: Uint8Array): Uint8Array {
   const after = newest.slice()
   after[after.length - 1] = AFTER
@@ -184,8 +175,7 @@ export function isSuperseded(record: Uint8Array, newest: Uint8Array): boolean {
 /** The position of the first version of all keys at or after `key`, which may be longer than a stored key can be. */
 export function versionsStart(space: SpaceId, key: Uint8Array): Uint8Array {
   if (keyFits(key)) return newestKey(space, key)
-  // A key that is too long is cut to the longest length that fits. No stored key lies between the cut key and the whole
-  // one.
+  // Truncate an overlong key to the longest that fits. No stored key sorts between the two.
   let length = key.length
   let escaped = escapedLength(key)
   while (escaped > MAX_KEY_BYTES) escaped -= key[--length] === 0 ? 2 : 1
@@ -199,7 +189,7 @@ export function versionsFrom(space: SpaceId, key: Uint8Array): Interval {
   return { start: versionsStart(space, key), end: versionsEnd(space) }
 }
 
-/** The position behind all versions of the space. */
+/** Exclusive end of the space's version records. */
 export function versionsEnd(space: SpaceId): Uint8Array {
   return head(space, KIND.version + 1, HEAD_BYTES)
 }
@@ -236,14 +226,14 @@ export function leaseKey(space: SpaceId, id: bigint): Uint8Array {
   return record
 }
 
-/** The record key of the name that a lease was granted to. */
+/** Record key of the name of the client that holds a lease. */
 export function holderKey(space: SpaceId, id: bigint): Uint8Array {
   const record = head(space, KIND.holder, HEAD_BYTES + LEASE_BYTES)
   writeLease(record, id)
   return record
 }
 
-/** The position behind all leases of the space. */
+/** Exclusive end of the space's lease records. */
 export function leasesEnd(space: SpaceId): Uint8Array {
   return head(space, KIND.lease + 1, HEAD_BYTES)
 }
@@ -253,13 +243,10 @@ export function leaseIdOf(record: Uint8Array): bigint {
   return view.getBigInt64(HEAD_BYTES)
 }
 
-/**
- * The record key that says that `key` is attached to the lease. Without a key, the position behind all keys of the
- * lease.
- */
+/** Record key that attaches `key` to the lease. Without a key: the exclusive end of the lease's attachments. */
 export function attachedKey(space: SpaceId, id: bigint, key: Uint8Array | undefined): Uint8Array {
   if (key === undefined) {
-    // No id follows the highest one, so the next kind of record ends its keys.
+    // The highest lease id has no successor, so its range ends at the next record kind.
     const next = BigInt.asUintN(64, id) + 1n
     if (next === 1n << 64n) return head(space, KIND.attached + 1, HEAD_BYTES)
     return attachedKey(space, next, new Uint8Array(0))
@@ -291,31 +278,30 @@ export function keyCountKey(space: SpaceId): Uint8Array {
   return record
 }
 
-/** The record of the number of keys. */
 export function keyCountRecord(space: SpaceId, keys: number): { key: Uint8Array; value: Uint8Array } {
   const view = new DataView(new ArrayBuffer(8))
   view.setFloat64(0, keys)
   return { key: keyCountKey(space), value: new Uint8Array(view.buffer) }
 }
 
-/** The record key of a queue whose jobs are indexed. `prefix` begins all keys of the queue. */
+/** Record key of an indexed queue, by the queue's key prefix. */
 export function queueKey(space: SpaceId, prefix: Uint8Array): Uint8Array {
   const record = head(space, KIND.queue, HEAD_BYTES + prefix.length)
   record.set(prefix, HEAD_BYTES)
   return record
 }
 
-/** Takes the prefix that all keys of a queue have out of the queue's record key. */
+/** Reads the queue's key prefix from its record key. */
 export function queuePrefix(record: Uint8Array): Uint8Array {
   return record.subarray(HEAD_BYTES)
 }
 
-/** The position behind all queues of the space. */
+/** Exclusive end of the space's queue records. */
 export function queuesEnd(space: SpaceId): Uint8Array {
   return head(space, KIND.queue + 1, HEAD_BYTES)
 }
 
-/** The record key of an entry in a list of a queue's index, with room for `restBytes` after READY_BYTES. */
+/** Allocates a queue index key, leaving `restBytes` after the header for the caller to fill. */
 export function readyKey(space: SpaceId, queue: number, list: number, restBytes: number): Uint8Array {
   const record = head(space, KIND.ready, READY_BYTES + restBytes)
   writeU32(record, HEAD_BYTES, queue)
@@ -323,14 +309,14 @@ export function readyKey(space: SpaceId, queue: number, list: number, restBytes:
   return record
 }
 
-/** The record key of a note about a revision. */
+/** Record key of a revision's timestamp or user. */
 export function noteKey(space: SpaceId, kind: 'time' | 'user', main: number): Uint8Array {
   const record = head(space, KIND[kind], HEAD_BYTES + 8)
   writeU53(record, HEAD_BYTES, main)
   return record
 }
 
-/** Reads the revision from the record key of a note. */
+/** Reads the revision from a key made by `noteKey`. */
 export function noteMain(record: Uint8Array): number {
   return readU53(record, HEAD_BYTES)
 }
@@ -350,10 +336,7 @@ function head(space: SpaceId, kind: number, size: number): Uint8Array {
   return record
 }
 
-/**
- * Writes the first `length` bytes of the key, which take `escaped` bytes after escaping. Returns the offset behind
- * them.
- */
+/** Writes the key's first `length` bytes, which take `escaped` bytes once escaped. Returns the end offset. */
 function writeEscaped(record: Uint8Array, key: Uint8Array, length: number, escaped: number): number {
   if (escaped === length) {
     record.set(length === key.length ? key : key.subarray(0, length), HEAD_BYTES)

@@ -1,16 +1,13 @@
 /**
- * Remembers the number of keys in ranges that were counted recently. etcd's answer to a range contains the number of
- * all its keys, so if a client reads a large range page by page, the rest is counted with each page. The number that is
- * left after a page follows from the count for that page, and the next page finds it here.
- *
- * The number of keys at a revision never changes, so entries are never corrected. The oldest one makes room for a new
- * one.
+ * Caches the key counts of recently read ranges. etcd's range response counts all matching keys, so paginating would
+ * recount the remainder for every page; instead each page caches the count for the next. A count at a revision never
+ * changes, so there is no invalidation, only FIFO eviction.
  */
 import { latin1 } from '../base/index.ts'
 
-/** The limit of entries. Each takes up to 4 kB, because it contains two keys. */
+/** Maximum cache entries. Each holds two keys, up to 4 kB. */
 const MOST = 256
-/** A smaller number of keys is not remembered, because counting again is cheap. */
+/** Smaller counts are not cached: recounting is cheap. */
 const FEWEST_KEYS = 1_000
 
 export interface KnownCounts {

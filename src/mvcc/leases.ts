@@ -1,10 +1,9 @@
 /**
- * Keeps leases in the engine: the granted time, the remaining time at the last checkpoint, and the attached keys.
- * Nothing of it is kept in memory, which therefore does not grow with the number of leases, and snapshots contain all
- * of it. Only the leader decides when a lease ends (replica/leases/lessor.ts).
+ * Stores leases in the engine: TTL, remaining TTL at the last checkpoint, and attached keys. So memory does not grow
+ * with their number, and snapshots include them. Only the leader expires leases (replica/leases/lessor.ts).
  *
- * A key is attached to the lease that its newest version names and to no other. `write.ts` updates this index with each
- * change of a key. Source: etcd 3.4 `lease/lessor.go`.
+ * A key is attached only to the lease that its newest version names; `write.ts` maintains that index. Source: etcd 3.4
+ * `lease/lessor.go`.
  */
 import type { Result, SpaceId } from '../base/index.ts'
 import { compareBytes, EMPTY, err, failure, invariant, ok, readU32, text, utf8, writeU32 } from '../base/index.ts'
@@ -18,7 +17,7 @@ import { MAX_LEASES } from './limits.ts'
  */
 export type Lease = { readonly id: bigint; readonly ttl: number; readonly remaining: number }
 
-/** A lease was granted, got a new remaining time, or ended together with its keys. */
+/** A lease was granted, checkpointed, or revoked together with its keys. */
 export type LeaseChange =
   | { readonly type: 'granted'; readonly lease: Lease }
   | { readonly type: 'checkpointed'; readonly id: bigint; readonly remaining: number }
@@ -31,21 +30,14 @@ export interface Leases {
   get(id: bigint): Lease | undefined
   /** The name of the client that the lease was granted to. Undefined if it gave none. */
   holderOf(id: bigint): string | undefined
-  /**
-   * Visits up to `most` leases in the order of their ids as unsigned numbers, starting behind the id `after`, or at the
-   * first one if it is undefined. Returns whether there may be more.
-   */
+  /** Visits up to `most` leases in unsigned id order, after id `after` if given. Returns whether there may be more. */
   visit(after: bigint | undefined, most: number, visit: (lease: Lease) => void): boolean
-  /**
-   * Visits up to `most` keys that are attached to a lease, in key order, starting behind the key `after`. Returns
-   * whether there may be more.
-   */
+  /** Visits up to `most` keys attached to a lease, in order, after key `after`. Returns whether there may be more. */
   visitKeys(id: bigint, after: Uint8Array | undefined, most: number, visit: (key: Uint8Array) => void): boolean
-  /** Whether the key is attached to this lease. */
   isAttached(id: bigint, key: Uint8Array): boolean
 }
 
-/** Adds the changes of leases. They may be called only inside the engine's `applyBatch`. */
+/** Write access to leases. Call only inside the engine's `applyBatch`. */
 export interface StoredLeases extends Leases {
   /**
    * An empty `holder` stands for a client without a name. Failures: lease-exists (ErrLeaseExist), too-many-requests.

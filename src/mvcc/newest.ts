@@ -1,6 +1,6 @@
 /**
- * Reads a record of a backup for a space that needs only the newest state. The result is a key with its value, or a
- * lease. Older versions, deletions and indexes are skipped.
+ * Extracts the current state from a backup record: a live key-value pair or a lease. Skips old versions, tombstones and
+ * indexes.
  */
 import type { KeyValue } from '../messages/index.ts'
 import { isNewestKey, leaseIdOf, recordKindOf } from './keys.ts'

@@ -1,21 +1,19 @@
 /**
- * Keeps an index of the jobs that servers can give out: the free jobs of a queue in the order in which they are to be
- * done, and the delayed ones by their time. The index is in the engine, so it needs no memory, and snapshots and
- * backups contain it.
+ * Secondary index of queue jobs: unclaimed jobs in dequeue order, delayed jobs by due time. It lives in the engine, so
+ * it needs no memory and is part of snapshots and backups.
  *
  * A queue is a set of keys that clients write with any transaction (client/queue/records.ts):
  *
- *   NAME/jobs/ID        a job that may be done now
- *   NAME/claims/ID      exists while a worker has the job
- *   NAME/due/TIME-ID    a job that waits for its time
+ *   NAME/jobs/ID        a job that may run now
+ *   NAME/claims/ID      exists while a worker holds the job
+ *   NAME/due/TIME-ID    a delayed job
  *
- * A key under `jobs/` with a lease is not a job. The index has an entry for a free job exactly while `jobs/ID` exists
- * and `claims/ID` does not, whoever wrote them. It follows from the newest versions of these two keys alone, so it is
- * correct again after a write was undone. Removed entries leave nothing behind, in contrast to deleted keys, which
- * reads have to pass until the store is compacted.
+ * A job is indexed as free exactly while `jobs/ID` exists without a lease and `claims/ID` does not exist. That depends
+ * only on the newest versions of the two keys, so it survives a rollback. Unlike deleted keys, removed entries leave no
+ * tombstones for reads to skip.
  *
- * Only registered queues are indexed. The first `take` registers a queue, and further ones index the keys that existed
- * before, MAX_INDEXED keys each.
+ * Only registered queues are indexed. The first `take` registers a queue; each `take` backfills up to `MAX_INDEXED`
+ * existing keys.
  */
 import type { SpaceId } from '../base/index.ts'
 import {
@@ -39,17 +37,17 @@ import type { Slice, Work } from './slice.ts'
 import { CHANGE_STEPS } from './slice.ts'
 import { versionInterval, visitLive } from './versions.ts'
 
-/** Keys that one command adds to the index of a queue that is being registered. */
+/** Maximum number of existing keys that one command backfills into a newly registered queue's index. */
 export const MAX_INDEXED: number = 5_000
 
 const SLASH = 0x2f
 const SECTIONS = { jobs: utf8('/jobs/'), claims: utf8('/claims/'), due: utf8('/due/') } as const
 type Section = keyof typeof SECTIONS
-/** Clients may put other keys there, which stand for no job. */
+/** Matches `TIME-ID`. Other keys that clients put under `due/` are not jobs. */
 const DUE_ITEM = /^\d{15}-./s
 const SETTINGS = utf8('settings')
 const SECTION_NAMES = Object.keys(SECTIONS) as readonly Section[]
-/** The next string after all that begin with `jobs/`. */
+/** Exclusive end of the prefix `jobs/`. */
 const AFTER_JOBS = utf8('jobs0')
 
 /** The two lists of a queue's index. Their numbers are in the engine's keys. */
@@ -57,21 +55,19 @@ const LIST = { free: 0, due: 1 } as const
 export type QueueList = keyof typeof LIST
 const ORDER_BYTES = 13
 
-/** Ids that clients make for jobs with a priority. `!0` is the highest, and `~9` the lowest. */
+/** Client-generated ids of jobs with a priority: `!0` is the highest, `~9` the lowest. */
 const WITH_PRIORITY = /^[!~]\d{17}-[0-9a-f]{16}$/
 const NO_PRIORITY = 9
 
 export type IndexedQueue = {
   readonly prefix: Uint8Array
-  /** Stands for the queue's name in the keys of the index. */
+  /** Replaces the queue's name in index keys. */
   readonly number: number
-  /** The key at which the indexing of older keys goes on. Undefined once all of them are indexed. */
+  /** Key at which the index backfill resumes. Undefined once the backfill is complete. */
   readonly restFrom: Uint8Array | undefined
 }
 
-/**
- * The number of lists whose first entry is remembered. If one is forgotten, only the next search for a job is slower.
- */
+/** Size of the cache of list heads. A miss only slows the next job lookup. */
 const MAX_FRONTS = 10_000
 
 export class QueueIndex {
@@ -79,12 +75,9 @@ export class QueueIndex {
   readonly #space: SpaceId
   readonly #maxIndexed: number
   readonly #onJob: (() => void) | undefined
-  /**
-   * For each list that was read, a position before its first entry. The engine keeps removed entries for a moment, and
-   * a search that began before them would pass all of them.
-   */
+  /** Cached scan start for each list, to skip removed entries that the engine still holds briefly. */
   readonly #fronts = new Map<string, Uint8Array>()
-  /** The queue that was found last. The changes of one transaction are mostly in one queue. */
+  /** Cache of the last queue lookup: a transaction usually touches one queue. */
   #last: IndexedQueue | undefined
 
   /** `maxIndexed` replaces MAX_INDEXED in tests. */
@@ -111,8 +104,8 @@ export class QueueIndex {
   }
 
   /**
-   * Follows a change of a key whose newest version was `from` and is `to` now. Either may be a deletion or undefined.
-   * It is called for each change, and also if a change is taken back.
+   * Updates the index when a key's newest version changes, also on rollback. `from` and `to` may be tombstones or
+   * undefined.
    */
   follow(writer: EngineWriter, key: Uint8Array, from: Uint8Array | undefined, to: Uint8Array | undefined): void {
     for (let at = key.indexOf(SLASH); at >= 0; at = key.indexOf(SLASH, at + 1)) {
@@ -124,9 +117,7 @@ export class QueueIndex {
     }
   }
 
-  /**
-   * Returns the jobs whose claim this key is. There may be one in each registered queue whose name the key begins with.
-   */
+  /** Returns the jobs that this claim key refers to: at most one per registered queue whose name prefixes the key. */
   claimedBy(key: Uint8Array): readonly { readonly queue: IndexedQueue; readonly id: Uint8Array }[] {
     const found: { queue: IndexedQueue; id: Uint8Array }[] = []
     for (let at = key.indexOf(SLASH); at >= 0; at = key.indexOf(SLASH, at + 1)) {
@@ -136,7 +127,7 @@ export class QueueIndex {
     return found
   }
 
-  /** Returns the revision at which the next job became free. Returns undefined if no job is free. */
+  /** Create revision of the queue's next unclaimed job, or undefined if there is none. */
   firstReady(prefix: Uint8Array): number | undefined {
     const queue = this.#findPrefix(prefix)
     let id: Uint8Array | undefined
@@ -162,8 +153,8 @@ export class QueueIndex {
   }
 
   /**
-   * Registers the queue if necessary, and indexes its next MAX_INDEXED keys. Until that is finished nothing else is
-   * applied. If a crash interrupts it, it begins again and has the same result. `revision` is the newest one.
+   * Registers the queue if needed and backfills its next `MAX_INDEXED` keys at `revision`, the newest. Blocks other
+   * commands until done. Replay after a crash gives the same result.
    */
   *prepare(name: Uint8Array, revision: number, slice: () => Slice): Work<void> {
     const known = this.find(name)
@@ -190,7 +181,7 @@ export class QueueIndex {
   }
 
   #register(writer: EngineWriter, prefix: Uint8Array): IndexedQueue {
-    // The record without a queue's name holds the last number that was given to a queue.
+    // The record with an empty queue name holds the last assigned queue number.
     const last = this.#reader.get(queueKey(this.#space, EMPTY))
     const number = (last === undefined ? 0 : readU32(last, 0)) + 1
     const record = new Uint8Array(4)
@@ -214,7 +205,7 @@ export class QueueIndex {
     const record = keyFits(prefix) ? this.#reader.get(queueKey(this.#space, prefix)) : undefined
     if (record === undefined) return undefined
     const restFrom = record.length === 4 ? undefined : record.subarray(4)
-    // The prefix is a part of a request, which need not be kept for it.
+    // Copy the prefix, so that the cache does not retain the request's buffer.
     return (this.#last = { prefix: prefix.slice(), number: readU32(record, 0), restFrom })
   }
 
@@ -261,8 +252,8 @@ export class QueueIndex {
   }
 
   /**
-   * Jobs are done by priority, then by the revision at which they became free, then by their place in the transaction
-   * that wrote them last. This order must never change, because old entries of the log are applied again.
+   * Job order: priority, then create revision, then sub revision of the last write. It must never change, because old
+   * log entries are replayed.
    */
   #freeKey({ number }: IndexedQueue, id: Uint8Array, job: Uint8Array): Uint8Array {
     const key = readyKey(this.#space, number, LIST.free, ORDER_BYTES + id.length)
@@ -278,13 +269,13 @@ function liveOf(stored: Uint8Array | undefined): Uint8Array | undefined {
   return stored === undefined || isTombstone(stored) ? undefined : stored
 }
 
-/** Returns the stored key if it is a job. A key with a lease is a client's lock that has a name like a job's. */
+/** Returns the stored version if it is a job. A key with a lease is a client's lock, not a job. */
 function jobOf(stored: Uint8Array | undefined): Uint8Array | undefined {
   return stored !== undefined && storedLease(stored) === 0n ? stored : undefined
 }
 
 function sectionAt(key: Uint8Array, slash: number): Section | undefined {
-  // This runs for every key that is written, and the first letter after the slash excludes most of them.
+  // Hot path (every write): the first letter after the slash rules out most keys.
   const first = key[slash + 1]
   return SECTION_NAMES.find((name) => {
     const section = SECTIONS[name]

@@ -1,10 +1,10 @@
 /**
- * placement: where copies stand, and who leads them. Begin with `life.ts`, which says through which states a copy goes,
- * and `plan.ts`, which finds the next moves.
+ * placement: decides which servers hold a space's replicas and which one leads. Start with `life.ts` (replica states)
+ * and `plan.ts` (the next moves).
  *
- * Promises: (1) the functions are pure: servers that know the same plan the same; (2) the plans come to an end, and no
- * copy goes back and forth; (3) two copies of a space never stand on one server.
- * Never: strikes a copy off the list, or knows how a move is carried out.
+ * Guarantees: (1) the functions are pure: the same input gives the same plan on every server; (2) rebalancing converges
+ * and no replica oscillates; (3) two replicas of a space never share a server. Never: removes a replica from the
+ * catalogue, or knows how a move is executed.
  */
 export type { ServerPlace, Site } from './choosing.ts'
 export { drawCopyId, placeNew } from './choosing.ts'
