@@ -82,6 +82,7 @@ story(
       ['Maintenance/Alarm', (c) => c.maintenance.disarm([{ memberId: 7n, alarm: 1 }])],
       [SPACE_PATHS.create, async (c) => (await c.spaces.create('one', { copies: 1 })).clusterId],
       [SPACE_PATHS.createAvailable, async (c) => (await c.spaces.create('carts', { kind: 'available' })).clusterId],
+      [SPACE_PATHS.reserve, async (c) => (await c.spaces.reserve('held', { copies: 1 })).clusterId],
       [SPACE_PATHS.createWide, async (c) => (await c.spaces.createWide('wide')).map(({ name }) => name)],
       [SPACE_PATHS.cut, async (c) => (await c.spaces.cut('wide', 'm')).name],
       [SPACE_PATHS.move, async (c) => (await c.spaces.move('one', from, to)).name],

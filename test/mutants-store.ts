@@ -25,8 +25,8 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/mvcc/store.ts',
-        text: 'const newest = Math.max(1, newestRevision(engine, space, leftover),',
-        replacement: 'const newest = Math.max(1, newestRevision(engine, space, leftover) - 1,',
+        text: 'const stored = Math.max(1, newestRevision(engine, space, leftover),',
+        replacement: 'const stored = Math.max(1, newestRevision(engine, space, leftover) - 1,',
       },
     ],
     scenario: 'kv',

@@ -20,6 +20,7 @@ import { QUEUE_MUTANTS } from './mutants-queue.ts'
 import { RAFT_MUTANTS } from './mutants-raft.ts'
 import { RARE_MUTANTS } from './mutants-rare.ts'
 import { REPLICA_MUTANTS } from './mutants-replica.ts'
+import { RESTORE_MUTANTS } from './mutants-restore.ts'
 import { SPACES_MUTANTS } from './mutants-spaces.ts'
 import { STORE_MUTANTS } from './mutants-store.ts'
 import { USERS_MUTANTS } from './mutants-users.ts'
@@ -49,4 +50,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...MANY_FILES_MUTANTS,
   ...FILE_VERSION_MUTANTS,
   ...NOTARY_MUTANTS,
+  ...RESTORE_MUTANTS,
 ]

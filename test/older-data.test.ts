@@ -334,6 +334,15 @@ for (const release of RELEASES) {
     assert.deepEqual(await server.client.users.list(), ['ann in the engine', 'ann in the log'])
     assert.equal((await server.client.space('orders').get('in the log'))?.version, 1)
     await assertValues(server.client)
+    // Once the upgrade is finished, the same file keeps its revisions, which a bump requires.
+    await server.client.maintenance.finishUpgrade()
+    const exact = ['restore', join(directory, 'orders'), '--space', 'exact', '--bump-revision', '100']
+    await promisify(execFile)(process.execPath, [CLI, ...exact, '--endpoints', options.listen])
+    assert.deepEqual(await contentsOf(server.client.space('exact')), [
+      'in the engine=order 2 2 false',
+      'in the log=order 3 3 false',
+    ])
+    assert.equal((await server.client.space('exact').put('new', '')).revision, 104)
     if (!knowsFiles) return
     await assertWide(server.client)
     await assertJobs(server.client)

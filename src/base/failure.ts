@@ -30,6 +30,7 @@ export type FailureCode =
   | 'part-moved'
   | 'stale'
   | 'following'
+  | 'restoring'
   | 'request-too-large'
   | 'session-stale'
   | 'compacted'
@@ -181,6 +182,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
     'Delete or compact what is not needed, defragment each server, then disarm the alarm; or raise --quota-bytes.',
   ),
   following: kind(true, 'Ask the etcd until its administrator has run skein follow finish.'),
+  restoring: kind(true, 'Wait for skein restore. If it was interrupted, run it again or delete the space.'),
   'part-full': kind(
     true,
     'Write more slowly, or try again once the part is cut: skein space list shows it. More parts at once help as well: skein space cut.',

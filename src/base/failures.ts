@@ -22,6 +22,7 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
     'A transaction of a wide space may use only one folder: the keys that are equal up to their first slash.',
   'part-moved': 'The part of the wide space that was asked does not have these keys. Nothing was changed.',
   following: 'The cluster is about to take the place of an etcd, and answers no clients yet.',
+  restoring: 'The space is being restored from a backup, and answers no clients yet.',
   stale:
     'The read asks for recent data, but no copy within reach is certain to have all of it, because a server with a copy is away.',
   'request-too-large': 'The request, or what it asks for, is larger than the limit.',

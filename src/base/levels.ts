@@ -32,6 +32,7 @@ export type LeveledFunction =
   | 'events'
   | 'kept'
   | 'promises'
+  | 'restores'
 
 export const LEVELS: Readonly<Record<LeveledFunction, number>> = {
   spaces: 1,
@@ -93,6 +94,11 @@ export const LEVELS: Readonly<Record<LeveledFunction, number>> = {
   kept: 20,
   /** Heartbeats that request a leader lease. Below this feature level a lease read falls back to ReadIndex. */
   promises: 21,
+  /**
+   * The entries that restore a strong space with its revisions, and spaces that are reserved for that. A restore never
+   * raises the cluster to this level: below it, it restores by value.
+   */
+  restores: 22,
 }
 
 /** The highest feature level that this version supports. Every version supports level 0. */

@@ -473,7 +473,7 @@ const TABLE: readonly Command[] = [
     details: [
       '--up-data creates a whole cluster on this machine. --data creates the data directory of one server; do this for each server of the new cluster, with the same file.',
       'Keys, revisions, history and leases are as in the backup. If programs still watch or cache data of the old cluster, add --bump-revision N: they then notice that they must read again.',
-      '--space fills an empty space of a running cluster from a backup of any space. It gets the newest value of each key, the leases, the users and the roles. Its revisions and history begin anew.',
+      '--space fills an empty space of a running cluster from a backup of any space. A strong space gets the revisions, history, leases, users and roles of the backup, and rejects clients until it has them all. Sharded and available spaces are restored by value.',
       'If DIR has backups with files, --bucket restores files, and --all-spaces everything but the space default.',
       'FILE may also be a snapshot of etcd, or the data directory of an etcd that was stopped.',
     ],

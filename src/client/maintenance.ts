@@ -13,13 +13,16 @@ import {
   encodeAlarmRequest,
   encodeHashKvRequest,
 } from '../messages/index.ts'
-import type { BackupFormat, FollowEntry, FollowState } from '../wire/index.ts'
+import type { BackupFormat, FollowEntry, FollowState, RestoreEntry, RestoreProgress } from '../wire/index.ts'
 import {
   decodeFollowState,
+  decodeRestoreProgress,
   encodeFollowEntry,
+  encodeRestoreEntry,
   FINISH_UPGRADE_PATH,
   FOLLOW_PATH,
   FORMAT_METADATA,
+  RESTORE_PATH,
 } from '../wire/index.ts'
 import { GRPC_STATUS } from '../http/index.ts'
 import type { Address } from '../world/index.ts'
@@ -47,6 +50,8 @@ export interface Maintenance {
    * Lets a cluster follow an etcd whose place it is to take. `skein follow` uses this, and says what each entry means.
    */
   follow(entry: FollowEntry, options?: CallOptions): Promise<FollowState>
+  /** Sends one step of `skein restore` to a strong space. Steps are idempotent, so they are retried like reads. */
+  restore(entry: RestoreEntry, options?: CallOptions): Promise<RestoreProgress>
   /**
    * Shrinks this server's database file by the space that it does not need any more. The server goes on serving
    * meanwhile.
@@ -118,6 +123,10 @@ export function createMaintenance(host: MaintenanceHost): Maintenance {
     follow(entry, options) {
       const message = encodeFollowEntry(entry)
       return host.call({ path: FOLLOW_PATH, message, writes: false, decode: decodeFollowState }, options)
+    },
+    restore(entry, options) {
+      const message = encodeRestoreEntry(entry)
+      return host.call({ path: RESTORE_PATH, message, writes: false, decode: decodeRestoreProgress }, options)
     },
     async defragment(endpoint, options) {
       const rpc = { path: `${PATH}/Defragment`, message: EMPTY, writes: false, decode: decodeDefragmentResponse }

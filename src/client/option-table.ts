@@ -163,6 +163,7 @@ const WIDE: Table<WideSpace> = {
 
 const SPACES: Table<Client['spaces']> = {
   create: [1, { ...CALL, copies: true, kind: true }],
+  reserve: [1, { ...CALL, copies: true }],
   createWide: [1, { ...CALL, copies: true, cuts: true }],
   cut: [2, CALL],
   delete: [1, CALL],
@@ -222,6 +223,7 @@ const MAINTENANCE: Table<Client['maintenance']> = {
   disarm: [1, CALL],
   finishUpgrade: [0, CALL],
   follow: [1, CALL],
+  restore: [1, CALL],
   defragment: [1, CALL],
   hashKv: [2, CALL],
 }

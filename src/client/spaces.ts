@@ -128,6 +128,11 @@ export interface SpaceCalls {
       options?: CallOptions & { readonly copies?: number; readonly kind?: 'strong' | 'available' },
     ): Promise<SpaceInfo>
     /**
+     * Creates a strong space for `skein restore`, which rejects clients with `restoring` until a backup has been restored
+     * into it. Rejects with `unimplemented` while an upgrade from 0.4.0 or older is not finished.
+     */
+    reserve(name: string, options?: CallOptions & { readonly copies?: number }): Promise<SpaceInfo>
+    /**
      * Makes a wide space, and resolves with its parts. Each of `cuts` is the first key of another part, in their order.
      * It must not be inside a folder. Without cuts there is one part.
      */
@@ -212,6 +217,12 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
         options,
       )
     },
+    reserve: async (name, options) =>
+      change(
+        SPACE_PATHS.reserve,
+        encodeCreateSpaceRequest({ name, copies: options?.copies ?? DEFAULT_COPIES }),
+        options,
+      ),
     async createWide(name, options) {
       const cuts = (options?.cuts ?? []).map((cut) => newName('a cut', cut))
       const message = encodeCreateWideRequest({ name, copies: options?.copies ?? DEFAULT_COPIES, cuts })

@@ -66,6 +66,7 @@ const CODES: Partial<Readonly<Record<FailureCode, number>>> = {
   'folder-full': GRPC_STATUS.resourceExhausted,
   stale: GRPC_STATUS.unavailable,
   following: GRPC_STATUS.unavailable,
+  restoring: GRPC_STATUS.unavailable,
   'session-stale': GRPC_STATUS.failedPrecondition,
   'config-change-refused': GRPC_STATUS.failedPrecondition,
   'member-removed': GRPC_STATUS.failedPrecondition,

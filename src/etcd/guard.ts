@@ -220,12 +220,19 @@ export function guardedStream(
  */
 const ALWAYS_ANSWERED = /^\/(?:etcdserverpb\.(?:Maintenance|Cluster|Auth)|skein\.v1\.Server|grpc\.health\.v1\.Health)\//
 
-/** Refuses clients while the cluster follows an etcd, because the etcd still decides what is true. */
+/** During a restore these would reveal the backup's users before authentication is enabled. */
+const ABOUT_USERS = /^\/etcdserverpb\.Auth\/(?:User|Role)/
+
+/**
+ * Refuses clients while the cluster follows an etcd, because the etcd still decides what is true, and while the space is
+ * being restored.
+ */
 export function unlessFollowing(path: string, requests: Requests, handler: UnaryHandler): UnaryHandler {
-  if (ALWAYS_ANSWERED.test(path)) return handler
+  const isAboutUsers = ABOUT_USERS.test(path)
+  if (ALWAYS_ANSWERED.test(path) && !isAboutUsers) return handler
   return (message, call) => {
     const refusal = requests.refusalOfClients()
-    if (refusal === undefined) handler(message, call)
+    if (refusal === undefined || (isAboutUsers && refusal.code !== 'restoring')) handler(message, call)
     else call.fail(toStatus(refusal))
   }
 }

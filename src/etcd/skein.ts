@@ -1,7 +1,8 @@
 /**
  * skein.v1.Server. By `Describe`, Skein's client learns that the server is not etcd, where its session begins, and what
  * time it is. By `ProveKey`, a server that wants to join checks that it has the right cluster key. `FinishUpgrade` lets
- * the cluster use what only the newest version knows. `Follow` lets it take the place of an etcd.
+ * the cluster use what only the newest version knows. `Follow` lets it take the place of an etcd. `Restore`
+ * loads a backup into a space.
  */
 import { EMPTY, failure } from '../base/index.ts'
 import type { UnaryHandler } from '../port/index.ts'
@@ -9,6 +10,7 @@ import type { Requests } from '../server/index.ts'
 import {
   decodeFollowEntry,
   decodeProveKeyRequest,
+  decodeRestoreEntry,
   DESCRIBE_PATH,
   encodeDescribeResponse,
   encodeProveKeyResponse,
@@ -17,6 +19,7 @@ import {
   KEY_NONCE_BYTES,
   PASSED_ON_METADATA,
   PROVE_KEY_PATH,
+  RESTORE_PATH,
   SPACE_METADATA,
 } from '../wire/index.ts'
 import { refuse } from './call.ts'
@@ -57,7 +60,22 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
       else refuse(call, result.error)
     })
   }
+  const restore: UnaryHandler = (bytes, call) => {
+    const entry = decodeRestoreEntry(bytes)
+    if (!entry.ok) return refuse(call, entry.error)
+    const { type } = entry.value
+    if (type === 'reserve') return refuse(call, failure('invalid-request', 'only a new space can be reserved'))
+    const lacking = requests.lacks('restores')
+    if (lacking !== undefined) return refuse(call, lacking)
+    const { deadlineMs } = call
+    const costBytes = type === 'records' ? bytes.length : 0
+    return requests.write({ kind: 'restore', by: call, bytes, session: undefined, costBytes, deadlineMs }, (result) => {
+      if (result.ok) call.respond([result.value.body])
+      else refuse(call, result.error)
+    })
+  }
   return new Map([
+    [RESTORE_PATH, restore],
     [FOLLOW_PATH, follow],
     [FINISH_UPGRADE_PATH, finishUpgrade],
     [DESCRIBE_PATH, describe],

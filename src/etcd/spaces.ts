@@ -75,19 +75,15 @@ export function spaceHandlers(spaces: Spaces): ReadonlyMap<string, UnaryHandler>
     return spaces.users(request.value, call.deadlineMs, tellUsers(call))
   }
 
+  const create = (how: Pick<Parameters<Spaces['create']>[0], 'kind' | 'isReserved'>): UnaryHandler =>
+    withRequest(decodeCreateSpaceRequest, (ask, session, call) =>
+      spaces.create({ ...ask, ...how }, session, call.deadlineMs, tell(call)),
+    )
+
   return new Map([
-    [
-      SPACE_PATHS.create,
-      withRequest(decodeCreateSpaceRequest, (ask, session, call) =>
-        spaces.create(ask, session, call.deadlineMs, tell(call)),
-      ),
-    ],
-    [
-      SPACE_PATHS.createAvailable,
-      withRequest(decodeCreateSpaceRequest, (ask, session, call) =>
-        spaces.create({ ...ask, kind: 'available' }, session, call.deadlineMs, tell(call)),
-      ),
-    ],
+    [SPACE_PATHS.create, create({})],
+    [SPACE_PATHS.createAvailable, create({ kind: 'available' })],
+    [SPACE_PATHS.reserve, create({ isReserved: true })],
     [
       SPACE_PATHS.resize,
       withRequest(decodeCreateSpaceRequest, (ask, session, call) =>

@@ -47,6 +47,7 @@ const WHO: ReadonlyMap<string, readonly Caller[]> = new Map([
   ...each('etcdserverpb.Maintenance/', USERS, 'Status Alarm'),
   ...each('etcdserverpb.KV/', ROOT, 'Compact'),
   ...each('etcdserverpb.Maintenance/', ROOT, 'Hash HashKV Snapshot'),
+  ...each('skein.v1.Server/', ROOT, 'Restore'),
   ...each('etcdserverpb.Cluster/', CLUSTER, 'MemberAdd MemberRemove MemberUpdate MemberPromote'),
   ...each('etcdserverpb.Maintenance/', CLUSTER, 'Downgrade Defragment MoveLeader'),
   ...each('skein.v1.Server/', CLUSTER, 'FinishUpgrade Follow'),

@@ -55,6 +55,8 @@ export type Answered = { readonly body: Uint8Array; readonly revision: number }
 
 export type StoreOptions = {
   /** Called inside `apply`, in order, with the changes of each write that creates a revision. */
+  /** The engine holds part of a backup (loading.ts), so the store opens at revision 1. */
+  readonly isLoading?: boolean
   readonly onWritten?: (changes: readonly WrittenChange[]) => void
   /** Called from inside `apply` with each change of a lease. */
   readonly onLease?: (change: LeaseChange) => void

@@ -52,7 +52,7 @@ export interface StoredLeases extends Leases {
   remove(id: bigint, writer: EngineWriter): void
 }
 
-const RECORD_BYTES = 16
+export const LEASE_RECORD_BYTES = 16
 
 export function openLeases(reader: EngineReader, space: SpaceId): StoredLeases {
   const countKey = leaseCountKey(space)
@@ -139,14 +139,14 @@ export function openLeases(reader: EngineReader, space: SpaceId): StoredLeases {
 }
 
 export function leaseRecord(space: SpaceId, { id, ttl, remaining }: Lease): { key: Uint8Array; value: Uint8Array } {
-  const view = new DataView(new ArrayBuffer(RECORD_BYTES))
+  const view = new DataView(new ArrayBuffer(LEASE_RECORD_BYTES))
   view.setFloat64(0, ttl)
   view.setFloat64(8, remaining)
   return { key: leaseKey(space, id), value: new Uint8Array(view.buffer) }
 }
 
 export function decodeLease(id: bigint, bytes: Uint8Array): Lease {
-  invariant(bytes.length === RECORD_BYTES, 'lease-record', `record of ${bytes.length} bytes`)
+  invariant(bytes.length === LEASE_RECORD_BYTES, 'lease-record', `record of ${bytes.length} bytes`)
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   return { id, ttl: view.getFloat64(0), remaining: view.getFloat64(8) }
 }

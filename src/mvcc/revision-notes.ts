@@ -41,7 +41,7 @@ export interface RevisionNotes {
 }
 
 const FIRST = 1
-const TIME_BYTES = 9
+export const TIME_NOTE_BYTES = 9
 const KINDS = ['time', 'user'] as const
 
 export function openRevisionNotes(reader: EngineReader, space: SpaceId): RevisionNotes {
@@ -132,7 +132,7 @@ export function openRevisionNotes(reader: EngineReader, space: SpaceId): Revisio
 }
 
 function encodeTime({ isFirst, timeMs }: TimeNote): Uint8Array {
-  const record = new Uint8Array(TIME_BYTES)
+  const record = new Uint8Array(TIME_NOTE_BYTES)
   record[0] = isFirst ? FIRST : 0
   writeU53(record, 1, timeMs)
   return record

@@ -20,6 +20,8 @@ import { keyCountKey, keyCountRecord, revisionKey, revisionMain, revisionSub } f
 import { createKnownCounts } from './known-counts.ts'
 import type { Leases } from './leases.ts'
 import { openLeases } from './leases.ts'
+import type { Loading } from './loading.ts'
+import { createLoading } from './loading.ts'
 import { createOldVersions } from './old-versions.ts'
 import { QueueIndex } from './queue-index.ts'
 import type { RangeCursor } from './range-cursor.ts'
@@ -126,6 +128,8 @@ export interface MvccStore {
   sampleWrites(after: number, count: number, fraction: () => number): readonly Uint8Array[]
   /** Hands keys to another store, and takes them from one. */
   readonly handover: Handover
+  /** Takes the records of a backup. */
+  readonly loading: Loading
   readonly leases: Leases
   /** When revisions were made, and by whom. */
   readonly notes: Pick<RevisionNotes, 'newest' | 'timeOf' | 'userOf' | 'firstAfter'>
@@ -140,7 +144,8 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
   const compaction = readCompaction(engine, space)
   const leftover = readUnfinished(engine, space)
   // Compaction may have removed the newest revision, if that was a deletion.
-  const newest = Math.max(1, newestRevision(engine, space, leftover), compaction.compacted)
+  const stored = Math.max(1, newestRevision(engine, space, leftover), compaction.compacted)
+  const newest = options.isLoading === true ? 1 : stored
   const state: StoreState = {
     reader: engine,
     space,
@@ -204,6 +209,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     sample: (keys, fraction) => sampleKeys(state, keys, fraction),
     sampleWrites: (after, count, fraction) => sampleWrites(state, after, count, fraction),
     handover,
+    loading: createLoading(state),
     leases,
     notes,
     queues,

@@ -35,6 +35,7 @@ const KIND = {
   member: 32,
   memberRemoved: 33,
   follow: 40,
+  restore: 41,
   space: 48,
   lastSpace: 49,
   drained: 50,
@@ -42,11 +43,14 @@ const KIND = {
   spaceRight: 52,
   userNumber: 53,
   lastUser: 54,
+  spaceReserved: 55,
   auth: 64,
   authUser: 65,
   authRole: 66,
   bounds: 80,
   cuts: 81,
+  /** Only backups have this kind: the catalogue's settings for the space. */
+  settings: 95,
   /** Only backups have this kind: see snapshots/later-records.ts. */
   later: 96,
 } as const

@@ -12,7 +12,14 @@ import type { LogWrite, RecoveredGroup } from '../log/index.ts'
 import type { Config, Entry, RaftStart } from '../raft/index.ts'
 import { decodeConfig, encodeConfig, encodeConfigEntry } from '../raft/index.ts'
 import type { Command } from '../wire/index.ts'
-import { encodeAuthChange, encodeCommand, encodeCutEntry, encodeMemberChange, encodePartBounds } from '../wire/index.ts'
+import {
+  encodeAuthChange,
+  encodeCommand,
+  encodeCutEntry,
+  encodeMemberChange,
+  encodePartBounds,
+  encodeRestoreEntry,
+} from '../wire/index.ts'
 import { readPosition } from './records.ts'
 import type { ReplicaEnvironment, ReplicaOptions } from './types.ts'
 
@@ -109,7 +116,9 @@ const FIRST_TERM = makeTerm(1)
 function begin(options: ReplicaOptions, append: Append, done: (result: Result<RaftStart>) => void): void {
   const zero = logIndex(0)
   const entries =
-    options.bootstrap === undefined ? [] : [firstEntry(options), ...rootEntries(options), ...boundsEntries(options)]
+    options.bootstrap === undefined
+      ? []
+      : [firstEntry(options), ...rootEntries(options), ...reserveEntries(options), ...boundsEntries(options)]
   const isJoining = entries.length === 0
   const lastIndex = logIndex(entries.length)
   const hardState = { term: isJoining ? makeTerm(0) : FIRST_TERM, vote: undefined, commit: lastIndex }
@@ -152,6 +161,15 @@ function rootEntries({ space, bootstrap = [], rootPasswordHash }: ReplicaOptions
   const body = encodeAuthChange({ type: 'begin', passwordHash: rootPasswordHash })
   const data = encodeCommand({ ...originOf(bootstrap, 1), kind: 'auth', space, body })
   return [{ index: logIndex(2), term: FIRST_TERM, type: 'normal', data }]
+}
+
+/** A space that is created for a restore is never open to clients before it. */
+function reserveEntries({ space, bootstrap = [], rootPasswordHash, isReserved }: ReplicaOptions): readonly Entry[] {
+  if (isReserved !== true) return []
+  const place = rootPasswordHash === undefined ? 1 : 2
+  const body = encodeRestoreEntry({ type: 'reserve' })
+  const data = encodeCommand({ ...originOf(bootstrap, place), kind: 'restore', space, body })
+  return [{ index: logIndex(place + 1), term: FIRST_TERM, type: 'normal', data }]
 }
 
 /** A part of a wide space knows its keys before it answers anybody. It has no users of its own. */

@@ -59,6 +59,8 @@ export type ReplicaOptions = {
   readonly bounds?: PartBounds | undefined
   /** Whether such a part gets its keys from another one, and refuses clients until it has them. */
   readonly isHeir?: boolean | undefined
+  /** The space was created for a restore, and rejects clients until that is finished. The same on all replicas. */
+  readonly isReserved?: boolean | undefined
   /** How many entries the log keeps below the engine's durable index, for followers that are a little behind. */
   readonly keepEntries: number
   /** Above this size in bytes the log keeps no entries for followers any more. */
@@ -229,7 +231,7 @@ export interface Replica {
   readonly cuts: PartCuts
   /** Calls `changed` each time that the cuts may have changed. The returned function stops this. */
   onCuts(changed: () => void): () => void
-  /** Says why clients are refused, because the cluster follows an etcd. Undefined if they are not. */
+  /** Says why clients are refused, because the cluster follows an etcd or the space is being restored. */
   refusalOfClients(): Failure | undefined
   /** What the cluster knows of the etcd that it follows or has followed. Undefined if it was not made for that. */
   following(): FollowRecord | undefined
@@ -243,6 +245,8 @@ export interface Replica {
    * The password hash with which the user root of a space begins. Undefined if the space begins without authentication.
    */
   rootOf(space: GroupId): string | undefined
+  /** Whether the space was created for a restore. */
+  isReserved(space: GroupId): boolean
   /** The users of `default` who may use an available space, besides root. */
   rightsIn(space: GroupId): UserRights
   /** The numbers of users of `default`. A received snapshot replaces them, so never keep this for a later turn. */

@@ -46,3 +46,4 @@ export { type CopyAddresses, createCopyAddresses } from './groups/copy-addresses
 export { type Leaderless, createLeaderless } from './groups/leaderless.ts'
 export type { ServedSpace } from './space-copy.ts'
 export { createSessionCheck } from './requests/session-check.ts'
+export { isNewCluster } from './members/founding.ts'

@@ -23,6 +23,7 @@ export type WriteKind =
   | 'leaseGrant'
   | 'leaseRevoke'
   | 'follow'
+  | 'restore'
 
 export type Write = {
   readonly kind: WriteKind
@@ -150,7 +151,7 @@ export interface Requests {
    * has for them. Failures: compacted, future-revision, too-many-requests.
    */
   hashKeys(kind: HashKind, revision: number, done: (result: Result<KeysHash>) => void): void
-  /** Says why clients are refused, because the cluster follows an etcd. Undefined if they are not. */
+  /** Says why clients are refused, because the cluster follows an etcd or the space is being restored. */
   refusalOfClients(): Failure | undefined
   /**
    * What the cluster knows of the etcd that it follows, for how long it has been in this phase, and for how long nothing

@@ -40,6 +40,7 @@ export function spaceGroupOptions(member: MemberState, home: Replica, { space, c
   return {
     ...common,
     name: space.name,
+    isReserved: home.isReserved(number),
     ...(part && { bounds: part, isHeir: part.cutFrom !== undefined }),
     raft: { ...common.raft, electionTimeoutMs, heartbeatIntervalMs, alignHeartbeats: true },
     timerGridMs: heartbeatIntervalMs * TIMER_GRID,

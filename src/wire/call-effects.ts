@@ -11,6 +11,7 @@ import { FILES_PATHS } from './files-service.ts'
 import { FOLLOW_PATH } from './follow.ts'
 import { HISTORY_PATH } from './history-service.ts'
 import { PROVE_KEY_PATH } from './key-proof.ts'
+import { RESTORE_PATH } from './restore.ts'
 import { DESCRIBE_PATH } from './skein-session.ts'
 import { AWAIT_JOB_PATH, DO_PATH, FINISH_UPGRADE_PATH } from './skein-store.ts'
 import { SPACE_PATHS } from './space-service.ts'
@@ -74,6 +75,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     DO_PATH,
     SPACE_PATHS.create,
     SPACE_PATHS.createAvailable,
+    SPACE_PATHS.reserve,
     SPACE_PATHS.createWide,
     SPACE_PATHS.cut,
     SPACE_PATHS.delete,
@@ -84,7 +86,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     SPACE_PATHS.allow,
   ],
   // A batch has its device's number, and an entry of a followed etcd its revision or turn.
-  sequenced: [DEVICE_PATHS.push, FOLLOW_PATH],
+  sequenced: [RESTORE_PATH, DEVICE_PATHS.push, FOLLOW_PATH],
   'at-most-once': [
     // A stream that is opened again sends new renewals, not the old ones.
     ...etcd('Lease', 'LeaseKeepAlive'),

@@ -33,6 +33,16 @@ import type { PartBounds } from './part.ts'
 import { decodePeerFrame, encodePeerFrame } from './peer-frame.ts'
 import type { PeerFrame } from './peer-types.ts'
 import { exampleFrames, exampleMessages } from './peer.testkit.ts'
+import {
+  decodeRestoreEntry,
+  decodeRestoreProgress,
+  decodeRestoreRecord,
+  decodeSpaceSettings,
+  encodeRestoreEntry,
+  encodeRestoreProgress,
+  encodeRestoreRecord,
+  encodeSpaceSettings,
+} from './restore.ts'
 import { decodeSpaceChange, decodeSpaceRecord, encodeSpaceChange, encodeSpaceRecord } from './space-change.ts'
 import type { CopyPhase, CopyReason, SpaceChange, SpaceCopy, SpaceRecord } from './space-change.ts'
 
@@ -83,6 +93,7 @@ const spaceChanges: Readonly<Record<string, SpaceChange>> = {
   'create a strong space': { type: 'create', name: 'orders', ...many },
   'create an available space': { type: 'create', name: 'carts', kind: 'available', ...one },
   'create the space for files': { type: 'create', name: '.files', ...one },
+  reserve: { type: 'reserve', name: 'orders', ...one },
   delete: { type: 'delete', name: 'orders', number: G },
   'delete whatever has the name': { type: 'delete', name: 'orders', number: groupId(0) },
   place: { type: 'place', number: G, version: 9, ...many },
@@ -335,6 +346,36 @@ export const SAMPLES: readonly Sample[] = [
   ...samplesOf('record of following', encodeFollowRecord, decodeFollowRecord, { one: following }),
   ...samplesOf('state of following', encodeFollowState, decodeFollowState, {
     new: { ...following, revision: 7, compactedRevision: -1, nowMs: 2_500, leases: [{ id: -2n, ttl: 60 }] },
+  }),
+  ...samplesOf('restore entry', encodeRestoreEntry, decodeRestoreEntry, {
+    reserve: { type: 'reserve' },
+    begin: { type: 'begin', backup: utf8('sum'), revision: 7 },
+    records: {
+      type: 'records',
+      backup: utf8('sum'),
+      after: utf8('a'),
+      records: [{ key: utf8('b'), value: utf8('c') }],
+    },
+    finish: { type: 'finish', backup: utf8('sum'), after: utf8('b'), compactedRevision: undefined },
+    compacted: { type: 'finish', backup: utf8('sum'), after: utf8('b'), compactedRevision: 5 },
+  }),
+  ...samplesOf('progress of a restore', encodeRestoreProgress, decodeRestoreProgress, {
+    one: { phase: 'restoring', last: utf8('b'), revision: 1 },
+  }),
+  ...samplesOf('record of a restore', encodeRestoreRecord, decodeRestoreRecord, {
+    one: {
+      phase: 'restoring',
+      backup: utf8('sum'),
+      revision: 7,
+      last: utf8('b'),
+      keys: 2,
+      leases: 1,
+      hasAuth: true,
+      authRevision: 4,
+    },
+  }),
+  ...samplesOf('settings of a space', encodeSpaceSettings, decodeSpaceSettings, {
+    one: [{ start: utf8('m'), copies: 5, leadZone: 'east' }],
   }),
   ...samplesOf('changes of an available space', encodeChanges, decodeChanges, changes),
   ...samplesOf('values of a cell', encodeHeld, decodeHeld, held),

@@ -86,6 +86,8 @@ export type SpaceRecord = {
 export type SpaceChange =
   /** All copies in it are founders. */
   | ({ readonly type: 'create' } & Pick<SpaceRecord, 'name' | 'kind' | 'wanted' | 'copies'>)
+  /** Creates a strong space that rejects clients until a backup has been restored into it. */
+  | ({ readonly type: 'reserve' } & Pick<SpaceRecord, 'name' | 'wanted' | 'copies'>)
   /**
    * `number` names the life of the space that is meant, and is 0 if there is none. Without it, a deletion that was
    * delayed could delete a new space with the same name.
@@ -169,6 +171,7 @@ const CHANGE = oneOf<SpaceChange>('kind of change', {
   numberUser: [8, { user }],
   cut: [9, { number: group, version: u32, at: ownBytes, ...COPIES }],
   settle: [10, { number: group, isOpen: flag }],
+  reserve: [11, { name: spaceName, ...COPIES }],
 })
 
 export function encodeSpaceChange(change: SpaceChange): Uint8Array {

@@ -22,6 +22,8 @@ export const SPACE_PATHS = {
    * do not create a strong one.
    */
   createAvailable: '/skein.v1.Spaces/CreateAvailable',
+  /** Takes a `CreateSpaceRequest`. The strong space rejects clients until a backup has been restored into it. */
+  reserve: '/skein.v1.Spaces/Reserve',
   /** Takes a `CreateWideRequest`, and answers with the parts of the new space. */
   createWide: '/skein.v1.Spaces/CreateWide',
   /** Takes a `PartsRequest`, and answers with the parts of the wide space in the order of their keys. */

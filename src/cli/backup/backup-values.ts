@@ -2,12 +2,15 @@
  * Backups of available spaces. They have the same file format as those of strong spaces. The records are those of
  * `AvailableSpace.backup`, and the key of each is its number. If users besides root may use the space, a last record names them.
  */
-import { equalBytes, LEVELS, SkeinError, utf8 } from '../../base/index.ts'
+import type { Result } from '../../base/index.ts'
+import { concatBytes, EMPTY, equalBytes, LEVELS, SkeinError, startsWith, utf8 } from '../../base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import type { BackupPair, SpaceUserView } from '../../wire/index.ts'
+import type { BackupPair, SpaceSettings, SpaceUserView } from '../../wire/index.ts'
 import {
   createBackupEncoder,
+  decodeSpaceSettings,
   decodeSpaceUsersResponse,
+  encodeSpaceSettings,
   encodeSpaceUsersResponse,
   numberOfRight,
   rightOfNumber,
@@ -20,11 +23,22 @@ const SPACE = 0xffff
 
 /** The key of the record that names the users. */
 const USERS = utf8('users')
+/** The settings follow this prefix in the key of a record without a value, which versions before 0.5.0 load as no change. */
+const SETTINGS = utf8('settings')
+
+export function settingsInValues({ key }: BackupPair): Result<readonly SpaceSettings[]> | undefined {
+  return startsWith(key, SETTINGS) ? decodeSpaceSettings(key.subarray(SETTINGS.length)) : undefined
+}
+
+export function settingsOfInfo({ part, wanted, leadZone = '' }: SpaceInfo): SpaceSettings {
+  return { start: part?.from ?? EMPTY, copies: wanted, leadZone }
+}
 
 export const isOfValues = ({ space, group }: { readonly space: number; readonly group: number }): boolean =>
   space === SPACE && group === 0
 
-export async function* saveValues(client: Client, { name, clusterId }: SpaceInfo): AsyncGenerator<Uint8Array> {
+export async function* saveValues(client: Client, space: SpaceInfo): AsyncGenerator<Uint8Array> {
+  const { name, clusterId } = space
   const encoder = createBackupEncoder(nodeSums)
   const users = await usersOf(client, name)
   // A version that does not know such users would restore the space without them. The higher level makes it refuse the file.
@@ -37,6 +51,7 @@ export async function* saveValues(client: Client, { name, clusterId }: SpaceInfo
     new DataView(key.buffer).setBigUint64(0, BigInt(++number))
     yield encoder.block([{ key, value }])
   }
+  yield encoder.block([{ key: concatBytes([SETTINGS, encodeSpaceSettings([settingsOfInfo(space)])]), value: EMPTY }])
   if (users.length > 0) yield encoder.block([{ key: USERS, value: encodeSpaceUsersResponse({ users }) }])
   yield encoder.end()
 }
@@ -63,7 +78,7 @@ export async function loadValues(
   const strangers: string[] = []
   for (const { key, value } of pairs) {
     if (equalBytes(key, USERS)) strangers.push(...(await letIn(client, name, value)))
-    else {
+    else if (!startsWith(key, SETTINGS)) {
       const record = missing === undefined ? value : await missing(value)
       if (record !== undefined) await space.backup.load(record)
     }

@@ -3,29 +3,32 @@
  * order of keys: with a file for each part, keys that move from one part to another meanwhile could be in none. The first
  * record says where parts began, so that a restored space begins with as many.
  *
- * Each record's key begins with a byte that says what it is: the parts, a key of the space, or the users.
+ * Each record's key begins with a byte that says what it is: the parts, a key of the space, the users, or the settings.
  */
+import type { Result } from '../../base/index.ts'
 import { compareBytes, concatBytes, EMPTY, equalBytes, LEVELS, SkeinError } from '../../base/index.ts'
 import type { Client, SpaceInfo, WideSpace } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
-import type { BackupPair } from '../../wire/index.ts'
+import type { BackupPair, SpaceSettings } from '../../wire/index.ts'
 import {
   createBackupEncoder,
   decodeCreateWideRequest,
+  decodeSpaceSettings,
   encodeCreateWideRequest,
+  encodeSpaceSettings,
   encodeSpaceUsersResponse,
   folderOf,
   MOST_FIRST_PARTS,
 } from '../../wire/index.ts'
 import { nodeSums } from '../../world/node/index.ts'
-import { letIn, usersOf } from './backup-values.ts'
+import { letIn, settingsOfInfo, usersOf } from './backup-values.ts'
 import { putMissing } from './missing-keys.ts'
 
 /** These numbers in the header mark a backup of a wide space. No Raft group has both. */
 const SPACE = 0xffff
 const GROUP = 1
 
-const RECORD = { parts: 0, key: 1, users: 2 } as const
+const RECORD = { parts: 0, key: 1, users: 2, settings: 3 } as const
 
 /** Blocks have at least this size, so that their headers take little room. */
 const BLOCK_BYTES = 262_144
@@ -37,6 +40,10 @@ const MOST_OPEN = 32
 
 export const isOfWide = ({ space, group }: { readonly space: number; readonly group: number }): boolean =>
   space === SPACE && group === GROUP
+
+export function settingsInWide({ key, value }: BackupPair): Result<readonly SpaceSettings[]> | undefined {
+  return key[0] === RECORD.settings ? decodeSpaceSettings(value) : undefined
+}
 
 export async function* saveWide(client: Client, name: string, parts: readonly SpaceInfo[]): AsyncGenerator<Uint8Array> {
   const encoder = createBackupEncoder(nodeSums)
@@ -62,6 +69,7 @@ export async function* saveWide(client: Client, name: string, parts: readonly Sp
   if (block.length > 0) yield encoder.block(block)
   const users = await usersOf(client, name)
   if (users.length > 0) yield encoder.block([record(RECORD.users, EMPTY, encodeSpaceUsersResponse({ users }))])
+  yield encoder.block([record(RECORD.settings, EMPTY, encodeSpaceSettings(parts.map(settingsOfInfo)))])
   yield encoder.end()
 }
 

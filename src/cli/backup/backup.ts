@@ -2,17 +2,19 @@
 import { closeSync, fsyncSync, lstatSync, mkdirSync, openSync, renameSync, writeSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { SpaceSource } from '../../backup/index.ts'
-import { SkeinError } from '../../base/index.ts'
+import { quote, SkeinError } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { BackupSummary } from '../../server/index.ts'
 import { refuseMissing, SUFFIX, summaryOf, tell, tellEtcd } from './backup-file.ts'
 import { warnInsideDataDirectory } from './data-directory-warning.ts'
 import type { FromEtcd } from './etcd-source.ts'
+import { isTarget } from './known-target.ts'
 import { isBucket, S3_OPTIONS } from './s3-settings.ts'
 import { isForEtcd, sourcesOf, stateOf, WHERE_LOST } from './sources.ts'
-import { writeManifest } from './space-files.ts'
+import { allSpaceFilesIn, writeManifest } from './space-files.ts'
 import { DATA_OPTIONS, spaceName } from '../client-session.ts'
 import { EXIT, exitCodeOf, refuse, usage } from '../exit.ts'
+import { commandLine } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -45,12 +47,18 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
     }
     if (isBucket(second)) usage('skein backup status takes a file: see skein backup list and check')
     if (first !== 'status') usage(`skein backup takes one file, not also ${JSON.stringify(second)}`)
+    if (isTarget(second))
+      usage(`${second} holds many backups. Verify them: ${commandLine(`backup check ${quote(second)}`)}`)
     refuseMissing(second)
     const { withBackup } = await import('./etcd-source.ts')
-    return withBackup(second, async (file, etcd) => {
-      if (etcd === undefined) return tell(output, second, await summaryOf(file), 'is whole')
-      return tellEtcd(output, second, `is whole: a ${etcd.kind} of etcd ${etcd.version}`, etcd)
-    })
+    const files = allSpaceFilesIn(second).map(({ file }) => file)
+    for (const path of files) refuseMissing(path)
+    for (const path of files.length > 0 ? files : [second])
+      await withBackup(path, async (file, etcd) => {
+        if (etcd === undefined) return tell(output, path, await summaryOf(file), 'is whole')
+        return tellEtcd(output, path, `is whole: a ${etcd.kind} of etcd ${etcd.version}`, etcd)
+      })
+    return EXIT.ok
   }
   if (isAll && parsed.text('space') !== undefined) usage('give either --space or --all-spaces, not both')
   if (isForEtcd(parsed) && isAll) usage('--as etcd saves one space: name it with --space')

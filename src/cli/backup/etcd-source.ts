@@ -38,7 +38,11 @@ export async function withBackup<T>(path: string, use: (file: string, etcd?: Fro
   const isDirectory = statSync(path).isDirectory()
   const database = isDirectory ? join(path, 'member', 'snap', 'db') : path
   if (isDirectory && !existsSync(database))
-    refuse('backup-damaged', `${path} is a directory, and no data directory of etcd`, 'Name the file of a backup.')
+    refuse(
+      'not-found',
+      `${path} is a directory with no backup, and no data directory of etcd`,
+      'Name the file of a backup.',
+    )
   const file = openSync(database, 'r')
   try {
     const head = Buffer.alloc(HEAD_BYTES)

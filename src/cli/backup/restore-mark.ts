@@ -1,5 +1,5 @@
 /**
- * A space that is being restored into has a key of its own as long as it is not whole. So a repeated command goes on where another one was
+ * A space that is being restored by value has a key of its own as long as it is not whole. So a repeated command goes on where another one was
  * interrupted, and never takes half of a space for a space in use.
  */
 import { EMPTY, failure, SkeinError, text } from '../../base/index.ts'
@@ -14,9 +14,9 @@ const MARK = 'skein/restoring'
 export interface Mark {
   /**
    * Call it once the space exists. Resolves with true if an earlier command has begun to restore the same backup. Programs may have used the
-   * space since. Rejects if the space is in use (`isInUse`), or has half of another backup.
+   * space since. Rejects if the space is in use (`isInUse`), or has half of another backup. `check` may throw before anything is written.
    */
-  begin(): Promise<boolean>
+  begin(check?: () => void): Promise<boolean>
   /** The space is whole. */
   end(): Promise<void>
   /** It is not whole after all. */
@@ -39,30 +39,34 @@ type Marked = {
   readonly content: () => Promise<string | undefined>
 }
 
+const afresh = (name: string): string => `delete the space first: ${commandLine(`space delete ${name}`)}`
+
+export function halfOfAnother(name: string): never {
+  return refuse(
+    'already-exists',
+    `the space ${name} has half of another backup`,
+    `Repeat the restore from the backup with which it began, for example with --at MOMENT, or ${afresh(name)}`,
+  )
+}
+
 /** `backup` tells one backup from another. */
 export function markOf(client: Client, name: string, kind: SpaceInfo['kind'], backup: string): Mark {
   const space = markedIn(client, name, kind)
   return {
-    async begin() {
-      const afresh = `delete the space first: ${commandLine(`space delete ${name}`)}`
-      const hint = `Choose another name, or ${afresh}`
+    async begin(check) {
+      const hint = `Choose another name, or ${afresh(name)}`
       const found = await space.get().catch(async (error: unknown) => {
         // Logins are the last that comes back. If only this space asks for them, it is whole.
         const isRefused = error instanceof SkeinError && error.code === 'authentication-failed'
         if (!isRefused || name === 'default' || (await asksForLogins(client))) throw error
         throw inUse(`the space ${name} has logins already`, hint)
       })
-      if (found === backup) return true
-      if (found !== undefined)
-        refuse(
-          'already-exists',
-          `the space ${name} has half of another backup`,
-          `Repeat the restore from the backup with which it began, for example with --at MOMENT, or ${afresh}`,
-        )
-      const content = await space.content()
+      if (found !== undefined && found !== backup) halfOfAnother(name)
+      const content = found === undefined ? await space.content() : undefined
       if (content !== undefined) throw inUse(`the space ${name} has ${content} already`, hint)
-      await space.put(backup)
-      return false
+      check?.()
+      if (found === undefined) await space.put(backup)
+      return found !== undefined
     },
     end: async () => void (await space.delete()),
     undoEnd: async () => void (await space.put(backup)),

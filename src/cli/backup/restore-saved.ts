@@ -6,6 +6,7 @@ import { pipeline } from 'node:stream/promises'
 import type { Moment, RestoreReport, RestoreWish, SavedFiles } from '../../backup/index.ts'
 import { isDamage, readMoments, readSpace, restoreFiles, storedName, takesAccessKeys } from '../../backup/index.ts'
 import { connectSaving } from '../../client/index.ts'
+import type { SpaceSettings } from '../../wire/index.ts'
 import { withClient } from '../client-session.ts'
 import { demandBucket } from '../data/known-bucket.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
@@ -17,6 +18,7 @@ import { sizeText } from '../size.ts'
 import { temporaryDirectory } from '../temporary.ts'
 import { count, SUFFIX, withDisk } from './backup-file.ts'
 import { claimScratchPrefix } from './scratch-directory.ts'
+import { withMetadataSettings } from './restore-settings.ts'
 import type { OpenTarget } from './targets.ts'
 
 export type Chosen = { readonly name: string; readonly moment: Moment }
@@ -102,7 +104,12 @@ export async function withSavedSpaces(
 }
 
 /** Brings files back into a running cluster. Without `--bucket` they are all, with the access keys. */
-export async function restoreSavedFiles(parsed: Parsed, output: Output, { open, chosen }: From): Promise<number> {
+export async function restoreSavedFiles(
+  parsed: Parsed,
+  output: Output,
+  { open, chosen }: From,
+  metadata?: SpaceSettings,
+): Promise<number> {
   const wish = wishOf(parsed)
   return withClient(parsed, async (client, { world, endpoints, options }) => {
     const context = { world, target: open(world) }
@@ -119,7 +126,9 @@ export async function restoreSavedFiles(parsed: Parsed, output: Output, { open, 
     const withKeys = isWhole && (await takesAccessKeys(context, files, client))
     const calls = connectSaving(world, { ...options, endpoints: endpoints.addresses })
     try {
-      const report = await restoreFiles(context, calls, files, { ...wish, withKeys })
+      const report = await withMetadataSettings(client, metadata, output, async () =>
+        restoreFiles(context, calls, files, { ...wish, withKeys }),
+      )
       tellRestored(output, report, { files, isWhole, withKeys })
       return report.damaged.length === 0 && !report.wasDeleted ? EXIT.ok : EXIT.refused
     } finally {

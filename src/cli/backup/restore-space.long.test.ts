@@ -46,7 +46,12 @@ test('a space is backed up and made again from its file, and all spaces from a d
     await run('backup', file, '--space', 'orders')
     const everything = join(directory.path, 'all')
     await run('backup', everything, '--all-spaces')
-    assert.deepEqual(readdirSync(everything).toSorted(), ['carts.skein', 'default.skein', 'orders.skein'])
+    assert.deepEqual(readdirSync(everything).toSorted(), [
+      '.skein-spaces.json',
+      'carts.skein',
+      'default.skein',
+      'orders.skein',
+    ])
 
     const occupied = await skein(['restore', file, '--space', 'orders', ...at])
     assert.match(occupied.stderr, /has 700 keys already/)

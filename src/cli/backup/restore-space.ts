@@ -1,26 +1,23 @@
 /**
- * `skein restore FILE --space NAME` fills an empty space of a running cluster from a backup of any space. The space gets the newest
- * value of each key, the leases, and the users and roles. Its revisions and history begin anew.
+ * `skein restore FILE --space NAME` and `--all-spaces` fill empty spaces of a running cluster. A strong space gets the
+ * revisions of its backup if it can. Sharded and available spaces are restored by value.
  */
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { isDamage } from '../../backup/index.ts'
-import type { Result } from '../../base/index.ts'
-import { SkeinError, toHex } from '../../base/index.ts'
-import type { Client, SpaceInfo } from '../../client/index.ts'
+import { EMPTY, SkeinError, toHex } from '../../base/index.ts'
+import type { Client } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
-import type { Newest } from '../../mvcc/index.ts'
+import type { Lease } from '../../mvcc/index.ts'
 import { newestOf } from '../../mvcc/index.ts'
-import type { UserOrRole } from '../../replica/index.ts'
-import { userOrRoleOf } from '../../replica/index.ts'
-import type { BackupSummary } from '../../server/index.ts'
-import { readBackup } from '../../server/index.ts'
-import type { BackupPair } from '../../wire/index.ts'
+import type { RestoreProgress, SpaceSettings } from '../../wire/index.ts'
 import { MAX_SPACE_COPIES } from '../../wire/index.ts'
 import type { World } from '../../world/index.ts'
+import type { SpaceFile } from './space-files.ts'
+import { fileOfSpace, spaceFilesIn } from './space-files.ts'
 import { count, withDisk } from './backup-file.ts'
-import { isOfValues, loadValues } from './backup-values.ts'
-import { isOfWide, restoreWide } from './backup-wide.ts'
+import { loadValues } from './backup-values.ts'
+import { restoreWide } from './backup-wide.ts'
 import { withBackup } from './etcd-source.ts'
 import { withClient } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
@@ -29,12 +26,28 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { putMissing } from './missing-keys.ts'
 import { missingValuesOf } from './missing-values.ts'
-import { asksForLogins, isInUse, markOf } from './restore-mark.ts'
+import type { Mark } from './restore-mark.ts'
+import { asksForLogins, halfOfAnother, isInUse, markOf } from './restore-mark.ts'
+import { beginRestore, completeRestore, isAccessDenied } from './restore-revisions.ts'
+import { restoreSettings, settingsAt } from './restore-settings.ts'
 import { hasLogins, restoreUsers } from './restore-users.ts'
-import { spaceFilesIn } from './space-files.ts'
+import type { Catalogue, SpaceBackup } from './space-backup.ts'
+import { describeBackup, readPairs } from './space-backup.ts'
 
-export async function restoreSpaces(parsed: Parsed, output: Output, path: string): Promise<number> {
-  const misplaced = ['up-data', 'name', 'cluster', 'cluster-token', 'servers', 'port', 'bump-revision'].find(
+export type SpacesSource = {
+  /** A backup of one space, or a directory of `--all-spaces`. */
+  readonly path: string
+  /** Reads the catalogue in the backup of `default`. Before 0.5.0, only that had the settings of spaces. */
+  readonly readCatalogue: () => Promise<Catalogue>
+}
+
+export async function restoreSpaces(
+  parsed: Parsed,
+  output: Output,
+  { path, readCatalogue }: SpacesSource,
+  bumpRevision: number,
+): Promise<number> {
+  const misplaced = ['up-data', 'name', 'cluster', 'cluster-token', 'servers', 'port'].find(
     (name) => parsed.text(name) !== undefined,
   )
   if (misplaced !== undefined)
@@ -43,14 +56,27 @@ export async function restoreSpaces(parsed: Parsed, output: Output, path: string
   const isAll = parsed.flag('all-spaces')
   if (isAll && name !== undefined) usage('give either --space or --all-spaces, not both')
   const copies = parsed.number('copies', 1, MAX_SPACE_COPIES)
-  const sources = isAll ? spaceFilesIn(path, output) : [{ name: name ?? '', file: path }]
+  const sources = isAll ? spaceFilesIn(path, output) : [{ name: name ?? '', file: fileOfSpace(path, name ?? '') }]
   return withDisk((world) =>
     withClient(parsed, async (client) => {
       let code: number = EXIT.ok
+      let catalogue: Promise<Catalogue> | undefined
+      const olderSettings = async (space: string): Promise<SpaceBackup['settings']> => {
+        catalogue ??= readCatalogue().catch((error: unknown) => {
+          if (!isDamage(error)) throw error
+          output.progress(`warning: replication factors and leader zones are not restored: ${error.message}`)
+          return new Map()
+        })
+        return (await catalogue).get(space)
+      }
       for (const source of sources) {
-        await withBackup(resolve(source.file), async (file) =>
-          restoreOne(world, client, { ...source, copies }, file, output),
-        ).catch((error: unknown) => {
+        await withBackup(resolve(source.file), async (backup) => {
+          const file = await describeBackup(world, backup)
+          if (!isAll && bumpRevision > 0 && file.kind !== 'strong')
+            usage(`--bump-revision is for strong spaces, and this backup is of a space that is ${file.kind}`)
+          const settings = file.settings ?? (await olderSettings(source.name))
+          return restoreSpace({ world, client, output, source, file, copies, settings: settings ?? [], bumpRevision })
+        }).catch((error: unknown) => {
           if (isAll && (isDamage(error) || !existsSync(source.file))) {
             code = EXIT.refused
             return output.progress(
@@ -68,79 +94,86 @@ export async function restoreSpaces(parsed: Parsed, output: Output, path: string
   )
 }
 
-type SpaceBackup = { readonly name: string; readonly file: string; readonly copies: number | undefined }
-
-/** `file` is the backup itself, and `source.file` the name that the person gave. */
-async function restoreOne(
-  world: World,
-  client: Client,
-  source: SpaceBackup,
-  file: string,
-  output: Output,
-): Promise<void> {
-  const { copies } = source
-  const { kind, digest } = await kindOf(world, file)
-  const mark = markOf(client, source.name, kind, digest)
-  const begin = async (): Promise<boolean> => {
-    const goesOn = await mark.begin()
-    if (goesOn && !output.json)
-      output.print(
-        `${source.name} was restored in part: what is there now stays, and what was deleted since then comes back`,
-      )
-    return goesOn
-  }
-  if (kind === 'wide') {
-    const restore = restoreWide(client, source.name, copies, async () => void (await begin()))
-    await readPairs(world, file, async (page) => restore.take(page))
-    await mark.end()
-    const { keys, strangers } = restore.restored
-    if (output.json) output.object({ space: source.name, file: source.file, keys, missingUsers: strangers })
-    else output.print(`${source.name} has ${count(keys, 'key')} from ${source.file}`)
-    return tellStrangers(strangers, output)
-  }
-  const isAvailable = kind === 'available'
-  await make(client, source.name, {
-    ...(copies !== undefined && { copies }),
-    ...(isAvailable && { kind: 'available' }),
-  })
-  if (isAvailable) {
-    const missing = (await begin()) ? missingValuesOf(client.space(source.name, { kind: 'available' })) : undefined
-    const strangers: string[] = []
-    await readPairs(world, file, async (pairs) => {
-      strangers.push(...(await loadValues(client, source.name, pairs, missing)))
-    })
-    await mark.end()
-    if (output.json) output.object({ space: source.name, file: source.file, missingUsers: strangers })
-    else output.print(`${source.name} has all values from ${source.file}`)
-    return tellStrangers(strangers, output)
-  }
-  const space = source.name === 'default' ? client : client.space(source.name)
-  const goesOn = await begin().catch(async (error: unknown) => {
-    if (isInUse(error)) await refuseWithoutLogins(world, space, source.name, file)
-    throw error
-  })
-  const { keys, found } = await fill(world, space, file)
-  await restoreUsers(space, found, mark, goesOn)
-  const users = found.filter(({ type }) => type === 'user').length
-  const what = `${count(keys, 'key')}${users === 0 ? '' : ` and ${count(users, 'user')}`}`
-  if (output.json) output.object({ space: source.name, file: source.file, keys, users })
-  else output.print(`${source.name} has ${what} from ${source.file}`)
+export type SpaceRestore = {
+  readonly world: World
+  readonly client: Client
+  readonly output: Output
+  /** The space to fill, and the file as the operator named it. */
+  readonly source: SpaceFile
+  readonly file: SpaceBackup
+  /** Overrides the replication factors in `settings`. */
+  readonly copies: number | undefined
+  readonly settings: readonly SpaceSettings[]
+  readonly bumpRevision: number
 }
 
-/** An interrupted command may have restored everything but the logins. Such a space must not pass for a whole one, because all can use it. */
-async function refuseWithoutLogins(world: World, space: Client, name: string, file: string): Promise<void> {
-  if (await asksForLogins(space)) return
-  let isMeant = false
-  await each(world, file, async (found) => {
-    isMeant ||= hasLogins(found.filter((one) => one.type === 'auth'))
-    return Promise.resolve()
-  })
-  if (isMeant)
-    refuse(
-      'already-exists',
-      `the space ${name} is in use without logins, although it has them in the backup`,
-      `Everybody can use it now. Turn them on: ${commandLine(`auth enable --space ${name}`)}`,
+export async function restoreSpace(restore: SpaceRestore): Promise<void> {
+  const { kind } = restore.file
+  if (kind === 'wide') return restoreSharded(restore)
+  return kind === 'available' ? restoreAvailable(restore) : restoreStrong(restore)
+}
+
+const markFor = ({ client, source, file }: SpaceRestore): Mark =>
+  markOf(client, source.name, file.kind, toHex(file.summary.sha256))
+
+function copiesOf({ copies, settings }: SpaceRestore): { readonly copies?: number } {
+  const wanted = copies ?? settingsAt(settings, EMPTY)?.copies
+  return wanted === undefined ? {} : { copies: wanted }
+}
+
+const applySettings = ({ client, source, settings, copies, output }: SpaceRestore): Promise<void> =>
+  restoreSettings(client, source.name, { saved: settings, keepsCopies: copies !== undefined }, output)
+
+function ignoreExisting(error: unknown): void {
+  if (!(error instanceof SkeinError) || error.code !== 'space-exists') throw error
+}
+
+/** Resolves with whether an interrupted restore is resumed. */
+async function beginByValue(restore: SpaceRestore, mark: Mark, check?: () => void): Promise<boolean> {
+  const { source, output } = restore
+  const goesOn = await mark.begin(check)
+  if (goesOn && !output.json)
+    output.print(
+      `${source.name} was restored in part: what is there now stays, and what was deleted since then comes back`,
     )
+  await applySettings(restore)
+  return goesOn
+}
+
+async function restoreSharded(restore: SpaceRestore): Promise<void> {
+  const { world, client, output, source, file } = restore
+  const mark = markFor(restore)
+  const wide = restoreWide(
+    client,
+    source.name,
+    copiesOf(restore).copies,
+    async () => void (await beginByValue(restore, mark)),
+  )
+  await readPairs(world, file.path, async (page) => wide.take(page))
+  await mark.end()
+  const { keys, strangers } = wide.restored
+  if (output.json) output.object({ space: source.name, file: source.file, keys, missingUsers: strangers })
+  else output.print(`${source.name} has ${count(keys, 'key')} from ${source.file}`)
+  tellStrangers(strangers, output)
+}
+
+async function restoreAvailable(restore: SpaceRestore): Promise<void> {
+  const { world, client, output, source, file } = restore
+  const { name } = source
+  const mark = markFor(restore)
+  // If an existing space is of another kind, the servers reject the writes that follow.
+  if (name !== 'default')
+    await client.spaces.create(name, { ...copiesOf(restore), kind: 'available' }).catch(ignoreExisting)
+  const goesOn = await beginByValue(restore, mark)
+  const missing = goesOn ? missingValuesOf(client.space(name, { kind: 'available' })) : undefined
+  const strangers: string[] = []
+  await readPairs(world, file.path, async (pairs) => {
+    strangers.push(...(await loadValues(client, name, pairs, missing)))
+  })
+  await mark.end()
+  if (output.json) output.object({ space: name, file: source.file, missingUsers: strangers })
+  else output.print(`${name} has all values from ${source.file}`)
+  tellStrangers(strangers, output)
 }
 
 function tellStrangers(strangers: readonly string[], output: Output): void {
@@ -148,100 +181,122 @@ function tellStrangers(strangers: readonly string[], output: Output): void {
     output.print(`  These users of the backup do not exist in this cluster: ${strangers.join(', ')}`)
 }
 
-type Wanted = { readonly copies?: number; readonly kind?: 'available' }
+/** Why a strong space cannot get the revisions of its backup, and what to do about it. */
+type Obstacle = { readonly why: string; readonly hint: string }
 
-/** Makes the space unless it exists. If it is of the other kind, the servers refuse the writes that follow. */
-async function make(client: Client, name: string, wanted: Wanted): Promise<void> {
-  if (name === 'default') return
-  await client.spaces.create(name, wanted).catch((error: unknown) => {
-    if (!(error instanceof SkeinError) || error.code !== 'space-exists') throw error
-  })
+async function restoreStrong(restore: SpaceRestore): Promise<void> {
+  const { client, output, source, file } = restore
+  const { name } = source
+  const space = name === 'default' ? client : client.space(name)
+  const begun = await beginWithRevisions(restore, space)
+  const revision =
+    'why' in begun ? await restoreByValue(restore, space, begun) : await restoreWithRevisions(restore, space, begun)
+  const { keys } = file
+  const users = file.users.filter(({ type }) => type === 'user').length
+  const what = `${count(keys, 'key')}${users === 0 ? '' : ` and ${count(users, 'user')}`}`
+  if (output.json) output.object({ space: name, file: source.file, keys, users, revision })
+  else
+    output.print(`${name} has ${what} from ${source.file}${revision === undefined ? '' : `, at revision ${revision}`}`)
+  if (name !== 'default' && !hasLogins(file.users) && (await asksForLogins(space)))
+    output.progress(
+      `warning: ${name} requires authentication, although it did not in the backup. To open it to all clients: ${commandLine(`auth disable --space ${name}`)}`,
+    )
 }
 
-type Described = { readonly kind: SpaceInfo['kind']; readonly digest: string }
-
-async function kindOf(world: World, file: string): Promise<Described> {
-  const read = await new Promise<Result<BackupSummary>>((done) => readBackup(world, file, {}, done))
-  if (!read.ok) throw new SkeinError(read.error)
-  const kind = isOfWide(read.value) ? 'wide' : isOfValues(read.value) ? 'available' : 'strong'
-  return { kind, digest: toHex(read.value.sha256) }
+async function beginWithRevisions(restore: SpaceRestore, space: Client): Promise<RestoreProgress | Obstacle> {
+  const { client, source, file, bumpRevision } = restore
+  const { name } = source
+  if (name === 'default')
+    return {
+      why: 'the cluster is running',
+      hint: 'To keep the revisions, create a new cluster with --up-data or --data.',
+    }
+  const hint = `To keep the revisions, restore into a space that does not exist yet.`
+  try {
+    await client.spaces.reserve(name, copiesOf(restore)).catch(ignoreExisting)
+    const begun = await beginRestore(space, file)
+    const isRepeated =
+      begun.phase === 'restored' && (file.keys > 0 || begun.revision !== file.summary.revision + bumpRevision)
+    return begun.phase === 'in-use' || isRepeated ? { why: 'the space has been used before', hint } : begun
+  } catch (error) {
+    if (isAccessDenied(error) && (await exists(client, name))) return { why: 'only its user root may do that', hint }
+    if (!(error instanceof SkeinError)) throw error
+    if (error.code === 'already-exists') halfOfAnother(name)
+    if (error.code !== 'unimplemented') throw error
+  }
+  const obstacle = {
+    why: 'the upgrade of the cluster to 0.5.0 is not finished',
+    hint: `To keep the revisions, upgrade all servers and finish that before the restore: ${commandLine('upgrade finish')}`,
+  }
+  if (!(await exists(client, name))) {
+    refuseBump(restore, obstacle)
+    await client.spaces.create(name, copiesOf(restore)).catch(ignoreExisting)
+  }
+  return obstacle
 }
 
-type Filled = {
-  /** The number of restored keys. */
-  readonly keys: number
-  /** The users and roles in the file. */
-  readonly found: readonly UserOrRole[]
+const exists = async (client: Client, name: string): Promise<boolean> =>
+  (await client.spaces.list()).some((space) => space.name === name)
+
+function refuseBump({ source, bumpRevision }: SpaceRestore, { why, hint }: Obstacle): void {
+  if (bumpRevision > 0) usage(`--bump-revision cannot set the revision of ${source.name}, because ${why}. ${hint}`)
 }
 
-/**
- * Writes what the file has into the space. The file is read twice, because the keys come before the leases that they
- * need.
- */
-async function fill(world: World, space: Client, file: string): Promise<Filled> {
-  const others: UserOrRole[] = []
-  await each(world, file, async (found) => {
-    for (const one of found) {
-      if (one.type === 'lease') await grant(space, one.lease)
-      else if (one.type !== 'pair') others.push(one)
+async function restoreWithRevisions(restore: SpaceRestore, space: Client, begun: RestoreProgress): Promise<number> {
+  const { world, output, source, file, bumpRevision } = restore
+  if (begun.phase === 'restored') return begun.revision
+  if (begun.last.length > 0 && !output.json) output.print(`${source.name} was restored in part: resuming`)
+  await applySettings(restore)
+  return completeRestore(world, space, file, { begun, bumpRevision })
+}
+
+/** Writes the newest value of each key, the leases and the users, as a client. */
+async function restoreByValue(restore: SpaceRestore, space: Client, obstacle: Obstacle): Promise<undefined> {
+  const { world, output, source, file } = restore
+  const mark = markFor(restore)
+  const goesOn = await beginByValue(restore, mark, () => refuseBump(restore, obstacle)).catch(
+    async (error: unknown) => {
+      if (isInUse(error)) await refuseWithoutLogins(space, source.name, file)
+      throw error
+    },
+  )
+  output.progress(
+    `warning: ${source.name} is restored by value, because ${obstacle.why}. Its revisions and versions start over: fencing tokens fall, and jobs lose their order and attempt counts. It accepts clients during the restore. ${obstacle.hint}`,
+  )
+  // The file is read twice, because keys come before the leases that they need.
+  await readPairs(world, file.path, async (pairs) => {
+    for (const { key, value } of pairs) {
+      const found = newestOf(key, value)
+      if (found?.type === 'lease') await grant(space, found.lease)
     }
   })
   const view = space.with({ codec: codecs.bytes })
-  let keys = 0
-  await each(world, file, async (found) => {
-    const pairs = found.flatMap((one) => (one.type === 'pair' ? one.pair : []))
-    await putMissing(view, pairs, async (operations) => space.writeMany(operations))
-    keys += pairs.length
+  await readPairs(world, file.path, async (pairs) => {
+    const saved = pairs.flatMap(({ key, value }) => {
+      const found = newestOf(key, value)
+      return found?.type === 'pair' ? found.pair : []
+    })
+    await putMissing(view, saved, async (operations) => space.writeMany(operations))
   })
-  return { keys, found: others }
+  await restoreUsers(space, file.users, mark, goesOn)
+  return undefined
 }
 
-async function grant(
-  space: Client,
-  { id, ttl, remaining }: Extract<Newest, { type: 'lease' }>['lease'],
-): Promise<void> {
+/** An interrupted command may have restored everything but the logins. Such a space must not pass for a whole one, because all can use it. */
+async function refuseWithoutLogins(space: Client, name: string, file: SpaceBackup): Promise<void> {
+  if (hasLogins(file.users) && !(await asksForLogins(space)))
+    refuse(
+      'already-exists',
+      `the space ${name} is in use without logins, although it has them in the backup`,
+      `Everybody can use it now. Turn them on: ${commandLine(`auth enable --space ${name}`)}`,
+    )
+}
+
+async function grant(space: Client, { id, ttl, remaining }: Lease): Promise<void> {
   try {
     await space.grantLease(remaining === 0 ? ttl : remaining, { id, keepAlive: false })
   } catch (error) {
     // An earlier attempt to restore the file has already granted this lease.
     if (!(error instanceof SkeinError) || error.code !== 'lease-exists') throw error
   }
-}
-
-type RestoredRecord = Newest | UserOrRole
-
-/** Calls `take` with one part of the file after another. After an error, the rest of the file is read, but not used. */
-async function each(
-  world: World,
-  file: string,
-  take: (found: readonly RestoredRecord[]) => Promise<void>,
-): Promise<void> {
-  const foundIn = ({ key, value }: BackupPair): RestoredRecord | undefined =>
-    newestOf(key, value) ?? userOrRoleOf(key, value)
-  await readPairs(world, file, async (pairs) => take(pairs.flatMap((pair) => foundIn(pair) ?? [])))
-}
-
-async function readPairs(
-  world: World,
-  file: string,
-  take: (pairs: readonly BackupPair[]) => Promise<void>,
-): Promise<void> {
-  let problem: unknown
-  const read = await new Promise<Result<unknown>>((done) =>
-    readBackup(
-      world,
-      file,
-      {
-        onPairs(pairs, room) {
-          if (problem !== undefined) return room()
-          take(pairs)
-            .catch((error: unknown) => (problem = error))
-            .finally(room)
-        },
-      },
-      done,
-    ),
-  )
-  if (!read.ok) throw new SkeinError(read.error)
-  if (problem !== undefined) throw problem
 }

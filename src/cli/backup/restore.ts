@@ -6,8 +6,10 @@ import { readdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { BackupSummary } from '../../server/index.ts'
 import { SkeinError } from '../../base/index.ts'
+import { FILES_SPACE } from '../../wire/index.ts'
 import type { World } from '../../world/index.ts'
-import { count, refuseMissing, SUFFIX, summaryOf, tell, tellEtcd, withDisk } from './backup-file.ts'
+import { allSpaceFilesIn, fileOfSpace } from './space-files.ts'
+import { count, refuseMissing, summaryOf, tell, tellEtcd, withDisk } from './backup-file.ts'
 import type { FromEtcd } from './etcd-source.ts'
 import { CLIENT_OPTIONS } from '../client-session.ts'
 import { addressesOf, completed, openClusterDirectory, serverAddress, serverName } from '../up/cluster-directory.ts'
@@ -17,6 +19,10 @@ import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { checkSelection, isTarget } from './known-target.ts'
+import type { NewCluster, Rest } from './restore-advice.ts'
+import { adviseBump, adviseRest, adviseStart } from './restore-advice.ts'
+import type { SpacesSource } from './restore-space.ts'
+import type { Catalogue } from './space-backup.ts'
 import { S3_OPTIONS } from './s3-settings.ts'
 import { parseCluster, readClusterKey } from '../server/server.ts'
 
@@ -24,7 +30,10 @@ export const RESTORE_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
   space: option('NAME', 'restore into this space of a running cluster; it is created if it does not exist'),
   'all-spaces': flag('restore all spaces but default; FILE is a directory that skein backup --all-spaces made'),
-  copies: option('N', 'with --space and --all-spaces: number of copies of a space that is created (default 3)'),
+  copies: option(
+    'N',
+    'with --space and --all-spaces: replication factor of a space that is created (default: as in the backup, else 3)',
+  ),
   data: option('DIR', 'create this data directory of one server, for skein server --data DIR'),
   name: option('NAME', 'with --data: name of that server, one of those in --cluster'),
   cluster: option('S1=HOST:PORT,…', 'with --data: every server of the new cluster, the same list for each server'),
@@ -44,7 +53,10 @@ export const RESTORE_OPTIONS: OptionSpecs = {
     'with --up-data: the cluster key of the old cluster, with which access keys and logins go on',
   ),
   follow: flag('with a snapshot of etcd: let the new cluster follow that etcd, see skein help follow'),
-  'bump-revision': option('N', 'add N to the revision, and compact everything before'),
+  'bump-revision': option(
+    'N',
+    'add N to the revision of a new cluster or a strong space, and compact everything before',
+  ),
 }
 
 export async function restore(parsed: Parsed, output: Output): Promise<number> {
@@ -58,7 +70,13 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
   const [file, ...more] = parsed.positionals
   if (file === undefined || more.length > 0) usage('skein restore takes one backup file')
   checkSelection(parsed, file)
-  if (!isTarget(file)) return restoreFrom(parsed, output, file)
+  const isIntoSpaces = parsed.flag('all-spaces') || parsed.text('space') !== undefined
+  if (!isTarget(file)) {
+    const readCatalogue = async (): Promise<Catalogue> => (await import('./space-backup.ts')).catalogueIn(file)
+    if (isIntoSpaces) return restoreIntoSpaces(parsed, output, { path: file, readCatalogue })
+    const hasOthers = allSpaceFilesIn(file).some(({ name }) => name !== 'default')
+    return createCluster(parsed, output, fileOfSpace(file, 'default'), hasOthers ? { place: file } : undefined)
+  }
   const { chooseMoment, restoreSavedFiles, withSavedSpaces } = await import('./restore-saved.ts')
   const { targetAt } = await import('./targets.ts')
   const open = targetAt(file, parsed, output)
@@ -67,46 +85,72 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
   const from = { open, chosen, output }
   if (!output.json) output.print(`from the moment ${chosen.name}:`)
   if (parsed.text('bucket') !== undefined) return restoreSavedFiles(parsed, output, from)
-  if (!parsed.flag('all-spaces')) {
-    const name = parsed.text('space') ?? 'default'
-    const isWanted = (space: string): boolean => space === name
-    const code = await withSavedSpaces(from, isWanted, async (directory) =>
-      restoreFrom(parsed, output, join(directory, `${name}${SUFFIX}`)),
+  const only = (name: string) => (space: string) => space === name
+  if (!isIntoSpaces)
+    return withSavedSpaces(from, only('default'), async (directory) =>
+      createCluster(parsed, output, fileOfSpace(directory, 'default'), { place: file, at: chosen.name }),
     )
-    if (code === EXIT.ok && parsed.text('up-data') !== undefined && !output.json)
-      output.print(
-        `once it runs, bring back the rest: ${commandLine('restore', file)} --all-spaces --at ${chosen.name}`,
-      )
-    return code
+  const { catalogueIn } = await import('./space-backup.ts')
+  if (!parsed.flag('all-spaces')) {
+    const readCatalogue = async (): Promise<Catalogue> => {
+      let catalogue: Catalogue = new Map()
+      await withSavedSpaces(from, only('default'), async (directory) => {
+        catalogue = await catalogueIn(directory)
+        return EXIT.ok
+      })
+      return catalogue
+    }
+    return withSavedSpaces(from, only(parsed.text('space') ?? ''), async (path) =>
+      restoreIntoSpaces(parsed, output, { path, readCatalogue }),
+    )
   }
+  let catalogue: Catalogue = new Map()
   const spaces = await withSavedSpaces(
     from,
     () => true,
-    async (directory) => restoreFrom(parsed, output, directory),
+    async (path) => {
+      catalogue = await catalogueIn(path)
+      return restoreIntoSpaces(parsed, output, { path, readCatalogue: async () => Promise.resolve(catalogue) })
+    },
   )
   // A damaged space does not keep the objects from being restored.
-  const files = await restoreSavedFiles(parsed, output, from)
+  const files = await restoreSavedFiles(parsed, output, from, catalogue.get(FILES_SPACE)?.[0])
   return spaces === EXIT.ok ? files : spaces
 }
 
-async function restoreFrom(parsed: Parsed, output: Output, file: string): Promise<number> {
-  if (parsed.flag('all-spaces') || parsed.text('space') !== undefined) {
-    const { restoreSpaces } = await import('./restore-space.ts')
-    refuseMissing(file)
-    return restoreSpaces(parsed, output, file)
-  }
+async function restoreIntoSpaces(parsed: Parsed, output: Output, source: SpacesSource): Promise<number> {
+  const { restoreSpaces } = await import('./restore-space.ts')
+  refuseMissing(source.path)
+  return restoreSpaces(parsed, output, source, bumpOf(parsed))
+}
+
+async function createCluster(parsed: Parsed, output: Output, file: string, rest: Rest | undefined): Promise<number> {
   const bumpRevision = bumpOf(parsed)
   const upData = parsed.text('up-data')
   if (upData === undefined && parsed.text('cluster-key-file') !== undefined)
     usage('--cluster-key-file goes with --up-data; skein server takes it as well')
   const { withBackup } = await import('./etcd-source.ts')
   return withDisk(async (world) => {
+    const advise = async (cluster: Omit<NewCluster, 'hasAuth'>): Promise<number> => {
+      if (output.json) return EXIT.ok
+      if (upData === undefined) adviseStart(parsed, output)
+      else output.print(`start it with: ${commandLine('up', upData)}`)
+      if (bumpRevision === 0) adviseBump(output)
+      if (rest === undefined) return EXIT.ok
+      const { describeBackup } = await import('./space-backup.ts')
+      const { users } = await describeBackup(world, resolve(file))
+      const hasAuth = users.some((one) => one.type === 'auth' && one.auth.isEnabled)
+      adviseRest(parsed, output, rest, { ...cluster, hasAuth })
+      return EXIT.ok
+    }
     if (upData !== undefined) {
       for (const name of ['data', 'name', 'cluster', 'cluster-token'])
         if (parsed.text(name) !== undefined) usage(`--${name} cannot be used with --up-data`)
       refuseMissing(file)
-      return withBackup(file, async (backup, etcd) =>
-        restoreCluster(world, parsed, output, { backup, etcd, directory: upData }),
+      return advise(
+        await withBackup(file, async (backup, etcd) =>
+          restoreCluster(world, parsed, output, { backup, etcd, directory: upData }),
+        ),
       )
     }
     const need = (name: string): string => parsed.text(name) ?? usage(`skein restore needs --${name}, or --up-data DIR`)
@@ -123,8 +167,7 @@ async function restoreFrom(parsed: Parsed, output: Output, file: string): Promis
     }
     refuseMissing(file)
     const before = isThere(dataDirectory)
-    const data = need('data')
-    const code = await withBackup(file, async (backup, etcd) => {
+    const { level } = await withBackup(file, async (backup, etcd) => {
       const given = { ...options, file: resolve(backup) }
       const summary = await completed<BackupSummary>((done) => restoreServer(world, given, done)).catch(
         (error: unknown) => {
@@ -132,15 +175,10 @@ async function restoreFrom(parsed: Parsed, output: Output, file: string): Promis
           throw error
         },
       )
-      return tellRestored(output, data, `made: ${options.name} of a new cluster`, summary, etcd)
+      tellRestored(output, need('data'), `made: ${options.name} of a new cluster`, summary, etcd)
+      return summary
     })
-    if (!output.json) {
-      const token = clusterToken === undefined ? '' : ` --cluster-token ${clusterToken}`
-      output.print('do the same for each server of the new cluster, then start them all')
-      output.print(`start it with: ${commandLine(`server --name ${options.name} --data ${data}${token}`)} …`)
-    }
-    adviseBump(output, bumpRevision)
-    return code
+    return advise({ addresses: options.cluster.map(({ address }) => address), level })
   })
 }
 
@@ -152,16 +190,6 @@ function tellRestored(
   etcd: FromEtcd | undefined,
 ): number {
   return etcd === undefined ? tell(output, what, summary, how) : tellEtcd(output, what, how, etcd, summary)
-}
-
-/**
- * etcd's clients do not notice that the cluster is another one. Their watches would wait silently until it reaches the
- * old revision again.
- */
-function adviseBump(output: Output, bumpRevision: number): void {
-  if (output.json || bumpRevision > 0) return
-  output.print('if programs still watch or cache data of the old cluster, restore into another directory with')
-  output.print('--bump-revision 1000000000 and start that one: the programs then notice that they must read again')
 }
 
 function bumpOf(parsed: Parsed): number {
@@ -177,7 +205,7 @@ async function restoreCluster(
     etcd,
     directory,
   }: { readonly backup: string; readonly etcd?: FromEtcd | undefined; readonly directory: string },
-): Promise<number> {
+): Promise<Omit<NewCluster, 'hasAuth'>> {
   const bumpRevision = bumpOf(parsed)
   // The file is checked before anything is created, because a wrong file is the most common mistake.
   if (etcd === undefined) await summaryOf(backup)
@@ -214,10 +242,9 @@ async function restoreCluster(
       throw error
     }
     const how = `made: ${count(members.length, 'server')} of a new cluster`
-    const code = tellRestored(output, directory, how, summary as BackupSummary, etcd)
-    if (!output.json) output.print(`start it with: ${commandLine('up', directory)}`)
-    adviseBump(output, bumpRevision)
-    return code
+    const restored = summary as BackupSummary
+    tellRestored(output, directory, how, restored, etcd)
+    return { addresses: members.map(({ address }) => address), directory, level: restored.level }
   } finally {
     cluster.release()
   }

@@ -18,6 +18,7 @@ import { isSpaceName } from '../../wire/index.ts'
 import { refuse } from '../exit.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
+import { temporaryAt } from '../temporary.ts'
 import { unwritable } from '../unwritable.ts'
 import { SUFFIX } from './backup-file.ts'
 
@@ -27,7 +28,7 @@ const MANIFEST = '.skein-spaces.json'
 /** Call it before the spaces are saved, so that a restore notices what an interrupted backup lacks. */
 export function writeManifest(directory: string, spaces: readonly string[]): void {
   const path = join(directory, MANIFEST)
-  const unfinished = `${path}.unfinished`
+  const { path: unfinished, remove } = temporaryAt(`${path}.unfinished`)
   try {
     const file = openSync(unfinished, 'w', 0o600)
     try {
@@ -39,6 +40,8 @@ export function writeManifest(directory: string, spaces: readonly string[]): voi
     renameSync(unfinished, path)
   } catch (error) {
     unwritable(path, error)
+  } finally {
+    remove()
   }
 }
 
@@ -49,14 +52,36 @@ function readManifest(directory: string): readonly string[] | undefined {
   const json = readFileSync(path, 'utf8')
   try {
     const { spaces } = JSON.parse(json) as { readonly spaces: readonly unknown[] }
-    if (spaces.every((name): name is string => typeof name === 'string' && isSpaceName(name))) return spaces
+    if (spaces.every((name): name is string => typeof name === 'string' && isSpaceName(name))) return spaces.toSorted()
   } catch {
     // Reported below.
   }
   return refuse('backup-damaged', `${path} is damaged`, `Delete it to restore every ${SUFFIX} file in the directory.`)
 }
 
-type SpaceFile = { readonly name: string; readonly file: string }
+export type SpaceFile = { readonly name: string; readonly file: string }
+
+/** All spaces of the backup, `default` too. Empty if `path` is not such a directory. */
+export function allSpaceFilesIn(path: string): readonly SpaceFile[] {
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return []
+  const names = readManifest(path) ?? namesIn(path).filter((name) => isSpaceName(name))
+  return names.map((name) => ({ name, file: join(path, `${name}${SUFFIX}`) }))
+}
+
+/** Returns the file of this space if `path` is a directory with backups, and otherwise `path`. */
+export function fileOfSpace(path: string, name: string): string {
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return path
+  const names = namesIn(path).filter((one) => isSpaceName(one))
+  if (names.length === 0) return path
+  if (!names.includes(name)) refuse('not-found', `${path} has no ${name}${SUFFIX}`, `It has ${names.join(', ')}.`)
+  return join(path, `${name}${SUFFIX}`)
+}
+
+function namesIn(directory: string): readonly string[] {
+  return readdirSync(directory)
+    .filter((name) => name.endsWith(SUFFIX))
+    .map((name) => name.slice(0, -SUFFIX.length))
+}
 
 /**
  * Lists the files to restore, and warns of those that it skips. Files that should exist and do not come last. The space
@@ -64,9 +89,9 @@ type SpaceFile = { readonly name: string; readonly file: string }
  */
 export function spaceFilesIn(directory: string, output: Output): readonly SpaceFile[] {
   const fileOf = (name: string): string => join(directory, `${name}${SUFFIX}`)
-  const found = readdirSync(directory)
-    .filter((name) => name.endsWith(SUFFIX))
-    .map((name) => name.slice(0, -SUFFIX.length))
+  if (!statSync(directory).isDirectory())
+    refuse('not-found', `${directory} is one file, and --all-spaces takes a directory`, 'Restore it with --space NAME.')
+  const found = namesIn(directory)
   const isPresent = (name: string): boolean => statSync(fileOf(name), { throwIfNoEntry: false })?.isFile() === true
   const spaces = readManifest(directory) ?? found.filter((name) => isSpaceName(name) && isPresent(name))
   if (!spaces.some(isPresent))

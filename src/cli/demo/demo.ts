@@ -4,8 +4,6 @@
  * the command has checked it, and a failed check ends the command with an error. The temporary data is deleted at the
  * end, also if the command is interrupted.
  */
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openNodeWorld } from '../../world/node/index.ts'
 import type { Connect } from '../client-session.ts'
@@ -23,6 +21,7 @@ import { commandName } from '../name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { table } from '../table.ts'
+import { temporaryDirectory } from '../temporary.ts'
 import { listenForStop } from '../until-stopped.ts'
 import { wrap } from '../wrap.ts'
 
@@ -84,7 +83,7 @@ export async function demo(parsed: Parsed, output: Output): Promise<number> {
   const story =
     STORIES.get(parsed.positionals.join(' ')) ?? usage(`usage: ${commandName()} demo [grow | cap | wide | train]`)
   const signals = listenForStop()
-  const directory = mkdtempSync(join(tmpdir(), 'skein-demo-'))
+  const { path: directory, remove } = temporaryDirectory('skein-demo-')
   const world = openNodeWorld({
     onFail: (violation) => {
       throw violation
@@ -119,7 +118,7 @@ export async function demo(parsed: Parsed, output: Output): Promise<number> {
     for (const end of stage.ends) await end()
     running.cluster?.release()
     world.stop()
-    rmSync(directory, { recursive: true, force: true })
+    remove()
     signals.release()
   }
 }

@@ -13,7 +13,7 @@ import type { LogBase } from '../../log/index.ts'
 import type { LeaseChange, MvccStore, WatchHub, WrittenChange } from '../../mvcc/index.ts'
 import { createWatchHub, openStore } from '../../mvcc/index.ts'
 import type { Entry, RaftStart, SnapshotMeta } from '../../raft/index.ts'
-import type { Command, FollowRecord, PartBounds, PartCuts } from '../../wire/index.ts'
+import type { Command, FollowRecord, PartBounds, PartCuts, RestoreRecord } from '../../wire/index.ts'
 import type { World } from '../../world/index.ts'
 import type { Alarms } from '../upkeep/alarms.ts'
 import type { Auth } from '../users/auth.ts'
@@ -22,6 +22,7 @@ import { openAlarms } from '../upkeep/alarms.ts'
 import { loadBounds } from '../spaces/bounds.ts'
 import { loadFollow } from '../follow.ts'
 import { holdsOldVersions, loadCuts, resumeDiscards } from '../spaces/cuts.ts'
+import { isRestoring, loadRestore } from '../spaces/restoring.ts'
 import type { Catalogue } from '../spaces/catalogue.ts'
 import { openCatalogue } from '../spaces/catalogue.ts'
 import type { Answers, AppliedState } from './apply-command.ts'
@@ -73,6 +74,8 @@ export type ApplierHandlers = {
   readonly onAuth: () => void
   /** The same for the cuts of a part of a wide space. */
   readonly onCuts: () => void
+  /** Called after the slice that has finished a restore. Its leases were not announced by `onLease`. */
+  readonly onRestored: () => void
 }
 
 export interface Applier {
@@ -81,6 +84,7 @@ export interface Applier {
   readonly catalogue: Catalogue
   readonly auth: Auth
   readonly follow: FollowRecord | undefined
+  readonly restoreRecord: RestoreRecord | undefined
   readonly time: ClusterTime
   /** Which keys this group has, if it is a part of a wide space. */
   readonly bounds: PartBounds | undefined
@@ -169,6 +173,9 @@ export function createApplier(
     get follow() {
       return state.follow
     },
+    get restoreRecord() {
+      return state.restore
+    },
     get time() {
       return state.time
     },
@@ -248,6 +255,11 @@ function openState(
     cuts: loadCuts(engine, options),
     auth: openAuth(engine, space),
     follow: loadFollow(engine, space),
+    restore: loadRestore(engine, options),
+    reopenStore() {
+      state.store = openReplicaStore(environment, options, () => state, state.restore)
+      state.watches.replaced(state.store)
+    },
     time: openTime(world, engine, space),
     windows: loadWindows(environment, options),
     watches: createWatchHub(store, () => handlers.wake()),
@@ -281,10 +293,12 @@ function openState(
 
 function openReplicaStore(
   { engine }: ReplicaEnvironment,
-  { space }: ReplicaOptions,
+  options: ReplicaOptions,
   state: () => ApplierState,
+  restore: RestoreRecord | undefined = loadRestore(engine, options),
 ): MvccStore {
-  return openStore(engine, space, {
+  return openStore(engine, options.space, {
+    isLoading: isRestoring(restore),
     onWritten(changes) {
       state().watches.record(changes)
       state().handlers.onWritten(changes)
@@ -327,7 +341,7 @@ function slice(state: ApplierState): void {
   if (entries === undefined) return
   applyEntries(state, entries)
   tellWhole(state)
-  if (state.appliedIndex < state.committed || store.hasOldVersions()) handlers.wake()
+  if (state.appliedIndex < state.committed || state.store.hasOldVersions()) handlers.wake()
 }
 
 /** The next entries to apply; undefined if they must be read back from the log first. */
@@ -361,14 +375,15 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   const startMs = world.clock.monotonicMs()
   const configBefore = state.position.config
   const spacesBefore = state.catalogue.spaces
-  const authBefore = state.auth.changes
+  const { auth } = state
+  const authBefore = auth.changes
   const cutsBefore = state.cuts
   let batch: Batch = { count: 0, config: configBefore, sizeBytes: 0 }
   // How many entries fit is known only after they are applied, so the engine asks for the index at the batch's end.
   const indexAfter = (): LogIndex => entries[batch.count - 1]?.index ?? state.appliedIndex
   environment.engine.applyBatch(options.group, indexAfter, (writer) => {
     batch = applyBatch(state, entries, { writer, left: options.stepsPerSlice ?? STEPS_PER_SLICE }, answers)
-    store.saveCount(writer)
+    state.store.saveCount(writer)
     for (const changed of state.windows.takeChanged()) {
       writer.put(recordKey(options.space, 'window', u64(changed.server)), changed.bytes)
     }
@@ -391,7 +406,8 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   handlers.onApplied(state.appliedIndex)
   if (batch.config !== configBefore) handlers.onMembers()
   if (state.catalogue.spaces !== spacesBefore) handlers.onSpaces()
-  if (state.auth.changes !== authBefore) handlers.onAuth()
+  if (state.auth !== auth || auth.changes !== authBefore) handlers.onAuth()
+  if (state.store !== store) handlers.onRestored()
   if (state.cuts !== cutsBefore) handlers.onCuts()
 }
 
@@ -467,6 +483,7 @@ function restore(state: ApplierState, staged: EngineRestore, meta: SnapshotMeta,
     resumeDiscards(state.cuts, state.store)
     state.auth = openAuth(engine, space)
     state.follow = loadFollow(engine, space)
+    state.restore = loadRestore(engine, options)
     state.time = openTime(state.world, engine, space)
     state.windows = loadWindows(environment, options)
     state.appliedIndex = meta.index

@@ -8,7 +8,7 @@ import type { EngineWriter } from '../../engine/index.ts'
 import type { MvccStore, Slice } from '../../mvcc/index.ts'
 import type { Config, Entry } from '../../raft/index.ts'
 import { decodeConfigEntry } from '../../raft/index.ts'
-import type { Command, CommandUser, FollowRecord, PartBounds, PartCuts } from '../../wire/index.ts'
+import type { Command, CommandUser, FollowRecord, PartBounds, PartCuts, RestoreRecord } from '../../wire/index.ts'
 import { decodeCommand, decodeMemberChange } from '../../wire/index.ts'
 import type { World } from '../../world/index.ts'
 import { refusalOfWrite } from '../users/access.ts'
@@ -22,6 +22,7 @@ import { earlierResult, printOf, remember } from '../proposals/sessions.ts'
 import { misplacedChange, writeBounds } from '../spaces/bounds.ts'
 import { applyCut } from '../spaces/cuts.ts'
 import { applyFollow, refusalWhileFollowing } from '../follow.ts'
+import { applyRestore, refusalWhileRestoring } from '../spaces/restoring.ts'
 import { refusePlaces } from '../spaces/space-places.ts'
 import { readTime, writeTime } from '../records.ts'
 import type { ClusterTime } from '../time.ts'
@@ -42,6 +43,9 @@ export type AppliedState = {
   time: ClusterTime
   /** How far a cluster is that follows an etcd, or has done so. */
   follow: FollowRecord | undefined
+  /** The progress of a restore into this space, if there has been one. */
+  restore: RestoreRecord | undefined
+  readonly reopenStore: () => void
   /** Which proposals of each server have taken effect. */
   windows: Windows
   /** Which keys this group has, if it is a part of a wide space. */
@@ -201,6 +205,7 @@ function applyOperation(
   const refusal =
     (bounds !== undefined && store.isWhole() ? misplacedChange({ bounds, cuts }, operation) : undefined) ??
     (store.isWhole() ? refusalWhileFollowing(state.follow, operation) : undefined) ??
+    refusalWhileRestoring(state.restore, operation) ??
     alarms.refusal(operation) ??
     (isJudged ? refusalOfWrite({ auth, leases: store.leases }, user, operation) : undefined)
   if (refusal !== undefined) return err(refusal)
@@ -223,6 +228,7 @@ function applyOperation(
   }
   if (operation.type === 'cut') return applyCut(state, state.options.space, operation.request, slice.writer)
   if (operation.type === 'follow') return applyFollow(state, state.options.space, operation, slice)
+  if (operation.type === 'restore') return applyRestore(state, operation.request, slice)
   if (operation.type !== 'alarm') {
     slice.user = user?.name
     return store.applySlice(operation, slice)

@@ -3,7 +3,15 @@ import type { Result, Term } from '../../base/index.ts'
 import { err, failure, ok } from '../../base/index.ts'
 import type { MvccOperation } from '../../mvcc/index.ts'
 import type { AlarmRequest } from '../../messages/index.ts'
-import type { AuthChange, Command, CutEntry, FollowEntry, PartBounds, SpaceChange } from '../../wire/index.ts'
+import type {
+  AuthChange,
+  Command,
+  CutEntry,
+  FollowEntry,
+  PartBounds,
+  RestoreEntry,
+  SpaceChange,
+} from '../../wire/index.ts'
 import {
   ALARM_TYPE,
   decodeAlarmRequest,
@@ -23,6 +31,7 @@ import {
   decodeLeaseCheckpoints,
   decodeLeaseExpiry,
   decodePartBounds,
+  decodeRestoreEntry,
   decodeSpaceChange,
 } from '../../wire/index.ts'
 
@@ -33,6 +42,7 @@ export type Operation =
   | { readonly type: 'auth'; readonly request: AuthChange }
   | { readonly type: 'bounds'; readonly request: PartBounds }
   | { readonly type: 'cut'; readonly request: CutEntry }
+  | { readonly type: 'restore'; readonly request: RestoreEntry }
   | { readonly type: 'follow'; readonly request: FollowEntry; readonly timeMs: number }
 
 export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>): Result<Operation> {
@@ -71,6 +81,8 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
       return as('bounds', decodePartBounds(command.body))
     case 'cut':
       return as('cut', decodeCutEntry(command.body))
+    case 'restore':
+      return as('restore', decodeRestoreEntry(command.body))
     case 'follow': {
       const request = decodeFollowEntry(command.body)
       return request.ok ? ok({ type: 'follow', request: request.value, timeMs: command.timeMs ?? 0 }) : request

@@ -7,8 +7,8 @@ import type { Result, SpaceId } from '../../base/index.ts'
 import { EMPTY, err, LEVELS, ok } from '../../base/index.ts'
 import type { Engine, EngineReader } from '../../engine/index.ts'
 import { revisionsOf } from '../../mvcc/index.ts'
-import type { BackupPair } from '../../wire/index.ts'
-import { createBackupEncoder } from '../../wire/index.ts'
+import type { BackupPair, SpaceSettings } from '../../wire/index.ts'
+import { createBackupEncoder, encodeSpaceSettings } from '../../wire/index.ts'
 import type { World } from '../../world/index.ts'
 import { readPosition, recordEnd, recordKey } from '../records.ts'
 import type { ReplicaOptions } from '../types.ts'
@@ -31,6 +31,7 @@ export function openBackup(
   engine: Engine,
   options: Pick<ReplicaOptions, 'group' | 'space' | 'self'>,
   clusterId: bigint,
+  settings?: SpaceSettings,
 ): Result<Backup> {
   const { group, space, self } = options
   const opened = engine.openSnapshot()
@@ -42,6 +43,7 @@ export function openBackup(
     isLater,
     cursor: reader.scan(start, end),
   }))
+  let settingsRecord = settings && { key: recordKey(space, 'settings', EMPTY), value: encodeSpaceSettings([settings]) }
   let at = 0
   let began = false
   let ended = false
@@ -62,6 +64,12 @@ export function openBackup(
   const nextPair = (): BackupPair | undefined => {
     for (; at < sections.length; at++) {
       const { cursor, isLater } = sections[at] as (typeof sections)[number]
+      // Its key sorts right before the later records.
+      if (isLater && settingsRecord !== undefined) {
+        const record = settingsRecord
+        settingsRecord = undefined
+        return record
+      }
       if (cursor.next()) return { key: isLater ? laterKey(space, cursor.key) : cursor.key, value: cursor.value }
     }
     return undefined

@@ -14,7 +14,7 @@ import type { BackupPair } from '../../wire/index.ts'
 import { recordKey } from '../records.ts'
 
 /** The bytes before the kind, with which all records of a space begin. */
-const SPACE_BYTES = 3
+export const SPACE_BYTES = 3
 
 export type BackupSection = Interval & { readonly isLater: boolean }
 

@@ -51,6 +51,8 @@ export interface Catalogue {
    * The password hash with which the space's user root begins. Undefined if the space begins without authentication.
    */
   rootOf(space: GroupId): string | undefined
+  /** Whether the space was created for a restore. Its own log says whether that is finished. */
+  isReserved(space: GroupId): boolean
 }
 
 export type HomeUsers = Pick<Auth, 'user' | 'rootPasswordHash'>
@@ -66,18 +68,18 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
   const userNumbers = openUserNumbers(engine, space)
 
   const create = (
-    change: ChangeOf<'create'>,
+    change: ChangeOf<'create' | 'reserve'>,
     writer: EngineWriter,
     rootPasswordHash: string | undefined,
   ): Result<Uint8Array> => {
-    const { name, kind, wanted, copies } = change
+    const { name, wanted, copies } = change
     const refusal = refuseNew(spaces, name, last + 1)
     if (refusal !== undefined) return err(refusal)
     const number = groupId(last + 1)
     const founders = copies.map(({ id }) => id)
-    const record = { number, name, ...(kind && { kind }), wanted, version: 1, copies, founders }
-    const bytes = add(record, writer)
+    const bytes = add({ number, name, ...kindOf(change), wanted, version: 1, copies, founders }, writer)
     if (rootPasswordHash !== undefined) writer.put(numberKey(space, 'spaceRoot', number), utf8(rootPasswordHash))
+    if (change.type === 'reserve') writer.put(numberKey(space, 'spaceReserved', number), PRESENT)
     return ok(bytes)
   }
 
@@ -109,8 +111,7 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
     const [found] = gone
     if (found === undefined) return err(failure('space-unknown', `there is no space ${JSON.stringify(name)}`))
     for (const one of gone) removeRecord(one, writer)
-    const root = numberKey(space, 'spaceRoot', found.number)
-    if (engine.get(root) !== undefined) writer.remove(root)
+    removeCreationRecords(engine, space, found.number, writer)
     rights.forgetSpace(found.number, writer)
     return ok(encodeSpaceRecord(found))
   }
@@ -171,6 +172,7 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
       const stored = engine.get(numberKey(space, 'spaceRoot', number))
       return stored === undefined ? undefined : text(stored)
     },
+    isReserved: (number) => engine.get(numberKey(space, 'spaceReserved', number)) !== undefined,
     rightsIn: (number) => rights.of(number),
     userNumbers,
     forgetUser(user, writer) {
@@ -180,6 +182,7 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
     apply(change, writer, users) {
       switch (change.type) {
         case 'create':
+        case 'reserve':
           return create(change, writer, users.rootPasswordHash())
         case 'delete':
           return remove(change, writer)
@@ -205,6 +208,17 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
           return change satisfies never
       }
     },
+  }
+}
+
+const kindOf = (change: ChangeOf<'create' | 'reserve'>): Pick<SpaceRecord, 'kind'> =>
+  change.type === 'create' && change.kind !== undefined ? { kind: change.kind } : {}
+
+/** Removes the records that say how a space began. */
+function removeCreationRecords(engine: EngineReader, space: SpaceId, number: GroupId, writer: EngineWriter): void {
+  for (const kind of ['spaceRoot', 'spaceReserved'] as const) {
+    const key = numberKey(space, kind, number)
+    if (engine.get(key) !== undefined) writer.remove(key)
   }
 }
 

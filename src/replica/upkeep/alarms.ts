@@ -94,6 +94,7 @@ function isAlwaysAllowed(operation: Operation): boolean {
  */
 function grows(operation: Operation): boolean {
   if (operation.type === 'put' || operation.type === 'leaseGrant') return true
+  if (operation.type === 'restore') return operation.request.type === 'records'
   return (operation.type === 'txn' || operation.type === 'do') && hasPut(operation.request)
 }
 

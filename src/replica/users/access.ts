@@ -45,6 +45,8 @@ export function refusalOfWrite(
     case 'auth':
     case 'follow':
       return refusalOfRoot(state.auth, user)
+    case 'restore':
+      return operation.request.type === 'reserve' ? undefined : refusalOfRoot(state.auth, user)
     // Servers propose these themselves, or have checked the caller's rights before.
     case 'leaseGrant':
     case 'leaseExpiry':

@@ -10,17 +10,21 @@ import type { MemberState } from '../member.ts'
 
 const AGAIN_MS = 1_000
 
+/** Whether nobody has written anything, and this is the first run of a founding server. */
+export function isNewCluster({ options, identity, groups }: MemberState): boolean {
+  const { joined, incarnation } = identity.current
+  if (joined || incarnation !== 1n || options.beginsAsOlder === true) return false
+  return groups.get(HOME_GROUP)?.status().revision === 1
+}
+
 /**
- * Raises a new cluster to the newest level. Call it when this server begins to lead. The cluster is new if nobody has
- * written anything and this is the first run of its leader. Members that have not started yet are waited for. If one of
+ * Raises a new cluster to the newest level. Call it when this server begins to lead. Members that have not started yet are waited for. If one of
  * them has an older version, the level stays.
  */
 export function found(member: MemberState): void {
-  const { world, options, identity, levels, settings, groups, tasks } = member
-  const { joined, incarnation } = identity.current
+  const { world, levels, settings, groups, tasks } = member
   const home = groups.get(HOME_GROUP)
-  if (joined || incarnation !== 1n || options.beginsAsOlder === true || home === undefined) return
-  if (home.status().revision > 1) return
+  if (home === undefined || !isNewCluster(member)) return
   const step = (ended: EndStep): void => {
     if (home.status().role !== 'leader' || levels.isAnyOlder(NEWEST_FUNCTION)) return raising.end()
     const untilMs = world.clock.monotonicMs() + settings.requestTimeoutMs

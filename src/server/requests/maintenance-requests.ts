@@ -1,6 +1,7 @@
 /** Answers requests about the upkeep of this server: its disk, backups, checks of its data, and whether it is ready. */
 import { err, LEVELS, NEWEST_FUNCTION, ok } from '../../base/index.ts'
-import { openBackup, openEtcdSnapshot } from '../../replica/index.ts'
+import { openBackup, openEtcdSnapshot, settingsOf } from '../../replica/index.ts'
+import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 import type { Readiness } from '../members/readiness.ts'
 import type { Requests } from '../requests.ts'
@@ -27,7 +28,7 @@ export type MaintenanceRequests = Pick<
 >
 
 export function createMaintenanceRequests(
-  { world, settings, storage, self, levels }: MemberState,
+  { world, settings, storage, self, levels, groups }: MemberState,
   { clusterId, space: number, replica }: ServedSpace,
   readiness: Readiness,
 ): MaintenanceRequests {
@@ -64,13 +65,26 @@ export function createMaintenanceRequests(
       // If a write is half done, it would stay so in the restored cluster. So the backup waits until no such write is
       // left.
       const open = (): void =>
-        replica.whenWhole(() =>
-          done(
+        replica.whenWhole(() => {
+          // Half of a restore would pass for a complete backup.
+          const refusal = replica.refusalOfClients()
+          if (refusal?.code === 'restoring') return done(err(refusal))
+          const listed = groups
+            .get(HOME_GROUP)
+            ?.spaces()
+            .find((one) => one.number === replica.group)
+          return done(
             format === 'etcd'
               ? openEtcdSnapshot(world, engine, number)
-              : openBackup(world, engine, { group: replica.group, space: number, self }, clusterId),
-          ),
-        )
+              : openBackup(
+                  world,
+                  engine,
+                  { group: replica.group, space: number, self },
+                  clusterId,
+                  listed && settingsOf(listed),
+                ),
+          )
+        })
       // The backup contains everything that was acknowledged before it was asked for. If no leader can confirm what
       // that is, a majority may be lost for good, and this server's data may be all that is left. So the backup is made
       // in any case.

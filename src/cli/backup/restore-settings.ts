@@ -1,0 +1,74 @@
+/** Restores what the catalogue knew of a space and its shards: replication factors and leader zones. */
+import { compareBytes, DEFAULT_COPIES, EMPTY, quote, SkeinError } from '../../base/index.ts'
+import type { Client, SpaceInfo } from '../../client/index.ts'
+import type { SpaceSettings } from '../../wire/index.ts'
+import { FILES_SPACE } from '../../wire/index.ts'
+import { commandLine } from '../name.ts'
+import type { Output } from '../output.ts'
+
+/** The settings of the shard that had this key. Unsharded spaces have one, which begins at the empty key. */
+export function settingsAt(saved: readonly SpaceSettings[], key: Uint8Array): SpaceSettings | undefined {
+  return saved.toSorted((a, b) => compareBytes(a.start, b.start)).findLast(({ start }) => compareBytes(start, key) <= 0)
+}
+
+/**
+ * The space was created with the replication factor of its first shard, so only shards that had another one are
+ * resized, and none if `keepsCopies`. A leader zone that the operator has set meanwhile stays.
+ */
+export async function restoreSettings(
+  client: Client,
+  name: string,
+  { saved, keepsCopies }: { readonly saved: readonly SpaceSettings[]; readonly keepsCopies: boolean },
+  output: Output,
+): Promise<void> {
+  const usual = settingsAt(saved, EMPTY)?.copies
+  if (saved.every(({ copies, leadZone }) => copies === usual && leadZone === '')) return
+  for (const group of await client.spaces.list()) {
+    const settings = (group.part?.of ?? group.name) === name ? settingsAt(saved, group.part?.from ?? EMPTY) : undefined
+    if (settings === undefined) continue
+    if (!keepsCopies && settings.copies !== usual && settings.copies !== group.wanted)
+      await client.spaces.resize(group.name, settings.copies)
+    await restoreLeadZone(client, group, settings.leadZone, output)
+  }
+}
+
+/**
+ * Runs the restore of objects, which creates the space of their metadata, and then gives that its settings. The
+ * replication factor of metadata that existed before is never lowered. The default of three is not restored, because
+ * clusters of five servers raise it.
+ */
+export async function withMetadataSettings<T>(
+  client: Client,
+  saved: SpaceSettings | undefined,
+  output: Output,
+  restoreObjects: () => Promise<T>,
+): Promise<T> {
+  if (saved === undefined || (saved.copies === DEFAULT_COPIES && saved.leadZone === '')) return restoreObjects()
+  const find = async (): Promise<SpaceInfo | undefined> =>
+    (await client.spaces.drain()).spaces.find(({ name }) => name === FILES_SPACE)
+  const before = await find()
+  const restored = await restoreObjects()
+  const group = await find()
+  if (group === undefined) return restored
+  if (saved.copies !== DEFAULT_COPIES && saved.copies !== group.wanted) {
+    if (before === undefined || saved.copies > group.wanted) await client.spaces.resize(FILES_SPACE, saved.copies)
+    else
+      output.progress(
+        `warning: object metadata keeps its replication factor of ${group.wanted}; in the backup it is ${saved.copies}`,
+      )
+  }
+  await restoreLeadZone(client, group, saved.leadZone, output)
+  return restored
+}
+
+/** The new cluster may have other zones, which is no reason to withhold the data. */
+async function restoreLeadZone(client: Client, group: SpaceInfo, zone: string, output: Output): Promise<void> {
+  if (zone === '' || group.leadZone !== undefined) return
+  await client.spaces.lead(group.name, zone).catch((error: unknown) => {
+    if (!(error instanceof SkeinError) || error.code !== 'invalid-request') throw error
+    const later = commandLine(`space lead ${group.name} --zone ${quote(zone)}`)
+    output.progress(
+      `warning: the leader zone of ${group.name} was not restored: ${error.message}. Set it later: ${later}`,
+    )
+  })
+}
