@@ -1,11 +1,11 @@
-/** Joins the client to Node.js. */
+/** `Skein.connect`: wires the client to the Node.js World. */
 import type { Client, ClientOptions } from './client/index.ts'
 import { checkClientOptions, connectClient } from './client/index.ts'
 import { hearsOfEnd, loadTracing, openNodeWorld, warn } from './world/node/index.ts'
 
 /**
- * Makes a client of any etcd v3 cluster, which connects when it is first used. Throws SkeinError `invalid-request` if
- * an option cannot be right. `onFailed` hears if the client has found a bug of its own, which closes it.
+ * Creates a client for any etcd v3 cluster; it connects on first use. Throws `invalid-request` for invalid options.
+ * `onFailed` is called if an internal invariant fails, which closes the client.
  *
  * ```ts
  * await using client = Skein.connect({ endpoints: ['127.0.0.1:7701'] })

@@ -1,4 +1,4 @@
-/** `skein/edge` on Node.js: a device whose writes are in a directory. */
+/** The `skein/edge` entry point on Node.js: an offline client that stores its data in a directory. */
 import { failure, SkeinError } from './base/index.ts'
 import type { DeviceOptions, Edge, Store } from './edge/index.ts'
 import { checkDevice, openOn, openRecordFile } from './edge/index.ts'
@@ -19,14 +19,14 @@ export type {
 
 export type EdgeOptions = DeviceOptions & {
   /**
-   * The directory for what the device keeps. Node.js needs it. It may be left out because type checkers take these
-   * types for browsers as well, which have a storage of their own.
+   * The offline client's data directory. Required on Node.js; optional in the type only because browser code is checked
+   * against it too.
    */
   readonly directory?: string
 }
 
 /**
- * Opens a device. It does not wait for a connection.
+ * Opens an offline client, without waiting for a connection.
  *
  * ```ts
  * const notes = await openEdge({ url, person: 'ann', keep: ['user/ann/'], token: fetchToken, directory: './notes' })
@@ -55,7 +55,7 @@ async function openStore(directory: string): Promise<Store> {
       else reject(new SkeinError(opened.error))
     })
   })
-  /** An exception of the application is the application's, and does not end this world. */
+  /** Run callbacks in a microtask, so that the application's exceptions do not stop this World. */
   const outside =
     <T extends readonly unknown[]>(done: (...told: T) => void) =>
     (...told: T): void =>

@@ -1,4 +1,4 @@
-/** `skein/edge` in browsers: a device whose writes are in IndexedDB, shared by all tabs of a page. */
+/** The `skein/edge` entry point in browsers: an offline client that stores its data in IndexedDB, shared by tabs. */
 import type { DeviceOptions, Edge } from './edge/index.ts'
 import { checkDevice, createMemoryStore, openOn } from './edge/index.ts'
 import {
@@ -31,7 +31,7 @@ export type {
 export type EdgeOptions = DeviceOptions
 
 /**
- * Opens a device. It does not wait for a connection.
+ * Opens an offline client, without waiting for a connection.
  *
  * ```ts
  * const notes = await openEdge({ url: '/skein/notes', person: 'ann', keep: ['user/ann/'], token: fetchToken })

@@ -1,8 +1,8 @@
 /**
- * Runs a server inside an application, in the application's thread or in a worker thread, behind the same interface.
+ * Runs an embedded server in the application's thread or a worker thread, behind one interface.
  *
- * Promises: (1) a server that fails reports the event `failed` and closes. It never ends the application, and `stop`
- * still resolves; (2) a server in a worker thread sends its heartbeats while the application computes.
+ * Guarantees: (1) a failing server emits `failed` and closes without exiting the process, and `stop` still resolves;
+ * (2) in a worker thread it keeps sending heartbeats while the application blocks its event loop.
  */
 import { failure, FAILURES, InvariantViolation, SkeinError } from './base/index.ts'
 import type { Failure, FailureCode, Result } from './base/index.ts'
@@ -13,28 +13,27 @@ import { loadTracing, openNodeWorld, readPageFiles, startThread, type ThreadHand
 
 export type StartOptions = ServerOptions & {
   /**
-   * True: the server runs in a worker thread, so that long computations of the application delay no heartbeats and
-   * cause no elections. False: it runs in this thread. That saves some megabytes, but then the application must never
-   * compute for long. Left out: it runs in a worker thread, or in this one if its code was bundled into the
-   * application's, because a worker thread needs a file of its own.
+   * True runs the server in a worker thread, so that a blocked event loop cannot delay heartbeats and cause elections.
+   * False runs it in this thread, which saves a few megabytes. Default: a worker thread, unless Skein was bundled and
+   * the worker's file is missing.
    *
-   * Only a server in this thread adds its spans to the application's traces, because a worker thread has no access to
-   * the application's tracer provider.
+   * Only a server in this thread adds spans to the application's traces, since workers cannot reach its tracer
+   * provider.
    */
   readonly thread?: boolean
 }
 
 /**
- * The options of a server that is a cluster by itself. By default its name is S1 and it listens on 127.0.0.1:7701. Its
- * cluster key is kept in its data directory, in the file `cluster-key`. Servers that join it later need the same key.
+ * Options for a single-node cluster. Defaults: name S1, address 127.0.0.1:7701. The cluster key, which servers need to
+ * join later, is stored in the file `cluster-key` in the data directory.
  */
 export type SingleServerOptions = Pick<StartOptions, 'dataDirectory'> & Partial<Omit<StartOptions, 'cluster' | 'join'>>
 
 /** A server that runs inside this process. */
 export interface EmbeddedServer extends RunningHere {
   /**
-   * The application's client of the cluster. It asks this server first, and the others that it was started with if this
-   * one cannot answer. It connects when it is first used, and `stop` closes it.
+   * A client for the cluster that prefers this server and fails over to the other configured ones. It connects on first
+   * use, and `stop` closes it.
    */
   readonly client: Client
 }
@@ -43,17 +42,15 @@ export interface EmbeddedServer extends RunningHere {
 export interface RunningHere {
   /** The address at which clients and members connect: `HOST:PORT`. */
   readonly address: string
-  /**
-   * The server's state. It may be 100 ms old if the server runs in a worker thread. After the end it is the last state.
-   */
+  /** The server's status, up to 100 ms old if it runs in a worker thread. After it stops, the last known status. */
   status(): ServerStatus
-  /** Hands leadership over, writes everything to disk and stops. Resolves at once if the server has failed before. */
+  /** Transfers leadership, flushes to disk and stops. Resolves at once if the server has already failed. */
   stop(): Promise<void>
   /** The same as `stop`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/** Messages from the worker thread. Errors are sent as plain data, because an exception loses its class on the way. */
+/** Messages from the worker thread. Errors are plain data, because structured cloning loses their class. */
 export type FromThread =
   | { readonly type: 'started'; readonly address: string; readonly status: ServerStatus }
   | { readonly type: 'refused'; readonly error: Failure }
@@ -80,7 +77,7 @@ function refusal(error: Failure): SkeinError {
   return new SkeinError(fix === undefined ? error : { ...error, hint: fix })
 }
 
-/** Rejects with SkeinError. */
+/** Starts a server in this thread. Rejects with `SkeinError`. */
 export function startHere(options: ServerOptions, onEvent: OnEvent): Promise<RunningHere> {
   return new Promise((resolve, reject) => {
     const over = createLatch()
@@ -113,7 +110,7 @@ export function startHere(options: ServerOptions, onEvent: OnEvent): Promise<Run
   })
 }
 
-/** Rejects with SkeinError. `otherwise` is what happens if the thread's code cannot be loaded. */
+/** Starts a server in a worker thread, or calls `otherwise` if the worker's code cannot be loaded. */
 export function startInThread(
   options: ServerOptions,
   onEvent: OnEvent,
@@ -182,8 +179,8 @@ export function startInThread(
 }
 
 /**
- * Refuses to start. An application that has asked for a worker thread may compute for long, so running the server in
- * the application's thread instead would delay heartbeats without a warning.
+ * Rejects instead of falling back: an application that asked for a worker thread may block its event loop, which would
+ * silently delay heartbeats.
  */
 function noThread(why: string): Promise<never> {
   const message = `the server cannot have a thread of its own: ${why}`

@@ -1,10 +1,10 @@
-/** What a server's own thread runs: see embedded.ts, whose other side this is. */
+/** The entry point of an embedded server's worker thread. `embedded.ts` is the host's side. */
 import type { FromThread, ToThread } from './embedded.ts'
 import { startServer } from './host/index.ts'
 import type { ServerOptions, ServerStatus } from './server/index.ts'
 import { insideThread, loadTracing, openNodeWorld, readPageFiles } from './world/node/index.ts'
 
-/** How old the host's picture of the server may be. */
+/** How often status changes are sent to the host thread. */
 const STATUS_EVERY_MS = 100
 
 const host = insideThread()
@@ -39,7 +39,7 @@ function run(port: NonNullable<typeof host>): void {
     world,
     port.data as ServerOptions,
     (event) => {
-      // A failed server is told by its world.
+      // Failures are already reported through the World's `onFail`.
       if (event.type === 'failed') return
       tellStatus()
       tell({ type: 'event', event })

@@ -1,6 +1,6 @@
 /**
- * Warns of options that `Skein.start` does not have. JavaScript lets them pass, and after a mistyped `quotaBytes` the
- * store would grow without a limit. The server starts nevertheless, because programs in use may give them.
+ * Warns about unknown options of `Skein.start`: a misspelt `quotaBytes` would silently have no effect. It is only a
+ * warning, because existing programs may pass them.
  */
 import type { OptionNames, Warn } from './base/index.ts'
 import { unknownOption } from './base/index.ts'

@@ -1,4 +1,4 @@
-/** Watches of an available space, with servers that the test plays. */
+/** Tests watches on an available space against fake servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, utf8 } from '../../base/index.ts'
@@ -78,7 +78,7 @@ function element(name: string, value: Uint8Array): WireChange {
   return { type: VALUE_TYPE.set, name: utf8(name), element: value, ...nothing }
 }
 
-story('a program that has read the space itself hears of a reset, also if the watch has told nothing', async (play) => {
+story('reports a reset even if the watch has delivered no change yet', async (play) => {
   const watch = play.watches.open(EMPTY, {})
   const changes = watch[Symbol.asyncIterator]()
   const server = await play.next()
@@ -90,7 +90,7 @@ story('a program that has read the space itself hears of a reset, also if the wa
   assert.deepEqual((await changes.next()).value, { type: 'set', name: 'ann', element: 'pen', has: true })
 })
 
-story('a watch whose server is lost before it could tell how far it is begins anew', async (play) => {
+story('restarts from scratch if the server is lost before sending a token', async (play) => {
   const watch = play.watches.open(EMPTY, {})
   const first = await play.next()
   assert.equal(first.asked.existing, false)
@@ -101,7 +101,7 @@ story('a watch whose server is lost before it could tell how far it is begins an
   assert.deepEqual([asked.existing, asked.token.length], [true, 0])
 })
 
-story('a watch that is one too many, or comes after the end, says so', async ({ watches }) => {
+story('rejects a watch beyond the limit or after close', async ({ watches }) => {
   const first = watches.open(EMPTY, {})
   for (let i = 1; i < 10_000; i++) watches.open(EMPTY, {})
   await assert.rejects(watches.open(EMPTY, {}).started, { code: 'too-many-requests' })
@@ -112,7 +112,7 @@ story('a watch that is one too many, or comes after the end, says so', async ({ 
   await assert.rejects(watches.open(EMPTY, {})[Symbol.asyncIterator]().next(), /the client is closed/)
 })
 
-story('a watch that its servers have no room for says so, unless it stood before', async (play) => {
+story('fails if all servers are at their watch limit, unless already established', async (play) => {
   const refused = play.watches.open(EMPTY, {})
   const first = await play.next()
   first.end(GRPC_STATUS.resourceExhausted)
@@ -128,7 +128,7 @@ story('a watch that its servers have no room for says so, unless it stood before
   watch.close()
 })
 
-story('a watch of everything that there is begins without a reset', async (play) => {
+story('a watch with `existing` starts without a reset', async (play) => {
   const watch = play.watches.open(EMPTY, { existing: true, once: true })
   const server = await play.next()
   server.answer({ reset: true })
@@ -138,7 +138,7 @@ story('a watch of everything that there is begins without a reset', async (play)
   assert.deepEqual(heard, [{ type: 'set', name: 'ann', element: 'pen', has: true }])
 })
 
-story('a value that the codec cannot decode is an error only for whoever reads it', async (play) => {
+story('an undecodable value throws only when it is read', async (play) => {
   const watch = play.watches.open(EMPTY, { codec: codecs.json(), existing: true, once: true })
   const server = await play.next()
   const register = { ...element('photo', EMPTY), type: VALUE_TYPE.register }
@@ -153,6 +153,6 @@ story('a value that the codec cannot decode is an error only for whoever reads i
   assert.throws(() => book.element, { code: 'codec-failed' })
   assert.throws(() => photo.values, { code: 'codec-failed' })
   assert.deepEqual([book.bytes, photo.bytes], [utf8('book'), [utf8('1'), utf8('dark')]])
-  // Printing, copying and logging a change must not end the loop around it.
+  // Printing, spreading or logging the change must not throw.
   assert.deepEqual({ ...book }, { type: 'set', name: 'ann', has: true, bytes: utf8('book') })
 })

@@ -1,21 +1,21 @@
-/** What a client of an available space remembers of its writes. */
+/** Tests the dots that a client tracks for read-your-writes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createOwnWrites } from './own-writes.ts'
 
 const dot = (run: number, number: number): { run: bigint; number: number } => ({ run: BigInt(run), number })
 
-test('the last write of each run is remembered, also if answers overtake each other', () => {
+test('keeps each actor’s latest dot, even if responses are reordered', () => {
   const own = createOwnWrites()
   own.heard({ copies: 1, name: dot(1, 2) })
   own.heard({ copies: 1, name: dot(1, 1) })
   own.heard({ copies: 1, name: dot(2, 7) })
-  // A server of an earlier version, and one that had nothing to remove, name no write.
+  // Older servers, and deletions that removed nothing, return no dot.
   own.heard({ copies: 1 })
   assert.deepEqual(own.names(), [dot(1, 2), dot(2, 7)])
 })
 
-test('what a copy has waited for in vain is forgotten, unless there is a later write by now', () => {
+test('drops a dot that a replica timed out on, unless there is a later write', () => {
   const own = createOwnWrites()
   own.heard({ name: dot(1, 2) })
   own.heard({ name: dot(2, 7) })
@@ -24,7 +24,7 @@ test('what a copy has waited for in vain is forgotten, unless there is a later w
   assert.deepEqual(own.names(), [dot(2, 8), dot(3, 1)])
 })
 
-test('the runs that took a write last are remembered, and no more than 16', () => {
+test('keeps the 16 most recently used actors', () => {
   const own = createOwnWrites()
   for (let run = 1; run <= 16; run++) own.heard({ name: dot(run, 1) })
   own.heard({ name: dot(1, 2) })

@@ -1,4 +1,4 @@
-/** A mistake in the range of a deletion deletes nothing. */
+/** Tests that an invalid deletion range deletes nothing. */
 import assert from 'node:assert/strict'
 import { codecs } from '../codec.ts'
 import { story } from '../simulated.testkit.ts'

@@ -1,4 +1,4 @@
-/** How `JSON.stringify` and `console.log` show an entry, and that copies and comparisons do not notice. */
+/** Tests how entries are serialized and printed. */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { inspect } from 'node:util'
@@ -22,7 +22,7 @@ const read = <T>(codec: Codec<T>, changes: Partial<KeyValue> = {}): Entry<T> =>
   entryOf(codec, 'user/'.length, { ...KV, ...changes })
 
 describe('an entry', () => {
-  test('is shown by JSON.stringify, with its lease as text', () => {
+  test('serializes to JSON with its lease as a string', () => {
     const shown: unknown = JSON.parse(JSON.stringify([read(codecs.json())]))
     assert.deepEqual(shown, [{ key: 'ann', value: { age: 30 }, ...FIELDS, lease: '4611686018427387904' }])
     const { value } = JSON.parse(JSON.stringify(read(codecs.bytes, { value: Uint8Array.of(0, 255) }))) as {
@@ -31,7 +31,7 @@ describe('an entry', () => {
     assert.equal(value, 'AP8=')
   })
 
-  test('is shown by console.log, though its value may not be readable', () => {
+  test('prints with console.log even if its value cannot be decoded', () => {
     assert.equal(
       inspect(read(codecs.json()), { breakLength: Infinity }),
       "{ key: 'ann', value: { age: 30 }, createRevision: 2, modRevision: 5, version: 3, lease: 4611686018427387904n }",
@@ -39,7 +39,7 @@ describe('an entry', () => {
     assert.match(inspect(read(codecs.json(), { value: utf8('{') })), /key: 'ann'[^]*the codec json cannot decode/)
   })
 
-  test('of a deletion is shown without a value, which would not be readable', () => {
+  test('omits the value of a deletion', () => {
     const deletion = read(codecs.json(), { value: EMPTY, createRevision: 0, version: 0, lease: 0n })
     const shown = { key: 'ann', createRevision: 0, modRevision: 5, version: 0 }
     assert.deepEqual(JSON.parse(JSON.stringify(deletion)), { ...shown, lease: '0' })
@@ -49,7 +49,7 @@ describe('an entry', () => {
     )
   })
 
-  test('has the same fields as before for whoever copies, lists or compares it', () => {
+  test('exposes only its data fields to spreading, enumeration and deep equality', () => {
     const entry = read(codecs.json())
     const fields = { key: 'ann', keyBytes: KV.key, value: { age: 30 }, bytes: KV.value, ...FIELDS, lease: KV.lease }
     assert.deepEqual(Object.keys(entry), Object.keys(fields))

@@ -1,4 +1,4 @@
-/** How clients of version 0.1.0 use a queue, step by step: what a rolling upgrade puts beside today's workers. */
+/** Reimplements the queue protocol of 0.1.0 clients, to test rolling upgrades. */
 import { codecs } from '../codec.ts'
 import type { Client } from '../interface.ts'
 import { orderOf } from './records.ts'
@@ -13,7 +13,7 @@ export async function oldPush(client: Client, name: string, value: string, own?:
   await client.txn().if(jobs.when(id).missing()).do(jobs.op.put(id, value)).commit()
 }
 
-/** The job with the smallest id that has no claim. Each job stands on a lease of its own. */
+/** Claims the unclaimed job with the smallest id, with a new lease per job. */
 export async function oldTake(client: Client, name: string): Promise<OldJob | undefined> {
   const jobs = client.with({ codec: codecs.text, prefix: `${name}/jobs/` })
   const claims = client.with({ codec: codecs.text, prefix: `${name}/claims/` })

@@ -1,7 +1,4 @@
-/**
- * Shows what a queue has, for people who look after it: numbers by state, lists, and the jobs that have failed for
- * good.
- */
+/** Queue inspection for operators: counts by state, job listings, and the dead-letter queue. */
 import { failure, SkeinError, text } from '../../base/index.ts'
 import type { Codec } from '../codec.ts'
 import { entryOf } from '../keys/entry.ts'
@@ -15,27 +12,27 @@ import { readClaim } from './claims.ts'
 import type { Records, Why } from './records.ts'
 import { isTick, pushedMs, readDueKey } from './records.ts'
 
-/** The number of dead jobs in a page. The reasons of a page are read in one transaction. */
+/** Dead jobs per page. A page's failure reasons are read in one transaction. */
 const PAGE = 100
 
 export type JobCounts = {
-  /** The number of jobs that may be done now, and that no worker has. */
+  /** Jobs that are ready to run and unclaimed. */
   readonly waiting: number
   readonly active: number
-  /** The number of jobs that wait for their time, which includes the time of another attempt. */
+  /** Jobs scheduled for later, including retries in backoff. */
   readonly delayed: number
   readonly dead: number
 }
 
 export type ActiveJob = {
   readonly id: string
-  /** The lease of the worker that has the job. */
+  /** The lease of the worker that claimed the job. */
   readonly lease: bigint
-  /** The name of the worker's client. Undefined if it has none, as in clients before version 0.3.0. */
+  /** The name of the worker's client, if it has one. Clients before 0.3.0 have none. */
   readonly worker: string | undefined
-  /** When the worker took the job, by its own clock. Undefined if its client has version 0.1.0. */
+  /** When the job was claimed, by the worker's clock. Undefined for 0.1.0 clients. */
   readonly sinceMs: number | undefined
-  /** What the worker has told with `Job.progress`. */
+  /** The value last passed to `Job.progress`. */
   readonly progress: unknown
 }
 
@@ -43,9 +40,9 @@ export type DelayedJob = { readonly id: string; readonly atMs: number }
 
 export type DeadJob<T> = {
   readonly id: string
-  /** Throws `codec-failed` if the codec cannot read it. */
+  /** Throws `codec-failed` if decoding fails. */
   readonly value: T
-  /** The error of the last attempt, and when it failed, by its worker's clock. */
+  /** The last attempt's error, and its time by the worker's clock. */
   readonly error: string
   readonly failedMs: number
   readonly attempts: number
@@ -77,7 +74,7 @@ export async function activeJobs({ claims }: Records, options: CallOptions = {})
   return all
 }
 
-/** Resolves with the times at which delayed jobs may begin, the next one first. */
+/** Lists delayed jobs with their due times, earliest first. */
 export async function delayedJobs(
   { due }: Records,
   options: CallOptions & { readonly limit?: number } = {},
@@ -114,9 +111,8 @@ export async function* deadJobs<T>(
 }
 
 /**
- * Resolves with the time at which the job was pushed that has waited longest, by the clock of the client that pushed
- * it. Resolves with undefined if nothing waits, or only jobs whose ids do not tell: those that the application has
- * named, and those with a priority.
+ * The push time (producer's clock) of the oldest waiting job. Ignores jobs with a custom id or a priority, whose ids
+ * have no timestamp.
  */
 export async function oldestWaiting({ jobs, claims }: Records, options: CallOptions = {}): Promise<number | undefined> {
   const taken = new Set((await claims.scan({ ...options, keysOnly: true }).all()).map(({ key }) => key))
@@ -130,9 +126,9 @@ export async function oldestWaiting({ jobs, claims }: Records, options: CallOpti
 
 export type RepeatedJob = {
   readonly name: string
-  /** The last tick that was added, or 0 if none has come yet. */
+  /** The time of the last pushed tick, or 0 before the first. */
   readonly lastMs: number
-  /** The next tick. Undefined if there is none, or if a client before version 0.3.0 has added the last one. */
+  /** The time of the next tick. Undefined if there is none, or a client before 0.3.0 pushed the last one. */
   readonly nextMs: number | undefined
 }
 
@@ -149,10 +145,7 @@ export async function repeatedJobs(
   })
 }
 
-/**
- * Lets a dead job be tried again, as often as at first. It keeps its value unless another one is given. Rejects with
- * `not-found` if there is no such job.
- */
+/** Requeues a dead job with a fresh attempt count and optionally a new value. Rejects with `not-found` if missing. */
 export async function reviveJob(
   client: StoreCalls,
   records: Records,

@@ -1,7 +1,4 @@
-/**
- * Gives jobs to workers that wait for them. A client asks for jobs for all of its waiting workers together, so that
- * hundreds of them cost no more transactions than one.
- */
+/** Hands jobs to a client's waiting workers. One transaction claims jobs for several of them at once. */
 import { SkeinError } from '../../base/index.ts'
 import type { WaitOptions } from '../scope.ts'
 import { createScope, willPass } from '../scope.ts'
@@ -16,7 +13,7 @@ import { jobAtServers, takeServed } from './served.ts'
 import { pause, pauseAfter } from './session.ts'
 import { giveUpLease, restLater } from './session-lease.ts'
 
-/** The largest number of jobs that one transaction takes. Their values come in one answer, whose size is limited. */
+/** Jobs claimed per transaction; their values share one size-limited response. */
 const MOST_AT_ONCE = 16
 const PAUSES = { firstMs: 20, longestMs: 500 } as const
 
@@ -65,8 +62,8 @@ async function serve(session: Session): Promise<void> {
 }
 
 /**
- * Tells waiting workers of an error. If the error can pass, those that have waited for some time go on waiting, because
- * an election must not cost them their place, and only those that have just come are told.
+ * Rejects waiting workers with an error. On a transient error only new waiters are rejected, so that an election does
+ * not cost the others their position.
  */
 function sendAway(session: Session, error: unknown): void {
   const isLost = error instanceof SkeinError && error.code === 'lease-not-found' && session.ground?.isOwn === true
@@ -81,7 +78,7 @@ function sendAway(session: Session, error: unknown): void {
 async function serveOnce(session: Session): Promise<void> {
   const { waiters, served } = session
   const asking = [...waiters]
-  // The answer to the last completion has already said that no job is free.
+  // Skip the request: the last completion's response already said that no job is free.
   if (served.isOn && served.isEmpty && asking.every(({ waits }) => waits)) return waitFor(session, jobAtServers)
   const answer = await takeServed(session, Math.min(waiters.size, MOST_AT_ONCE))
   if (answer === undefined) return claimOnce(session)
@@ -90,7 +87,7 @@ async function serveOnce(session: Session): Promise<void> {
   if (served.isEmpty) await nothingFree(session, asking, jobAtServers)
 }
 
-/** Claims jobs for the waiting workers, because the servers cannot choose any for them. */
+/** One round of client-side dispatch for the waiting workers. */
 async function claimOnce(session: Session): Promise<void> {
   const { waiters, client, list } = session
   if (isOld(session)) {
@@ -119,7 +116,7 @@ async function nothingFree(session: Session, asking: readonly Waiter[], news: Ne
   const leaving = asking.filter((waiter) => !waiter.waits && session.waiters.delete(waiter))
   if (leaving.length > 0) await giveUpLease(session)
   for (const { resolve } of leaving) resolve(undefined)
-  // A worker that asked while the queue was being read has not been considered, so the queue is read again for it.
+  // If a worker arrived during the read, read again instead of waiting.
   const isAnyNew = [...session.waiters].some(({ isHeard }) => !isHeard)
   if (session.waiters.size > 0 && !isAnyNew) await waitFor(session, news)
 }
@@ -138,12 +135,12 @@ async function handOut(session: Session, hold: Hold): Promise<void> {
   waiter.resolve(hold)
 }
 
-/** Returns whether a job that was taken may begin. If it may not, the job is put off or recorded as failed. */
+/** Whether a claimed job may start. If not, re-delays it (not due) or dead-letters it (no attempts left). */
 export async function mayBegin(session: Session, hold: Hold): Promise<boolean> {
   const about = hold.about?.value
   if (about === undefined) return true
   if (about.atMs !== undefined && about.atMs > session.world.clock.wallMs()) {
-    // If the job cannot be put off, it is given back. Otherwise this client would keep a job that nobody does.
+    // If re-delaying fails, requeue the job, or it would stay claimed with no worker.
     await postpone(session, hold, about, about.atMs).catch(async () => giveBack(session, hold))
     return false
   }

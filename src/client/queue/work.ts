@@ -1,7 +1,4 @@
-/**
- * Runs workers. Each takes a job, passes it to the application's function, ends it according to the result, and takes
- * the next one in the same transaction.
- */
+/** The worker loop: claim a job, run the handler, then complete the job and claim the next in one transaction. */
 import type { OptionNames } from '../../base/index.ts'
 import { callback, failure, messageOf, SkeinError } from '../../base/index.ts'
 import type { Timer } from '../../world/index.ts'
@@ -27,14 +24,13 @@ import { pauseAfter } from './session.ts'
 import { mayBegin, take } from './taking.ts'
 
 export type WorkOptions = Pick<HoldOptions, 'ttlSeconds'> & {
-  /** How many jobs are done at the same time, up to 10,000. The default is 1, and with 0 this worker does none. */
+  /** How many jobs run concurrently, from 0 to 10,000. Default: 1. */
   readonly concurrency?: number
   /** Aborting this signal does the same as `stop`. */
   readonly signal?: AbortSignal
   /**
-   * Called with the reason if a job has failed, was lost to another worker, or could not be taken. The worker goes on
-   * by itself. Without this function the process gets a warning if a job is dead, or if taking jobs fails in a way that
-   * does not pass by itself.
+   * Called when a job fails, its claim is lost, or claiming fails; the worker continues. By default, a process warning
+   * is emitted for dead-lettered jobs and persistent claim errors.
    */
   readonly onError?: (error: unknown, jobId: string | undefined) => void
 }
@@ -43,54 +39,44 @@ export type StopOptions = { readonly withinMs?: number }
 
 export interface Worker {
   /**
-   * Takes no more jobs, and resolves when those in hand are done.
+   * Stops claiming jobs, and resolves once the active ones finish.
    *
-   * With `withinMs` it does not wait for longer. After that time `job.signal` is aborted, and what is not finished is
-   * given back, so that another worker begins it at once. This does not count as an attempt, unless it has happened to
-   * the job as often as it may be tried. So a job that may be tried once is dead, and not begun again.
+   * After `withinMs`, aborts `job.signal` and requeues unfinished jobs for other workers. That does not count as an
+   * attempt until a job has been interrupted `attempts` times, so a single-attempt job is dead-lettered, not run again.
    */
   stop(options?: StopOptions): Promise<void>
-  /** Resolves when the worker has stopped, also if the reason is that its client was closed. */
+  /** Resolves once the worker has stopped, including when its client is closed. */
   readonly stopped: Promise<void>
   /** The same as `stop`. */
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/**
- * The largest number of operations in a completion that still leaves room for taking the next job. A transaction has at
- * most 128.
- */
+/** A completion with more operations than this does not also claim the next job. The transaction limit is 128. */
 const MOST_OPERATIONS = 64
-/**
- * If fewer jobs than this are free, a worker takes only one at a time, so that each job goes to the worker that can
- * begin it first.
- */
+/** With fewer free jobs than this, workers do not prefetch, so each job goes to the first available worker. */
 const MANY = 20
-/** If more jobs are free, a worker takes at most one fifth of them. */
+/** A worker prefetches at most one fifth of the free jobs. */
 const SHARE = 5
 const SPARE_MS = 60
-/** Servers give out at most sixteen jobs at once. */
+/** Servers hand out at most 16 jobs per `take`. */
 const MOST_SPARE = 15
-/**
- * For how long each job is ended by itself after several could not be ended together, for example because they write
- * the same key.
- */
+/** How long to complete jobs singly after a batched completion failed (two jobs wrote the same key, say). */
 const ALONE_MS = 60_000
-/** Each of them asks for jobs by itself. */
+/** The limit on `concurrency`; each unit runs its own worker loop. */
 const MOST_AT_ONCE = 10_000
-/** A worker that was told how long it may take does not wait longer than this for servers that take no jobs back. */
+/** How long `stop({ withinMs })` additionally waits for unfinished jobs to be requeued. */
 const GIVING_BACK_MS = 5_000
 const STOP: OptionNames<StopOptions> = { withinMs: true }
 
 type Work = {
   readonly sessionOf: () => Session
   readonly handle: (hold: Hold, session: Session) => Promise<unknown>
-  /** Aborted when the worker takes no more jobs. */
+  /** Aborted when the worker stops claiming jobs. */
   readonly stopping: AbortSignal
-  /** Aborted when the worker does not wait for the jobs in hand any more. */
+  /** Aborted when the stop deadline (`withinMs`) has passed. */
   readonly late: AbortSignal
   readonly onError: WorkOptions['onError']
-  /** Told of the reasons why no job could be taken. */
+  /** Reports errors in claiming jobs. */
   readonly trouble: Trouble
 }
 
@@ -118,7 +104,7 @@ export function startWork(
   const places = Array.from({ length: concurrency }, async () => workOn(work))
   const stopped = Promise.all(places).then(unheard)
   const stop: Worker['stop'] = async (given) => {
-    // Programs also pass this function to others, which call it with whatever they have to tell, such as null.
+    // `stop` is often passed as a callback, so it may be called with null.
     const how: StopOptions = given ?? {}
     const withinMs = how.withinMs ?? Number.POSITIVE_INFINITY
     tellUnknown(world.warn, 'worker.stop', how, STOP)
@@ -141,7 +127,7 @@ export function startWork(
   return { stop, stopped, [Symbol.asyncDispose]: stop }
 }
 
-/** Does one job after the other, until the worker is stopped or its client is closed. */
+/** Processes jobs sequentially until the worker is stopped or its client is closed. */
 async function workOn(work: Work): Promise<void> {
   const { sessionOf, stopping, trouble } = work
   let failures = 0
@@ -173,15 +159,12 @@ function isClosed(error: unknown): boolean {
   return error instanceof SkeinError && error.code === 'connection-lost' && !error.retryable
 }
 
-/** A lease ends with this code only if the application has closed its client, and so knows that its work ends. */
+/** Whether the claim was lost because the application closed its client, which needs no error report. */
 function endedByClosing({ lease: { signal } }: Hold): boolean {
   return signal.reason instanceof SkeinError && signal.reason.code === 'connection-lost'
 }
 
-/**
- * The jobs that a worker has just done: their number, the time that they took, and the number of operations that end
- * them.
- */
+/** The last batch's job count, duration and number of completion operations. */
 type Last = { readonly jobs: number; readonly tookMs: number; readonly writes: number }
 
 async function nextOf(session: Session, last: Last): Promise<Taking | undefined> {
@@ -189,18 +172,15 @@ async function nextOf(session: Session, last: Last): Promise<Taking | undefined>
   return askServers(session, 1, spareOf(session, last))
 }
 
-/**
- * Returns how many jobs a worker takes in addition to the one that it begins at once, assuming that they are like the
- * last ones.
- */
+/** How many extra jobs to prefetch, estimated from the last batch. */
 function spareOf({ served, world }: Session, { jobs, tookMs, writes }: Last): number {
   if (served.waiting < MANY || world.clock.monotonicMs() < served.aloneUntilMs) return 0
-  // All of these jobs are ended in one transaction, so their operations must fit into it.
+  // The whole batch's operations must fit in one completing transaction.
   const fit = MOST_OPERATIONS / (1 + writes / jobs)
   return Math.floor(Math.min(MOST_SPARE, served.waiting / SHARE, (SPARE_MS * jobs) / tookMs, fit))
 }
 
-/** Does these jobs. Resolves with the next ones, if they could be taken in the transaction that ended these. */
+/** Processes a batch, and resolves with the next one if the completing transaction claimed any. */
 async function workAt(work: Work, session: Session, holds: readonly Hold[]): Promise<readonly Hold[]> {
   const { clock } = session.world
   const beganMs = clock.monotonicMs()
@@ -212,7 +192,7 @@ async function workAt(work: Work, session: Session, holds: readonly Hold[]): Pro
   const tookMs = clock.monotonicMs() - beganMs
   const writes = done.reduce((sum, { operations }) => sum + operations.length, 0)
   const hasRoom = writes <= MOST_OPERATIONS && session.waiters.size === 0
-  // Finished jobs are ended even if no other job can be taken.
+  // Failing to prepare the next claim must not block this completion.
   const last = { jobs: holds.length, tookMs, writes }
   const next = hasRoom && !work.stopping.aborted ? await nextOf(session, last).catch(() => undefined) : undefined
   const taken = await end(work, session, done, next)
@@ -231,15 +211,15 @@ async function workAtOne(work: Work, session: Session, hold: Hold): Promise<Fini
     const outcome = await orLate(work.handle(hold, session), session.world.signals, late)
     stopCounting()
     await hold.overtime
-    // The function may have ended the job itself, or the time limit was reached before.
+    // The time limit has already failed this attempt.
     if (hold.overtime !== undefined) return undefined
-    // What the function returned is not written, so the application has to hear of it.
+    // The claim was lost, so the handler's result is discarded: report that.
     if (hold.isLost() && !endedByClosing(hold)) onError?.(lost(hold.job.key), hold.job.key)
     if (hold.isOver()) return undefined
     if (outcome !== LATE) return { hold, operations: operationsIn(outcome) }
     const reason = await interrupt(session, hold)
     if (reason === undefined) return undefined
-    // The application has to stop its work at once, even if no server can be reached now.
+    // Abort the handler at once, even if no server is reachable to record the failure.
     hold.abort(reason)
     await failed(work, session, hold, reason)
     return undefined
@@ -250,15 +230,12 @@ async function workAtOne(work: Work, session: Session, hold: Hold): Promise<Fini
   }
 }
 
-/**
- * Returns the operations in what the application's function returned: one, or those of a list. Functions also return
- * what the last call in them has returned, such as the answer of a mail server. That says nothing about the job.
- */
+/** Extracts the operations from a handler's result. Anything else, such as a mail server's response, is ignored. */
 function operationsIn(outcome: unknown): readonly Operation<unknown>[] {
   return (Array.isArray(outcome) ? (outcome as readonly unknown[]) : [outcome]).filter(isOperation)
 }
 
-/** Ends finished jobs, together if possible, and resolves with the next ones. */
+/** Completes finished jobs, in one transaction if possible, and resolves with the next claimed ones. */
 async function end(
   work: Work,
   session: Session,
@@ -268,8 +245,7 @@ async function end(
   try {
     return await complete(session, done, next)
   } catch (error) {
-    // The reason may be one of the jobs, or taking the next ones. So each job is ended by itself, and the others are
-    // not affected.
+    // One job or the next claim may be at fault, so fall back to completing each job separately.
     if (done.length > 1) session.served.aloneUntilMs = session.world.clock.monotonicMs() + ALONE_MS
     for (const one of done) {
       if (one.hold.isOver()) await failed(work, session, one.hold, error)
@@ -280,9 +256,8 @@ async function end(
 }
 
 /**
- * Ends a finished job. It counts as failed only if the servers refuse for good what its function wants to write. If
- * they refuse anything else, for example because the client's user may not write any more, the job is done
- * nevertheless, and another attempt would do it twice.
+ * Completes one job, with retries. It counts as failed only if the handler's own writes are permanently rejected. After
+ * other errors (a revoked permission, say) the work is done, and a new attempt would repeat it.
  */
 async function endAlone(work: Work, session: Session, done: FinishedJob): Promise<void> {
   for (let failures = 0; ; failures++) {
@@ -303,7 +278,7 @@ function tellDead({ deaths }: Session, { job }: Hold, error: unknown): void {
 }
 
 async function failed({ onError }: Work, session: Session, hold: Hold, error: unknown): Promise<void> {
-  // The time limit was reached before, and that has been reported already.
+  // The job has already timed out, and that was reported.
   if (hold.overtime !== undefined) return hold.overtime
   const { key: id } = hold.job
   onError?.(error, id)

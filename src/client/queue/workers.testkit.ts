@@ -1,4 +1,4 @@
-/** Stories that are told with both ways to choose jobs, and a client of which they can see what it costs. */
+/** Test helpers: run a test with both server-side and client-side dispatch, and count a client's calls. */
 import assert from 'node:assert/strict'
 import type { Client, ClientOptions, JobQueue } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'

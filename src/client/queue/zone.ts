@@ -1,27 +1,26 @@
 /**
- * Finds the ticks of a cron expression by the clocks of a time zone, also when these are put forward or back.
+ * Cron in a time zone, with DST handling.
  *
- * An expression that names hours, such as `30 2 * * *`, has each of its times once a day. If the clock skips a time,
- * the tick comes at the moment after the gap. If a time comes twice, the first one counts. An expression for every
- * hour, such as `15 * * * *`, is meant to go on evenly. So each time that the clocks show is a tick, also the second
- * time, and nothing is made up.
+ * An expression with fixed hours (`30 2 * * *`) fires once per day for each time: right after the gap if the time is
+ * skipped, and only at its first occurrence if it is repeated. An hourly expression (`15 * * * *`) stays evenly spaced:
+ * repeated times fire twice, and skipped times do not fire.
  */
 import type { OffsetAt } from '../../world/index.ts'
 import type { Cron } from './cron.ts'
 import { nextTick } from './cron.ts'
 
 const DAY_MS = 86_400_000
-/** No clock was ever put forward or back by more than a day. */
+/** No UTC offset has ever changed by more than a day. */
 const NEAR_MS = 2 * DAY_MS
 const HOURS = 24
 
 /** Returns the first tick after `afterMs`, in milliseconds since 1970. */
 export function nextTickIn(cron: Cron, offsetAt: OffsetAt, afterMs: number): number | undefined {
   const isEveryHour = cron.fields[2].size === HOURS
-  /** The clocks are not changed between `fromMs` and `afterMs`, or the loop has taken account of that. */
+  /** Invariant: any offset change between `fromMs` and `afterMs` is handled by the loop. */
   let fromMs = Math.floor(afterMs) - NEAR_MS
   let offsetMs = offsetAt(fromMs)
-  /** The clocks have shown all times before this one. It is no real moment, but what they show, as if that were UTC. */
+  /** High-water mark of local time (expressed as if UTC), used to skip times that DST repeats. */
   let shownMs = Number.NEGATIVE_INFINITY
   for (;;) {
     const firstMs = Math.max(fromMs + offsetMs, isEveryHour ? Number.NEGATIVE_INFINITY : shownMs)
@@ -32,7 +31,7 @@ export function nextTickIn(cron: Cron, offsetAt: OffsetAt, afterMs: number): num
     const changeMs = changeIn(offsetAt, fromMs, untilMs)
     if (changeMs === undefined) {
       if (atMs === untilMs) return atMs
-      // Nothing can be due before the days around the tick, so the changes of months or years are not looked at.
+      // Skip ahead to just before the tick; offset changes in between do not matter.
       fromMs = Math.max(untilMs, atMs - NEAR_MS)
       offsetMs = offsetAt(fromMs)
       continue
@@ -47,7 +46,7 @@ export function nextTickIn(cron: Cron, offsetAt: OffsetAt, afterMs: number): num
   }
 }
 
-/** Returns the first moment after `fromMs`, up to `toMs`, at which the clocks are changed. */
+/** Finds the first UTC offset change in (`fromMs`, `toMs`]. */
 function changeIn(offsetAt: OffsetAt, fromMs: number, toMs: number): number | undefined {
   const offsetMs = offsetAt(fromMs)
   for (let dayMs = fromMs; dayMs < toMs; dayMs += DAY_MS) {

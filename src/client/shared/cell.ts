@@ -1,8 +1,6 @@
 /**
- * Changes values that many clients change at once, where each change depends on the value before it: counters and rate
- * limits. Changes that a client is asked for while it writes are made together by its next write, so hundreds of them
- * cost a few transactions. No change is lost or made twice: a write has an effect only if the value has not changed
- * since it was read.
+ * Batched compare-and-swap for contended keys (counters and rate limits). Updates that arrive during a write are folded
+ * into the next one, so hundreds cost a few transactions, and none is lost or applied twice.
  */
 import { failure, latin1, SkeinError, text } from '../../base/index.ts'
 import type { Codec } from '../codec.ts'
@@ -19,23 +17,23 @@ export type Step<T, Answer> = { readonly next: T | undefined; readonly answer: A
 
 export type Change<T, Answer> = {
   readonly step: (current: T | undefined) => Step<T, Answer>
-  /** How long the value is kept after its first change. Undefined means for ever. */
+  /** The key's TTL, counted from its creation. Undefined means none. */
   readonly ttlSeconds?: number | undefined
-  /** If true, the time begins again with each change. */
+  /** If true, each update restarts the TTL. */
   readonly isRenewed?: boolean
-  /** The value may be created only if these hold. If they do not, the change rejects with Displaced. */
+  /** Compares for creating the key. If they fail, the update rejects with `Displaced`. */
   readonly onlyIf?: readonly Comparison[]
-  /** These run in the transaction that writes the value, and only if this change alters it. */
+  /** Operations to commit with the write, only if this update changes the value. */
   readonly operations?: readonly Operation<unknown>[]
 }
 
-/** `results` are those of the change's operations. There are none if the change has left the value as it was. */
+/** An update's answer, and its operations' results (empty if the value did not change). */
 export type Changed<Answer> = { readonly answer: Answer; readonly results: readonly unknown[] }
 
-/** The value of a cell cannot be here, because something else uses its key or because it is elsewhere. */
+/** Thrown when a rate limit's key is used by another limit, or its state lives under another key. */
 export class Displaced extends Error {}
 
-/** A value to be written, the time for which it is kept, and what is done together with it. */
+/** A value to write, with its TTL settings and accompanying operations. */
 type NewValue = {
   readonly value: unknown
   readonly lasts: Omit<Change<unknown, unknown>, 'step'>
@@ -44,38 +42,37 @@ type NewValue = {
 
 export interface Cells {
   /**
-   * Applies a change. Rejects with `contended` if other clients were quicker 64 times, with `outcome-unknown` if the
-   * change may have been made, and with whatever `step` throws.
+   * Applies an update. Rejects with `contended` after 64 conflicts, with `outcome-unknown` if it may have been applied,
+   * or with whatever `step` throws.
    */
   change<T, Answer>(key: Uint8Array, codec: Codec<T>, change: Change<T, Answer>): Promise<Changed<Answer>>
-  /** The value was changed in another way, so the next change reads it again. */
+  /** Invalidates the cached value after an external write. */
   forget(key: Uint8Array, codec: Pick<Codec<unknown>, 'name'>): void
 }
 
-/** A value as it was in the store at the time `readMs`. */
+/** A cached value and its mod revision; undefined if the key is missing or unread. */
 type StoredValue<T> = { readonly value: T; readonly modRevision: number } | undefined
 type Cell<T> = {
   known: StoredValue<T>
   readMs: number
   readonly change: (change: Change<T, unknown>) => Promise<ChangeOutcome>
 }
-/** The outcome of one change. */
 type ChangeOutcome = Changed<unknown> | { readonly error: unknown }
 
 const ATTEMPTS = 64
 const MOST_CHANGES = 10_000
-/** Changes share a write while their operations write at most so many keys. Servers take 128 unless told otherwise. */
+/** A batch's operations write at most this many keys. The default transaction limit is 128. */
 const MOST_KEYS = 64
-/** The number of recently changed values that a client remembers, so that it need not read them first. */
+/** The size of the cache of recently updated values, which saves a read before each write. */
 const MOST_CELLS = 10_000
-/** If a change does not alter a value, the known value is used without reading it again, for at most this long. */
+/** How long a cached value may answer updates that write nothing, without a re-read. */
 const FRESH_MS = 1_000
 
 export type CellParts = {
   readonly client: StoreCalls
   readonly ttlLeases: TtlLeases
   readonly nowMs: () => number
-  /** Waits for a random time, which is longer after more attempts. */
+  /** Jittered backoff that grows with `attempt`. */
   readonly pause: (attempt: number) => Promise<void>
 }
 
@@ -97,7 +94,7 @@ export function createCells(parts: CellParts): Cells {
   }
 }
 
-/** Makes the function that changes values. The view's prefix is the whole key of a value. */
+/** Creates the cache entry and update batcher for one key, which is the view's prefix. */
 function createCell(parts: CellParts, view: View<unknown>): Cell<unknown> {
   const cell: Cell<unknown> = {
     known: undefined,
@@ -113,10 +110,9 @@ function createCell(parts: CellParts, view: View<unknown>): Cell<unknown> {
     try {
       return await changeAll(parts, view, cell, changes)
     } catch (error) {
-      // The value may be one that cannot be decoded, and somebody may correct it. So it is forgotten here, and the
-      // next change reads it again.
+      // Drop the cached value: it may be undecodable, and get fixed externally.
       cell.known = undefined
-      // No change is refused because of the operations of another one.
+      // Bisect a rejected batch, so that no update fails because of another's operations.
       const isShared = changes.length > 1 && changes.some(({ operations = [] }) => operations.length > 0)
       if (!isShared || !isRefusal(error)) return changes.map(() => ({ error }))
       const half = changes.length >> 1
@@ -128,10 +124,10 @@ function createCell(parts: CellParts, view: View<unknown>): Cell<unknown> {
 
 type Changes = readonly Change<unknown, unknown>[]
 
-/** Divides changes, in their order, into lists of which each can be one transaction. */
+/** Splits updates, in order, into batches that each fit one transaction. */
 function sharingWrites(changes: Changes): readonly Changes[] {
   const lists: Change<unknown, unknown>[][] = []
-  /** The keys that the operations of the last list write. It is undefined if that list takes no further change. */
+  /** The keys written by the last batch's operations; undefined if that batch is closed. */
   let written: Set<string> | undefined
   for (const change of changes) {
     const keys = keysOf(change.operations ?? [])
@@ -178,10 +174,7 @@ async function changeAll(
   throw new SkeinError(failure('contended', message))
 }
 
-/**
- * Applies all changes to the value, one after the other. The result's `value` is undefined if nothing has to be
- * written. Its `operations` are those that are to run, for each change.
- */
+/** Applies the updates in order. Returns the value to write (undefined if unchanged) and each update's operations. */
 function runSteps(
   current: unknown,
   changes: Changes,
@@ -203,7 +196,7 @@ function runSteps(
 
 type OperationsOfEach = readonly (readonly Operation<unknown>[])[]
 
-/** Gives each change its share of the results of a transaction. */
+/** Distributes a transaction's results to the updates that it batched. */
 function withResults(
   done: readonly ChangeOutcome[],
   operations: OperationsOfEach,
@@ -217,10 +210,7 @@ function withResults(
   })
 }
 
-/**
- * Writes the value, and resolves with the results of the operations. Resolves with undefined if another client has
- * changed the value meanwhile. Then it is read again.
- */
+/** One compare-and-swap. Resolves with the operations' results, or on a conflict with undefined and a fresh cache. */
 async function write(
   { client, ttlLeases, nowMs }: CellParts,
   view: View<unknown>,
@@ -229,7 +219,7 @@ async function write(
 ): Promise<readonly unknown[] | undefined> {
   const { known } = cell
   const commit = async (lease?: Lease) => {
-    // A value that exists keeps its lease, and so ends at the same time as before.
+    // Without a new lease, an existing key keeps its own and thus its expiry.
     const options = lease === undefined ? { ignoreLease: known !== undefined } : { lease }
     const isSame = view.when('').modRevision.equals(known?.modRevision ?? 0)
     const change = client
@@ -241,13 +231,13 @@ async function write(
     const result = await change.commit()
     return { result, revision: result.revision }
   }
-  // If the outcome is unknown, the stored value is unknown as well.
+  // Invalidate the cache first, in case the write's outcome is unknown.
   cell.known = undefined
   const isTimed = ttlSeconds !== undefined && (known === undefined || isRenewed === true)
   const { result, revision } = await (isTimed ? ttlLeases.withLease(ttlSeconds, commit) : commit())
   cell.known = result.succeeded ? { value, modRevision: revision } : result.results[0]
   cell.readMs = nowMs()
-  // The value is as little there as before, so the other conditions do not hold.
+  // The key is still missing, so it was `onlyIf` that failed.
   if (!result.succeeded && known === undefined && cell.known === undefined && onlyIf.length > 0) throw new Displaced()
   return result.succeeded ? result.results.slice(1) : undefined
 }

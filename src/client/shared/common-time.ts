@@ -1,11 +1,9 @@
 /**
- * Provides the time by which the instances of an application agree on ticks and rate limits. If each instance used its
- * own clock, one wrong clock would disturb the others: the calls that it has noted would seem to lie in the past, or in
- * the future.
+ * Cluster time for cron ticks and rate limits, so that one application instance's skewed clock cannot disturb the
+ * others.
  *
- * So the servers are asked for their time while it is needed. If most of them agree, their time is used, and a single
- * wrong server changes nothing. With etcd, and with servers that do not tell their time, the client's own clock is
- * used.
+ * The client polls the servers' clocks while it needs the time, and uses the median if a majority agrees with it.
+ * Otherwise, and on etcd, it uses its own clock.
  */
 import { EMPTY } from '../../base/index.ts'
 import { decodeDescribeResponse, DESCRIBE_PATH } from '../../wire/index.ts'
@@ -14,26 +12,26 @@ import type { World } from '../../world/index.ts'
 import type { Ended, ServerConnection } from '../calls/connection.ts'
 
 export interface CommonTime {
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   wallMs(): number
-  /** Resolves once most servers have told their time. Resolves after a second in any case. */
+  /** Resolves once a majority of servers has reported its time, or after a second at most. */
   heard(): Promise<void>
 }
 
 const ASK_EVERY_MS = 10_000
-/** The longest time that the first call waits for the servers' clocks. They are asked again much later. */
+/** Timeout for reading a server's clock, which also bounds the first caller's wait. */
 const PATIENCE_MS = 1_000
-/** Correct clocks differ by less than this. */
+/** Server clocks agree if they differ by less than this. */
 const ALIKE_MS = 2_000
 
-/** Servers tell their time in whole milliseconds. */
+/** The resolution of the servers' reported time. */
 const WHOLE_MS = 1
 
 export function createCommonTime(
   { clock }: Pick<World, 'clock'>,
   connections: readonly Pick<ServerConnection, 'call'>[],
 ): CommonTime {
-  /** The difference between each server's time and the monotonic clock of this client. */
+  /** Each server's clock offset from this client's monotonic clock. */
   const offsets: (number | undefined)[] = connections.map(() => undefined)
   let askedMs = Number.NEGATIVE_INFINITY
   let tellHeard = (): void => undefined
@@ -47,14 +45,14 @@ export function createCommonTime(
         const endedMs = clock.monotonicMs()
         const offset = serverMs === undefined ? undefined : serverMs - (beganMs + endedMs) / 2
         const known = offsets[place]
-        // A difference that the way of the messages explains is not taken over. Otherwise this time would step back now
-        // and then, and a caller who comes again when he was told to would be refused.
+        // Ignore offset changes within the round-trip error. Otherwise the time would step back now and then, and a
+        // caller retrying after `retryAfterMs` would be rejected again.
         const isSame =
           offset !== undefined && known !== undefined && Math.abs(offset - known) <= (endedMs - beganMs) / 2 + WHOLE_MS
         if (!isSame) offsets[place] = offset
         resolve()
       }
-      // etcd does not know this call, so it is not sent there.
+      // Skip etcd, which does not implement this call.
       const metadata = (server: unknown) => (server === undefined ? undefined : new Map<string, string>())
       const deadlineMs = beganMs + PATIENCE_MS
       connection.call({ path: DESCRIBE_PATH, message: EMPTY, metadata, deadlineMs }, hear)

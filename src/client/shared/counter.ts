@@ -1,4 +1,4 @@
-/** Counters: whole numbers that many clients change at the same time without losing a change. */
+/** Distributed counters: integers that many clients can update concurrently without lost updates. */
 import { failure, refusePromise, SkeinError, text } from '../../base/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
@@ -13,8 +13,8 @@ import type { CallOptions } from '../types.ts'
 
 export type AddOptions = CallOptions & {
   /**
-   * The counter is deleted this long after the addition that created it, or up to a tenth of that and a second later.
-   * Further additions do not change that time.
+   * The counter expires this many seconds after its creation, or up to 10% plus one second later. Further additions do
+   * not extend it.
    */
   readonly ttlSeconds?: number
 }
@@ -23,25 +23,24 @@ export interface Counter {
   /** The value, or 0 if the counter does not exist. */
   get(options?: CallOptions): Promise<number>
   /**
-   * Adds a whole number, 1 if it is left out, and resolves with the sum. Hundreds of additions at the same time cost a
-   * client few transactions. Rejects with `contended` if other clients were quicker 64 times, and with
-   * `outcome-unknown` if the number may have been added. In that case the client does not add it again.
+   * Adds an integer (default 1) and resolves with the new value. Concurrent additions are batched. Rejects with
+   * `contended` after 64 conflicts, and with `outcome-unknown`, without retrying, if it may have been applied.
    */
   add(by?: number, options?: AddOptions): Promise<number>
-  /** Sets the value to `next` if it is the expected one. Resolves with whether it was. */
+  /** Sets the value to `next` if it equals `expected`, and resolves with whether it did. */
   compareAndSet(expected: number, next: number, options?: CallOptions): Promise<boolean>
 }
 
 const ATTEMPTS = 64
 
-/** Stores whole numbers as decimal text, so that people can read and write them. Only safe integers are accepted. */
+/** Stores safe integers as decimal text, so that they are human-readable and editable. */
 const WHOLE: Codec<number> = Object.freeze({
   name: 'whole number',
   encode: (value: number) => codecs.text.encode(String(checked(value))),
   decode: (raw: Uint8Array) => checked(Number(codecs.text.decode(raw))),
 })
 
-/** Returns the codec of one counter. Its errors name the counter if the value is not a number. */
+/** A counter's codec. It reports a name collision if the key holds a rate limit's state. */
 function countOf(name: string): Codec<number> {
   return {
     ...WHOLE,
@@ -75,8 +74,7 @@ export function createCounter(client: StoreCalls, cells: Cells, name: Bytes): Co
       checkTypes(options)
       const { ttlSeconds, signal, timeoutMs } = options
       if (ttlSeconds === undefined && (signal !== undefined || timeoutMs !== undefined)) {
-        // A call with a time limit or signal of its own is not merged with others, which could delay it or be ended by
-        // it.
+        // Do not batch a call with its own timeout or signal: others could delay it, or be cancelled with it.
         const more = (count = 0): number => count + by
         const { value = 0 } = await tellMeeting(view.update(name, more, { ...options, attempts: ATTEMPTS }))
         return value

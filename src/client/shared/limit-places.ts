@@ -1,8 +1,7 @@
 /**
- * Finds the key that has the calls of a subject. It is the limit's name, a slash and the subject, so the limit `a` for
- * `b/c` and the limit `a/b` for `c` have the same one. Each value says whose it is. Whoever finds the key taken counts
- * under a key of his own, as long as that exists. So limits of different names never touch each other, and clients of
- * earlier versions, which know the first key alone, count together with this one.
+ * Chooses the key for a rate limit's per-subject state. The primary key `LIMIT/SUBJECT` is ambiguous (`a` + `b/c` and
+ * `a/b` + `c`), so such values record their owner, and a limit that finds the key taken uses a fallback key while that
+ * exists. Different limits thus never interfere, and older clients, which know only the primary key, share the count.
  */
 import { concatBytes, utf8 } from '../../base/index.ts'
 import type { Codec } from '../codec.ts'
@@ -20,19 +19,19 @@ import type { Use } from './rate-rules.ts'
 export type LimitPlace = {
   readonly key: Uint8Array
   readonly codec: Codec<Use>
-  /** The conditions under which the value may begin here. */
+  /** Compares that must hold to create the key. */
   readonly onlyIf: readonly Comparison[]
 }
 
 /**
- * Stands before the subject in a key of a limit's own. Subjects that have this character are always counted under such
- * a key, so that nobody can take another limit's own key by the name that he gives himself.
+ * Precedes the subject in a fallback key. Subjects containing it always use their fallback key, so that a crafted
+ * subject cannot occupy another limit's.
  */
 const OWN = '\u0001'
 
 type Subject = { readonly name: string; readonly nameBytes: Uint8Array; readonly subject: string }
 
-/** Returns the key that everybody tries first. */
+/** The primary key, `LIMIT/SUBJECT`. */
 function sharedKey({ nameBytes, subject }: Subject): Uint8Array {
   return concatBytes([nameBytes, utf8(`/${subject}`)])
 }
@@ -50,7 +49,7 @@ function ownPlaceOf(subject: Subject): Omit<LimitPlace, 'onlyIf'> {
   return { key: ownKey(subject), codec: usesOf(subject, [subject.name, subject.subject]) }
 }
 
-/** The first place. If the subject is counted under its own key, the value must not begin here. */
+/** The key to try first. It must not be created while the subject's fallback key exists. */
 export function firstPlace(subject: Subject): LimitPlace {
   if (subject.subject.includes(OWN)) return { ...ownPlaceOf(subject), onlyIf: [] }
   const key = sharedKey(subject)
@@ -59,16 +58,13 @@ export function firstPlace(subject: Subject): LimitPlace {
   return { key, codec: usesOf(subject, owner), onlyIf }
 }
 
-/**
- * Returns the place after the first one was found taken, or given up for the limit's own. Rejects if both keys
- * are taken.
- */
+/** Picks the key to use after a collision, by reading both candidates. Rejects if both are taken. */
 export async function placeNow(client: StoreCalls, subject: Subject): Promise<LimitPlace> {
   const [shared, own] = [sharedKey(subject), ownKey(subject)]
   const owner: Owner = [subject.name, subject.subject]
   const [taken, there] = await client.with({ codec: codecs.bytes }).getMany([shared, own])
   const ownPlace = ownPlaceOf(subject)
-  // Once this value has ended, the first place may be free again.
+  // Do not recreate the fallback key after it expires: the primary key may be free by then.
   if (there !== undefined && isOwnedBy(readUse(there.bytes), owner))
     return { ...ownPlace, onlyIf: [when(codecs.bytes, own).exists()] }
   const isAsNow = (key: Uint8Array, found: Entry<Uint8Array> | undefined): Comparison =>
@@ -80,7 +76,7 @@ export async function placeNow(client: StoreCalls, subject: Subject): Promise<Li
   throw meeting(`the rate limit ${subject.name} for ${subject.subject}`, `${first} and ${second}`)
 }
 
-/** Forgets the calls of a subject, and nothing of other limits. */
+/** Deletes a subject's state, leaving colliding limits' keys alone. */
 export async function forgetCalls(client: StoreCalls, subject: Subject, options?: CallOptions): Promise<void> {
   if (!isAmbiguous(subject)) return void (await client.delete(sharedKey(subject), options))
   const view = client.with({ codec: codecs.bytes })

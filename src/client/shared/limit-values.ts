@@ -1,6 +1,4 @@
-/**
- * The values in which rate limits note calls. Each says to which limit it belongs if another one may have the same key.
- */
+/** The codec for rate limit state. A value records its owning limit if its key could be ambiguous. */
 import { text } from '../../base/index.ts'
 import type { Codec } from '../codec.ts'
 import { codecs } from '../codec.ts'
@@ -8,13 +6,13 @@ import { Displaced } from './cell.ts'
 import { meeting } from './names.ts'
 import type { Use } from './rate-rules.ts'
 
-/** The name of the limit. Under a key of the limit's own it is the name together with the subject. */
+/** The limit's name or, under a fallback key, its name and the subject. */
 export type Owner = string | readonly [name: string, subject: string]
 type Owned = Use & { readonly of?: Owner }
 
 const JSON_USE = codecs.json<Owned | undefined>()
 
-/** Reads a value. Returns undefined if it was not written by a rate limit. */
+/** Parses rate limit state; undefined if the value is something else. */
 export function readUse(raw: Uint8Array): Owned | undefined {
   try {
     const use = JSON_USE.decode(raw)
@@ -24,20 +22,20 @@ export function readUse(raw: Uint8Array): Owned | undefined {
   }
 }
 
-/** Values without an owner are of a key that only one limit can have. */
+/** Whether the state belongs to `owner`. State without an owner is under an unambiguous key. */
 export function isOwnedBy(use: Owned | undefined, owner: Owner | undefined): boolean {
   if (use === undefined) return false
   if (typeof owner !== 'object') return use.of === undefined || owner === undefined || use.of === owner
   return JSON.stringify(use.of) === JSON.stringify(owner)
 }
 
-/** Returns the codec for the calls of one subject. It throws Displaced if the value is of another limit. */
+/** The codec for one subject's state. Decoding throws `Displaced` if another limit owns the value. */
 export function usesOf(
   { name, subject }: { readonly name: string; readonly subject: string },
   owner: Owner | undefined,
 ): Codec<Use> {
   return {
-    // Each limit needs a codec of its own, because two limits may have the same key.
+    // A distinct codec name per limit, because cached values are keyed by it and limits can share a key.
     name: `rate limit ${JSON.stringify(owner ?? name)}`,
     encode: (use) => JSON_USE.encode(owner === undefined ? use : { ...use, of: owner }),
     decode(raw) {

@@ -1,31 +1,26 @@
 /**
- * Notices if an application gives names that collide. The names of queues, locks, counters and limits all become keys
- * of one store: a counter `mails/jobs/total` would be a job of the queue `mails`, and a worker would delete it. The
- * name that is used second is refused, and the error says which two collide.
+ * Detects name collisions. Queues, locks, counters and rate limits share one keyspace: a counter `mails/jobs/total`
+ * would be taken for a job of the queue `mails`. The second use is rejected with an error that names both.
  *
- * Names that only look similar are allowed. For example, a counter `logins/all` and a limit `logins` collide only if
- * the limit has a subject "all". So counters and limits detect collisions by the values that they read (`counter.ts`,
- * `rate-limiter.ts`).
+ * A counter `logins/all` and a limit `logins` collide only for the subject "all", so those are detected from the values
+ * read (`counter.ts`, `rate-limiter.ts`).
  */
 import { failure, SkeinError } from '../../base/index.ts'
 
 export interface Names {
-  /** Notes that a queue uses this name. It keeps its records under it. */
+  /** Registers a queue's name. Throws on a collision. */
   useQueue(name: string): void
-  /**
-   * Notes that a key, or all keys that begin with it, are in use. `what` names the user in errors, for instance "the
-   * counter a".
-   */
+  /** Registers a key or prefix. Throws on a collision; `what` describes it there, as in "the counter a". */
   useKey(what: string, key: string): void
 }
 
-/** The largest number of queues, and of keys, that are remembered. Only keys that could belong to a queue are noted. */
+/** The limit on tracked queues and on tracked keys. Only keys that could fall inside a queue are tracked. */
 const MOST_KNOWN = 1_000
 
-/** Makes an empty memory of names. `sections` are the parts of a queue that have keys. */
+/** Creates an empty registry. `sections` are a queue's key sections, such as `jobs`. */
 export function createNames(sections: readonly string[]): Names {
   const inQueue = new RegExp(`/(${sections.join('|')})/`)
-  /** Returns whether a key lies among the records of a queue. */
+  /** Whether the key falls inside one of the queue's sections. */
   const isWithin = (queue: string, key: string): boolean =>
     key.startsWith(`${queue}/`) && sections.some((section) => key.startsWith(`${queue}/${section}/`))
   const queues = new Set<string>()
@@ -51,13 +46,13 @@ export function createNames(sections: readonly string[]): Names {
   }
 }
 
-/** Makes the error for two names that lead to the same key. */
+/** The error for two names that map to the same key. */
 export function meeting(what: string, other: string): SkeinError {
   const error = failure('invalid-request', `${what} and ${other} would share a key`)
   return new SkeinError({ ...error, hint: 'Give one of them another name.' })
 }
 
-/** If a value cannot be decoded because another name uses its key, rejects with an error that says so. */
+/** Unwraps a name collision error that a codec threw, which would otherwise surface as `codec-failed`. */
 export async function tellMeeting<T>(call: Promise<T>): Promise<T> {
   try {
     return await call

@@ -1,12 +1,11 @@
 /**
- * Finds the network to which a caller's address belongs. An IPv6 connection has at least 2^64 addresses, and can use
- * another one for each request. So callers must be counted or banned by networks of /64.
+ * Maps an IP address to the network to rate-limit or ban. An IPv6 client controls at least a /64, and can use a new
+ * address for each request.
  */
 
 /**
- * Returns the name under which a caller is counted: `2001:db8:1:2::/64` for all addresses of that network, and an IPv4
- * address as it is. An IPv4 address inside an IPv6 one (`::ffff:192.0.2.7`) is the same caller, and so is one with a
- * port, as some proxies write it. What is no address is returned unchanged.
+ * Returns the rate-limiting key for an IP address: its /64 for IPv6 (`2001:db8:1:2::/64`), or the address itself for
+ * IPv4. Ports are stripped and embedded IPv4 (`::ffff:192.0.2.7`) is unwrapped. Other strings are returned unchanged.
  */
 export function networkOf(address: string): string {
   const [, inBrackets, withPort] = /^\[([^\]]*)\](?::\d+)?$|^(\d+(?:\.\d+){3}):\d+$/.exec(address) ?? []
@@ -19,13 +18,10 @@ export function networkOf(address: string): string {
   return `${network.join(':')}::/64`
 }
 
-/**
- * The beginnings of IPv6 addresses that end with an IPv4 address: `::ffff:0:0/96`, and `64:ff9b::/96`, which is how
- * callers with IPv4 reach servers that only have IPv6. Taken as one network, all of IPv4 would be a single caller.
- */
+/** The IPv4-mapped (`::ffff:0:0/96`) and NAT64 (`64:ff9b::/96`) prefixes. As a /64, all of IPv4 would be one caller. */
 const EMBEDDED: ReadonlySet<string> = new Set(['0,0,0,0,0,65535', '100,65435,0,0,0,0'])
 
-/** Returns the eight groups of an IPv6 address, or undefined if it is none. */
+/** Parses an IPv6 address into its eight groups; undefined if invalid. */
 function groupsOf(address: string): readonly number[] | undefined {
   const plain = address.replace(/(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/, (_, ...bytes: string[]) => {
     const [a = 0, b = 0, c = 0, d = 0] = bytes.slice(0, 4).map(Number)

@@ -1,7 +1,6 @@
 /**
- * Limits calls for all instances of an application together. The store has one small value for each subject, which ends
- * by itself. Once a client knows that a limit is reached, it refuses further calls for a second without asking the
- * store.
+ * A distributed rate limiter, with one small expiring key per subject. Once a client sees the limit reached, it rejects
+ * calls locally for a second.
  */
 import { failure, SkeinError, text } from '../../base/index.ts'
 import type { Bytes } from '../bytes.ts'
@@ -23,21 +22,19 @@ import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import { newName } from '../whole-names.ts'
 
-/** The answer of `takeWith`. There are results only if the call was allowed, because nothing was done otherwise. */
+/** The result of `takeWith`. `results` is present only if the call was allowed and the operations ran. */
 export type AllowanceWith<Results> = Allowance &
   ({ readonly allowed: true; readonly results: Results } | { readonly allowed: false; readonly results?: undefined })
 
 export interface RateLimiter {
   /**
-   * Asks for `cost` calls at once, 1 if it is left out, for `subject`: a user, an address, or a key. Either all of them
-   * are allowed or none. Windows follow the servers' clocks, and with etcd the clocks of the callers. Rejects as
-   * `Counter.add` does.
+   * Requests `cost` calls (default 1), all or none, for `subject`: a user, address or API key. Windows follow the
+   * servers' clocks, or the caller's on etcd. Rejects like `Counter.add`.
    */
   take(subject: string, cost?: number): Promise<Allowance>
   /**
-   * Does the same as `take`, and if the call is allowed, runs the operations in the transaction that counts it. This
-   * saves a write, and no call is counted without its effect or has one without being counted. It also rejects as
-   * `Transaction.commit` does. The count is one more operation, so there is room for 127.
+   * Like `take`, but if allowed, commits up to 127 operations atomically with the count, saving a write. Also rejects
+   * like `Transaction.commit`.
    *
    * ```ts
    * const { allowed } = await limiter.takeWith(user, [mails.op.push({ to: user })])
@@ -48,7 +45,7 @@ export interface RateLimiter {
     operations: Operations,
     cost?: number,
   ): Promise<AllowanceWith<ResultsOf<Operations>>>
-  /** Forgets the calls of a subject. Other clients may refuse it for another second. */
+  /** Resets a subject's usage. Other clients may keep rejecting it for up to a second. */
   reset(subject: string, options?: CallOptions): Promise<void>
 }
 
@@ -60,7 +57,7 @@ export type LimiterParts = {
 }
 
 const KINDS = ['fixed', 'sliding', 'bucket'] as const
-/** The most subjects of which a client remembers that another limit has their key. */
+/** The size of the cache of subjects that had a key collision. */
 const MOST_MOVED = 1_000
 const ATTEMPTS = 16
 
@@ -83,7 +80,7 @@ export function createRateLimiter(
   const label = text(nameBytes)
   const callerOf = (subject: string): string => (by === 'address' ? networkOf(subject) : subject)
   const asked = (subject: string) => ({ name: label, nameBytes, subject: callerOf(subject) })
-  /** Subjects whose first key was taken, or is again theirs. */
+  /** The resolved key of each subject that had a collision. */
   const moved = new Map<string, LimitPlace>()
   const count = async (subject: string, change: Change<Use, Allowance>): Promise<Changed<Allowance>> => {
     const place = moved.get(subject) ?? firstPlace(asked(subject))
@@ -111,7 +108,7 @@ export function createRateLimiter(
     names.useKey(`the rate limit ${label} for ${callerOf(subject)}`, `${label}/${callerOf(subject)}`)
     await time.heard()
     const change: Change<Use, Allowance> = {
-      // The value has to last for two windows, because the previous one counts as well.
+      // Keep the state for two windows, because the previous one counts too.
       ttlSeconds: Math.ceil((2 * windowMs) / 1_000),
       isRenewed: true,
       operations,
@@ -135,7 +132,7 @@ export function createRateLimiter(
     },
     async reset(subject, options) {
       await forgetCalls(client, asked(subject), options)
-      // Otherwise this client would go on refusing for a second as well, by what it remembers.
+      // Invalidate the cache, or this client too would keep rejecting for a second.
       for (const place of [firstPlace(asked(subject)), moved.get(subject)])
         if (place !== undefined) cells.forget(place.key, place.codec)
     },

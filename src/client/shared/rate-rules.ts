@@ -1,29 +1,26 @@
 /**
- * The rules of rate limits, as pure functions: whether a call is allowed after those that are noted, and what to note
- * then. The caller supplies the time.
+ * Rate limiting algorithms (fixed window, sliding window, token bucket) as pure functions of stored usage and time.
  *
- * Clients of earlier versions read and write the same values. They know neither `times` nor `counts` nor the rule about
- * notes from the future.
+ * Older clients share the stored values, but know neither `times` nor `counts`, and do not discard usage from the
+ * future.
  */
 import type { Step } from './cell.ts'
 
 export type RateLimit = {
-  /** How many calls are allowed in a window. For a bucket, how many it holds. */
+  /** The number of calls allowed per window, or the bucket's capacity. */
   readonly limit: number
-  /** The length of a window. A bucket is filled from empty in this time. */
+  /** The window's length, or the time to refill an empty bucket. */
   readonly windowMs: number
   /**
-   * - `fixed`: windows begin at whole multiples of their length. At the end of one and the beginning of the next, twice
-   * as many calls can come in a short time.
-   * - `sliding`, the default: no window of this length ever has more calls, wherever it begins. Above a limit of 16,
-   *   calls that
-   * came at almost the same time are noted together, and may count for up to a thirtieth of a window longer.
-   * - `bucket`: a call takes a token, and tokens are refilled evenly. After a pause many calls can come at once.
+   * - `fixed`: fixed windows, aligned to multiples of `windowMs`. Allows twice the limit across a boundary.
+   * - `sliding` (default): no window of this length exceeds the limit. Above a limit of 16, calls are grouped and may
+   *   count for up to 1/30 of a window longer.
+   * - `bucket`: a token bucket with even refill. Allows a burst after a pause.
    */
   readonly kind?: 'fixed' | 'sliding' | 'bucket'
   /**
-   * What counts as one subject. With `address`, all addresses of an IPv6 network of /64 are one subject, because a
-   * single connection has all of them. The default is `name`: every text is a subject of its own.
+   * How subjects are grouped. `name` (default): each string is a subject. `address`: all IPv6 addresses in a /64 are
+   * one subject, since one client controls them all.
    */
   readonly by?: 'name' | 'address'
 }
@@ -32,41 +29,37 @@ export type Allowance = {
   readonly allowed: boolean
   /** How many more calls would be allowed now. */
   readonly remaining: number
-  /** The time after which this many calls can be allowed. 0 if they were allowed. */
+  /** How long to wait until a call of this cost can be allowed; 0 if it was allowed. */
   readonly retryAfterMs: number
 }
 
 /**
- * The noted calls of a subject. `used` counts those in the window that began at `atMs`, and `before` those in the
- * previous one. For a bucket, `used` is the number of missing tokens at `atMs`.
+ * A subject's stored usage. `used` counts calls in the window starting at `atMs`, and `before` those in the previous
+ * one. For a token bucket, `used` is the number of tokens missing at `atMs`.
  */
 export type Use = {
   readonly atMs: number
   readonly used: number
   readonly before?: number
-  /** The times of the calls, the oldest first. Only sliding limits have this. */
+  /** Call timestamps, oldest first (sliding window only). */
   readonly times?: readonly number[]
-  /** How many calls each of the times stands for, if that is not one. It is the time of the last one of them. */
+  /** The number of calls grouped under each of `times`, which is then the latest one's time. Default: 1 each. */
   readonly counts?: readonly number[]
 }
 export type Rule = (use: Use | undefined, nowMs: number, cost: number) => Step<Use, Allowance>
 
-/** Up to this limit the time of each call is noted. */
+/** Up to this limit, the sliding window stores each call's timestamp. */
 const MOST_TIMES = 16
-/**
- * Above it, those in the same one of so many parts of a window are noted together. So a value stays small, whatever the
- * limit is.
- */
+/** For larger limits, calls are grouped into this many sub-windows, to keep the value small. */
 const PARTS = 32
-/** The correct clocks of two instances differ by less than this. */
+/** The maximum clock skew expected between application instances. */
 const SKEW_MS = 60_000
 const ROUNDING = 1e-6
 
 export function ruleOf(rate: RateLimit): Rule {
   const { windowMs, kind = 'sliding' } = rate
   const rule = { fixed, sliding, bucket }[kind](rate)
-  // An instance whose clock was ahead for a moment may have noted calls in the future. They are ignored, because
-  // otherwise callers would be refused until that time.
+  // Ignore usage that a fast clock recorded in the future, which would block callers until then.
   return (use, nowMs, cost) =>
     rule(use !== undefined && use.atMs > nowMs + skewOf(windowMs) ? undefined : use, nowMs, cost)
 }
@@ -88,9 +81,7 @@ function refuse(remaining: number, retryAfterMs: number): Step<Use, Allowance> {
   return { next: undefined, answer }
 }
 
-/**
- * Returns when the present window began. Another client's clock may be ahead, and may already have begun the next one.
- */
+/** The start of the current window. A client with a faster clock may already have started the next one. */
 function windowOf(use: Use | undefined, nowMs: number, windowMs: number): number {
   return Math.max(Math.floor(nowMs / windowMs) * windowMs, use?.atMs ?? 0)
 }
@@ -104,10 +95,10 @@ function fixed({ limit, windowMs }: RateLimit): Rule {
   }
 }
 
-/** So many calls that count as if they had come at the same time. */
+/** `count` calls, recorded under one timestamp. */
 type Note = { readonly ms: number; readonly count: number }
 
-/** Counts the calls of the last `windowMs`, so that there are never more than the limit. */
+/** Sliding window log: counts the calls of the last `windowMs`. */
 function sliding({ limit, windowMs }: RateLimit): Rule {
   return (use, nowMs, cost) => {
     const latestMs = nowMs + skewOf(windowMs)
@@ -127,7 +118,7 @@ function sliding({ limit, windowMs }: RateLimit): Rule {
     const times = notes.map(({ ms }) => ms)
     const before = sum(notes) - used
     if (limit <= MOST_TIMES) return allow({ atMs, used, before, times }, left - cost)
-    // Clients of earlier versions count only as much of `before` as is left of this window.
+    // Scale `before` up, because older clients weight it by the remaining fraction of the window.
     const all = Math.ceil((before * windowMs) / (atMs + windowMs - nowMs))
     return allow({ atMs, used, before: all, times, counts: notes.map(({ count }) => count) }, left - cost)
   }
@@ -135,7 +126,7 @@ function sliding({ limit, windowMs }: RateLimit): Rule {
 
 const sum = (notes: readonly Note[]): number => notes.reduce((all, { count }) => all + count, 0)
 
-/** Adds calls to those of the same part of a window, or each by itself if `partMs` is 0. */
+/** Records calls in their sub-window of length `partMs`, or individually if it is 0. */
 function withCalls(notes: readonly Note[], ms: number, cost: number, partMs: number): readonly Note[] {
   const partOf = (note: Note): number => Math.floor(note.ms / partMs)
   const same = partMs === 0 ? undefined : notes.find((note) => partOf(note) === Math.floor(ms / partMs))
@@ -146,10 +137,7 @@ function withCalls(notes: readonly Note[], ms: number, cost: number, partMs: num
   return [...notes.filter((note) => note !== same), ...added].toSorted((a, b) => a.ms - b.ms)
 }
 
-/**
- * Returns the noted calls. Clients of earlier versions note only their number, so those calls are assumed to be evenly
- * spread.
- */
+/** The recorded calls. Older clients store only counts, so their calls are assumed to be evenly spread. */
 function notesOf(use: Use | undefined, nowMs: number, windowMs: number): readonly Note[] {
   if (use === undefined) return []
   const { atMs, used, before = 0, times, counts } = use
@@ -171,7 +159,7 @@ function bucket({ limit, windowMs }: RateLimit): Rule {
   return (use, nowMs, cost) => {
     const atMs = Math.max(nowMs, use?.atMs ?? 0)
     const missing = use === undefined ? 0 : Math.max(0, use.used - ((atMs - use.atMs) * limit) / windowMs)
-    // ROUNDING is added because a refilled token could otherwise seem to be missing by a rounding error.
+    // `ROUNDING` keeps floating-point error from hiding a refilled token.
     const left = limit - missing + ROUNDING
     if (cost <= left) return allow({ atMs, used: missing + cost }, left - cost)
     return refuse(left, ((cost - left) * windowMs) / limit)

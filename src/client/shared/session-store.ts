@@ -1,7 +1,4 @@
-/**
- * Keeps the sessions of `express-session` in the store. The application supplies the base class, so that the client
- * does not depend on that package.
- */
+/** A session store for `express-session`. The caller passes the base class, so the client needs no dependency on it. */
 import type { OptionNames } from '../../base/index.ts'
 import { callback } from '../../base/index.ts'
 import { codecs } from '../codec.ts'
@@ -11,19 +8,19 @@ import { createTtlLeases } from '../leases/ttl-leases.ts'
 import { tellUnknown } from '../option-names.ts'
 import type { StoreCalls } from '../store-calls.ts'
 
-/** The data of a session, as `express-session` has it. */
+/** The subset of `express-session`'s session data that the store reads. */
 type SessionData = { readonly cookie?: Cookie }
 type Cookie = {
   readonly originalMaxAge?: number | null
-  /** The time that is left, in milliseconds. Only the cookie of a request that is being handled knows it. */
+  /** The remaining lifetime in milliseconds. Set only on the cookie of an in-flight request. */
   readonly maxAge?: number | null | undefined
 }
 type NodeCallback<T> = (error?: unknown, value?: T) => void
 
 export type SessionStoreOptions = {
-  /** The prefix of the keys of all sessions. The default is `session/`. */
+  /** The key prefix for sessions. Default: `session/`. */
   readonly prefix?: string
-  /** How long a session lasts if its cookie does not say, in seconds. The default is a day. */
+  /** The TTL of sessions whose cookie has no `maxAge`. Default: one day. */
   readonly ttlSeconds?: number
 }
 
@@ -38,27 +35,20 @@ export interface SessionStore {
 
 const OPTIONS: OptionNames<SessionStoreOptions> = { prefix: true, ttlSeconds: true }
 const DAY_SECONDS = 86_400
-/**
- * The longest time to live, about 31 years. A session that should last longer, perhaps until the year 9999, gets this
- * time again whenever it is used.
- */
+/** The maximum TTL, about 31 years. Longer cookie lifetimes are capped at it, counted from each use. */
 const MOST_SECONDS = 999_999_999
 
-/**
- * Returns how long a session lasts from now on, in seconds. Returns `over` if its cookie has ended, which is a way to
- * log out.
- */
+/** A session's TTL in seconds, or `over` if its cookie has expired, which is one way to log out. */
 function lifeOf({ cookie }: SessionData, ttlSeconds: number): number | 'over' {
-  // Each request starts the time of its cookie again. So the original time is what is left, and it is equal for all
-  // sessions.
+  // Each request resets the cookie's age, so use the original max age, which is also the same for all sessions.
   const lifeMs = cookie?.originalMaxAge ?? cookie?.maxAge ?? Number.NaN
   if (lifeMs <= 0 || (cookie?.maxAge ?? 1) <= 0) return 'over'
   return lifeMs > 0 ? Math.min(Math.ceil(lifeMs / 1_000), MOST_SECONDS) : ttlSeconds
 }
 
 /**
- * Makes a store for `express-session`. Sessions end by themselves, and a request whose session has most of its time
- * left asks the servers only once, to read it.
+ * Creates an `express-session` store. Sessions expire automatically, and a request whose session has most of its TTL
+ * left costs only one read.
  *
  * ```ts
  * app.use(session({ store: sessionStore(session.Store, client), secret, resave: false, saveUninitialized: false }))
@@ -74,11 +64,11 @@ export function sessionStore<Store extends object>(
   const sessions = client.with({ codec: codecs.json<SessionData>(), prefix })
   const leases = createTtlLeases(async (seconds, options) => client.grantLease(seconds, options))
   /**
-   * Sessions that exist in the store, or did. If a user logs out while another request is being handled, that request
-   * must not restore the session. So these sessions are written only if they still exist.
+   * Sessions known to have been stored. They are saved only if their key still exists, so that a concurrent request
+   * cannot undo a logout.
    */
   const stored = new WeakSet<object>()
-  /** The entries from which sessions were read. They tell how long a session lasts, so `touch` need not ask again. */
+  /** The entry that each session was read from, which saves `touch` a read. */
   const entries = new WeakMap<object, Entry<SessionData>>()
 
   const save = async (id: string, data: SessionData): Promise<void> => {
@@ -98,7 +88,7 @@ export function sessionStore<Store extends object>(
     const life = lifeOf(data, ttlSeconds)
     if (life === 'over') return destroy(id)
     const known = entries.get(data)
-    // After this the session may have another lease.
+    // The cached entry is stale once `touch` may have changed the lease.
     entries.delete(data)
     await sessions.touch(id, life, known && { known })
   }
@@ -126,7 +116,7 @@ export function sessionStore<Store extends object>(
     length: (done) => answer(count(), done),
     clear: (done) => answer(clear(), done),
   }
-  // TypeScript takes the class for abstract, because its base class lacks the methods above.
+  // Cast away `abstract`: the base class only lacks the methods assigned here.
   const whole: Store & SessionStore & Loading = Object.assign(new (base as new () => Store)(), store)
   const { createSession } = whole
   if (createSession !== undefined) {
@@ -135,8 +125,7 @@ export function sessionStore<Store extends object>(
       stored.add(session)
       const entry = entries.get(data)
       if (entry !== undefined) entries.set(session, entry)
-      // A request that only reads a session does not write it, so the time in the stored cookie may be over although
-      // the session was used.
+      // Reset the cookie's expiry: read-only requests do not save the session, so the stored expiry may have passed.
       session.touch()
       return session
     }
@@ -144,8 +133,5 @@ export function sessionStore<Store extends object>(
   return whole
 }
 
-/**
- * `express-session` makes the session of a request with this function if the store had the session. New sessions are
- * made elsewhere.
- */
+/** `express-session` calls `createSession` only for sessions loaded from the store, not for new ones. */
 type Loading = { createSession?: (request: unknown, data: object) => { touch(): unknown } }

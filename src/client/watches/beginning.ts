@@ -1,25 +1,24 @@
 /**
- * Finds the first revision of a watch that begins with the next change. A server may be some milliseconds behind what
- * this client has written elsewhere, and would tell that as news. So the watch begins after everything that the client
- * had heard of when it asked for the watch.
+ * Picks the start revision of a watch without `startRevision`. A lagging server would report the client's own earlier
+ * writes as new events, so the watch starts after the highest revision that the client had seen.
  */
 import type { KnownCluster } from '../calls/known-cluster.ts'
 import { isOtherCluster } from '../calls/known-cluster.ts'
 
 export interface Beginning {
-  /** Returns the first revision to tell, after a server at this revision has created the watch. */
+  /** Returns the first revision to deliver, given the server's revision when it created the watch. */
   after(revision: number, clusterId: bigint): number
   /**
-   * Call it whenever a server has created the watch. If that server was behind because its cluster was restored or
-   * created anew, calls back with the revision from which the watch has to begin there.
+   * Call after each watch creation. If the server was behind because its cluster was restored or recreated, calls back
+   * with the revision to restart from.
    */
   confirm(anew: (first: number) => void): void
 }
 
-/** `revisionNow` asks a majority. */
+/** `revisionNow` must be a linearizable read. */
 export function createBeginning(cluster: KnownCluster, revisionNow: () => Promise<number | undefined>): Beginning {
   const heard = cluster.reached
-  /** Set as long as it is unknown why the first server was behind. */
+  /** The lagging server's next revision, kept until it is known whether it lagged or the cluster was reset. */
   let firstThere: number | undefined
   return {
     after(revision, clusterId) {
@@ -30,7 +29,7 @@ export function createBeginning(cluster: KnownCluster, revisionNow: () => Promis
     confirm(anew) {
       if (firstThere === undefined) return
       const settle = (now: number | undefined): void => {
-        // If nobody answers, the stream breaks as well, and the next server of the watch is doubted again.
+        // If the read fails, the stream will break too, and the check reruns on the next server.
         if (now === undefined || firstThere === undefined) return
         const first = firstThere
         firstThere = undefined

@@ -1,7 +1,4 @@
-/**
- * Keeps values up to date with the store: the present value first, and then every change, without a gap. If the history
- * that this needs was compacted, for instance after a long time without a connection, the keys are read again.
- */
+/** Keeps a local cache of keys in sync by list-then-watch. Lists again if the watch hits a compaction. */
 import type { Warn } from '../../base/index.ts'
 import { callback, SkeinError } from '../../base/index.ts'
 import type { Bytes } from '../bytes.ts'
@@ -11,12 +8,12 @@ import { checkTypes } from '../option-types.ts'
 import { willPass } from '../scope.ts'
 import type { Following, FollowOptions, View, ViewEvent } from './view.ts'
 
-/** All entries at the beginning and after a gap in the history, or else the changes of some revisions. */
+/** A full listing (initially and after a gap), or a batch of watch events. */
 type News<T> = { readonly all: readonly Entry<T>[] } | { readonly events: readonly ViewEvent<T>[] }
 
-/** What following needs besides the view. */
+/** The dependencies of `follow`, apart from the view. */
 export type Around = {
-  /** Resolves after a short random time, which grows with the attempts. */
+  /** Jittered backoff that grows with `attempt`. */
   readonly pause: (attempt: number) => Promise<void>
   readonly warn: Warn | undefined
 }
@@ -27,7 +24,7 @@ type Source<T> = Around & {
   readonly key: Bytes | undefined
 }
 
-/** The number for `pause` between two attempts to reach a cluster that does not answer. */
+/** The `attempt` number passed to `pause` between retries, which sets a constant backoff. */
 const PAUSE = 50
 
 async function* newsOf<T>(
@@ -63,7 +60,6 @@ async function readOne<T>(
   return { entries: entry === undefined ? [] : [entry], revision }
 }
 
-/** Follows one key. */
 export function followKey<T>(
   view: View<T>,
   key: Bytes,
@@ -74,7 +70,6 @@ export function followKey<T>(
   return follow(source, options, (values) => values.values().next().value)
 }
 
-/** Follows the keys of a range. */
 export function followRange<T>(
   view: View<T>,
   range: ViewRange,
@@ -112,7 +107,7 @@ function follow<T, State>(
     if (first.done !== true) current = first.value
     void keepUp(all)
   })()
-  // The error is also passed to `onError`, so a program need not handle this promise.
+  // Also report the error to `onError`, which avoids an unhandled rejection.
   ready.catch(onError)
   const close = (): void => controller.abort()
   return {

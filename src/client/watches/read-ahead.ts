@@ -1,7 +1,4 @@
-/**
- * What a watch has received and the application has not read yet. The server is told to stop if that is much, and to go
- * on once half of it is read.
- */
+/** A watch's buffer of unread events, with backpressure: the watch pauses when it is full and resumes at half. */
 import type { SkeinError } from '../../base/index.ts'
 import type { WatchBatch } from '../types.ts'
 
@@ -12,13 +9,13 @@ type ReadStep = IteratorResult<WatchBatch, undefined>
 type BatchWaiter = { readonly resolve: (step: ReadStep) => void; readonly reject: (error: SkeinError) => void }
 
 export interface ReadAhead {
-  /** The first revision that the application has not got. Undefined before the watch has begun. */
+  /** The first revision that the application has not consumed. Undefined until the watch is established. */
   nextRevision: number | undefined
   put(batch: WatchBatch): void
   take(): Promise<ReadStep>
-  /** Forgets what was not read. */
+  /** Discards unread batches. */
   clear(): void
-  /** Nothing more comes. Readers hear so, or get the error, once they have read the rest. Call it once. */
+  /** Closes the buffer; readers drain it and then finish or get `error`. Call it once. */
   end(error: SkeinError | undefined): void
 }
 

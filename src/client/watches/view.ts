@@ -1,4 +1,4 @@
-/** A view: the keys under a prefix, with values that a codec encodes and decodes. */
+/** The public types of a view: a key prefix with typed values. */
 import type { Bytes } from '../bytes.ts'
 import type { Codec } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
@@ -11,7 +11,7 @@ import type { CallOptions, ReadOptions, WatchOptions } from '../types.ts'
 
 export type ViewOptions<T> = {
   readonly codec: Codec<T>
-  /** All keys of the view begin with it, and the view leaves it out of the names that it returns. */
+  /** The view's key prefix. It is stripped from the keys that the view returns. */
   readonly prefix?: Bytes
 }
 
@@ -19,7 +19,7 @@ export type ViewWatchOptions = ViewRange & Omit<WatchOptions, 'key' | 'rangeEnd'
 
 export type ViewEvent<T> = {
   readonly type: 'put' | 'delete'
-  /** A deletion has only the key and, as `modRevision`, the revision that deleted it. Its value cannot be read. */
+  /** For a deletion, only the key and `modRevision` (the deleting revision) are set. */
   readonly entry: Entry<T>
   /**
    * The entry before the change, if `prevKv` was asked for, the key existed, and its earlier revision is not compacted.
@@ -27,7 +27,7 @@ export type ViewEvent<T> = {
   readonly previous: Entry<T> | undefined
 }
 
-/** The same as Watch, with entries. */
+/** A `Watch` whose events have typed entries. */
 export interface ViewWatch<T> extends AsyncIterable<{
   readonly revision: number
   readonly events: readonly ViewEvent<T>[]
@@ -38,23 +38,20 @@ export interface ViewWatch<T> extends AsyncIterable<{
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/** `T` is a value, or a map of values by key. */
+/** A live local copy of a value, or of a map of values by key. */
 export interface Following<T> extends AsyncIterable<T> {
-  /** The latest state that this client knows, which can be read without waiting. It has no value until `ready`. */
+  /** The latest known state. Empty until `ready` resolves. */
   readonly current: T
-  /** Resolves when `current` has the state at the beginning. Rejects if that cannot be read. */
+  /** Resolves once `current` has the initial state. Rejects if that cannot be read. */
   readonly ready: Promise<void>
-  /** Stops following, and ends loops over this object. */
+  /** Stops following and closes all iterators. */
   close(): void
   /** The same as `close`. */
   [Symbol.asyncDispose](): Promise<void>
 }
 
 export type FollowOptions = {
-  /**
-   * Called if a value cannot be decoded, in which case the last good one stays, and with the error that ends the
-   * following.
-   */
+  /** Called if a value cannot be decoded (the last good one is kept), and with the error that stops following. */
   readonly onError?: (error: unknown) => void
 }
 
@@ -70,7 +67,7 @@ export type FollowOptions = {
  * ```
  */
 export interface View<T> {
-  /** Resolves with undefined if the key does not exist. `serializable` is explained at `Client.get`. */
+  /** Reads one key, or resolves with undefined. For `serializable`, see `Client.get`. */
   get(key: Bytes, options?: ReadOptions & { readonly serializable?: boolean }): Promise<Entry<T> | undefined>
   put(
     key: Bytes,
@@ -78,11 +75,11 @@ export interface View<T> {
     options?: CallOptions & PutOptions & TtlOptions,
   ): Promise<{ readonly revision: number; readonly previous: Entry<T> | undefined }>
   /**
-   * Lets a key live for this many seconds from now. This costs a read, and a write only if the key would end much
-   * earlier. Resolves with false if the key does not exist.
+   * Extends a key's TTL to this many seconds from now. Costs a read, plus a write only if the key would expire much
+   * sooner. Resolves with false if the key does not exist.
    */
   touch(key: Bytes, ttlSeconds: number, options?: TouchOptions): Promise<boolean>
-  /** Reads any number of keys at one revision, in the order of the keys. What does not exist is undefined. */
+  /** Reads any number of keys at one revision. Results are in the order given, with undefined for missing keys. */
   getMany(keys: readonly Bytes[], options?: ReadOptions): Promise<readonly (Entry<T> | undefined)[]>
   /** Deletes one key. Resolves with false if it did not exist. */
   delete(key: Bytes, options?: CallOptions): Promise<boolean>
@@ -93,7 +90,7 @@ export interface View<T> {
   /** Watches one key or a range, and the whole view if neither is given. */
   watch(options?: ViewWatchOptions): ViewWatch<T>
   /**
-   * Follows a key: its present value can be read without waiting, and the iterator yields every change.
+   * Keeps a live local copy of a key: `current` has its value, and the iterator yields every change.
    *
    * ```ts
    * const theme = settings.follow('theme')
@@ -103,14 +100,13 @@ export interface View<T> {
    * ```
    */
   follow(key: Bytes, options?: FollowOptions): Following<T | undefined>
-  /** Follows a range, or the whole view, as a map of values by key. */
+  /** Like `follow`, for a range or the whole view, as a map of values by key. */
   followAll(range?: ViewRange, options?: FollowOptions): Following<ReadonlyMap<string, T>>
   /**
-   * Reads a value, changes it, and writes it unless another client has written meanwhile. In that case it begins again,
-   * up to 16 times, and then rejects with `contended`.
+   * Read-modify-write with compare-and-swap. Tries up to `attempts` times (default 16), then rejects with `contended`.
    *
-   * `change` gets undefined if the key does not exist, and returns undefined to change nothing. Rejects with
-   * `outcome-unknown` if the write may have taken effect. Resolves with the value and revision that the key has then.
+   * `change` gets undefined for a missing key, and returns undefined to write nothing. Resolves with the resulting
+   * value and revision. Rejects with `outcome-unknown` if the write may have been applied.
    *
    * ```ts
    * await stock.update('apples', (count = 0) => count - 1)
@@ -121,9 +117,9 @@ export interface View<T> {
     change: (current: T | undefined) => T | undefined,
     options?: CallOptions & Pick<PutOptions, 'lease' | 'ignoreLease'> & { readonly attempts?: number },
   ): Promise<{ readonly value: T | undefined; readonly revision: number }>
-  /** The conditions that a transaction can have on this key. */
+  /** Builds transaction compares on this key. */
   when(key: Bytes): When<T>
-  /** The operations that a transaction can have on this view. */
+  /** Builds transaction operations on this view. */
   readonly op: Operations<T>
   /** Begins a transaction, which may use conditions and operations of any view. */
   txn(): Transaction

@@ -1,4 +1,4 @@
-/** Makes views from the client's own calls. */
+/** Implements typed views on top of the client's raw KV and watch calls. */
 import { concatBytes, EMPTY, failure, handleRejection, isAwaitable, SkeinError } from '../../base/index.ts'
 import type { KeyValue } from '../../messages/index.ts'
 import type { Bytes } from '../bytes.ts'
@@ -22,7 +22,6 @@ import type { Watch, WatchBatch, WatchCalls } from '../types.ts'
 /** The number of attempts after which `update` rejects with `contended`. */
 const UPDATE_ATTEMPTS = 16
 
-/** What a view needs of its client. */
 export type Behind = Around & { readonly client: KeyCalls & WatchCalls }
 
 export function createView<T>(behind: Behind, of: ViewOptions<T>): View<T> {
@@ -44,7 +43,7 @@ export function createView<T>(behind: Behind, of: ViewOptions<T>): View<T> {
   return view
 }
 
-/** What a view of a wide space has as well: functions that need the keys of one transaction at most. */
+/** The view methods that sharded spaces support too: those that can stay within one partition key. */
 export type FolderView<T> = Pick<
   View<T>,
   'get' | 'getMany' | 'put' | 'delete' | 'deleteRange' | 'update' | 'when' | 'op' | 'txn'

@@ -1,11 +1,11 @@
 /**
- * The stream that watches share. All watches of a client that want the same metadata are on one gRPC stream, and are
- * created again on the next one if it is lost (failover-stream.ts).
+ * Multiplexes a client's watches with the same metadata on one gRPC stream, and recreates them after a failover
+ * (`failover-stream.ts`).
  *
- * Promises: (1) a watch is created again from the revision that it needs next, so a change of servers neither skips nor
- * repeats events; (2) a watch that is refused, compacted or read slowly does not disturb the others: the server is told
- * to cancel a watch whose reader is slow, and the watch is created again when there is room.
- * Never: relies on an id for a watch before the server has named it. Servers answer `create` requests in their order.
+ * Guarantees: (1) a watch resumes from its next revision, so a failover neither skips nor repeats events; (2) a
+ * rejected, compacted or slow watch does not affect the others: a slow one is cancelled on the server and recreated
+ * once its buffer drains.
+ * Never: uses a watch id before the server assigns it. Responses to `create` arrive in request order.
  * Source: etcd 3.4 `clientv3/watch.go`.
  */
 import type { Failure, FailureCode } from '../../base/index.ts'
@@ -18,31 +18,31 @@ import type { FailoverStream, StreamServers } from '../calls/failover-stream.ts'
 import { createFailoverStream, MAX_NEW_TOKENS } from '../calls/failover-stream.ts'
 import { readRefusal } from '../calls/refusals.ts'
 
-/** How long a server may take to open the stream, and to answer the next `create`. */
+/** Timeout for opening the stream, and for each `create` response. */
 const CREATE_TIMEOUT_MS = 4_000
-/** The id in the answer to a watch that was refused. */
+/** The watch id in the response to a rejected `create`. */
 const NO_WATCH = -1
 
-/** The reader of one watch. */
+/** The consumer's callbacks for one watch. */
 export interface Watcher {
-  /** Returns the request for everything that the reader does not have yet. */
+  /** Returns the `create` request that resumes after the events already received. */
   create(): WatchCreateRequest
-  /** A server has created the watch. Its store was at this revision; the cluster's id is 0n if it was not said. */
+  /** The server created the watch at store revision `revision`. `clusterId` is 0n if it was not reported. */
   onCreated(revision: number, clusterId: bigint): void
-  /** Events, perhaps a fragment of them, or progress: everything up to the header's revision has been sent. */
+  /** Receives events, a fragment, or a progress notification. */
   onResponse(response: WatchResponse): void
-  /** The stream is lost. Events of which only a fragment has come will come again from their beginning. */
+  /** The stream was lost. A partly received fragmented batch will be resent in full. */
   onLost(): void
-  /** The watch has ended for good, and no other method is called. */
+  /** The watch failed permanently; no further callback follows. */
   onRefused(why: Failure): void
   /** The client was closed. */
   onClosed(): void
 }
 
 export interface Subscription {
-  /** Stops the watch for a while, because its reader is slow. What is under way still comes. */
+  /** Pauses the watch for backpressure. Events already in flight still arrive. */
   park(): void
-  /** Creates the watch again, with what `Watcher.create` returns then. */
+  /** Recreates the watch from `Watcher.create`. */
   resume(): void
   close(): void
 }
@@ -54,18 +54,18 @@ export interface WatchStreams {
 
 /**
  * - `wanted`: to be created on the next stream.
- * - `creating`: the server has been asked and has not answered.
- * - `standing`: the server sends events.
- * - `parking`: the server has been asked to cancel the watch and has not answered.
- * - `parked`: no server has the watch, and its reader does not want it now.
+ * - `creating`: `create` sent, response pending.
+ * - `standing`: established and receiving events.
+ * - `parking`: `cancel` sent for backpressure, response pending.
+ * - `parked`: paused, and not on any server.
  */
 type Watched = {
   readonly watcher: Watcher
   state: 'wanted' | 'creating' | 'standing' | 'parking' | 'parked' | 'closed'
   id: number
-  /** The reader wants it again, but the server has not confirmed yet that it is cancelled. */
+  /** `resume` was called while the cancellation was still pending. */
   wantsMore: boolean
-  /** How many tokens were replaced since it was created last, because a server refused it. */
+  /** Auth token refreshes caused by rejections since the watch was last established. */
   newTokens: number
 }
 
@@ -73,9 +73,9 @@ type Shared = {
   readonly servers: StreamServers
   readonly stream: FailoverStream
   readonly all: Set<Watched>
-  /** Watches to which the server has given an id. */
+  /** Established watches, by server-assigned id. */
   readonly byId: Map<number, Watched>
-  /** These are in the order in which the server was asked. */
+  /** Watches awaiting a `create` response, in request order. */
   creating: Watched[]
   decode: ReturnType<typeof createWatchDecoder>
 }
@@ -184,7 +184,7 @@ function created(shared: Shared, response: WatchResponse): void {
   const { stream, creating, byId } = shared
   const watched = creating.shift()
   expectCreated(shared)
-  // The server answers a request that was not sent, so this is not etcd's protocol.
+  // An unsolicited `created` response is a protocol violation: fail over.
   if (watched === undefined) return stream.moveOn()
   if (!response.canceled) stream.succeeded()
   if (watched.state === 'closed') {
@@ -218,8 +218,7 @@ function mayTryNewToken(
   why: Failure,
   { watchId }: WatchResponse,
 ): boolean {
-  // Before 3.4.22 and 3.5.6 etcd also said "permission denied" if it did not know the token, and gave the refused watch
-  // an id.
+  // Before 3.4.22 and 3.5.6, etcd reported an unknown token as "permission denied", and gave the rejected watch an id.
   const isVague = why.code === 'permission-denied' && watchId !== NO_WATCH && newTokens === 0
   return newTokens < MAX_NEW_TOKENS && servers.renew(why, isVague)
 }
@@ -253,7 +252,7 @@ function close(shared: Shared, watched: Watched): void {
   rest(shared)
 }
 
-/** A stream without watches would only cost the server memory. */
+/** Closes the stream once it has no watches, to free server memory. */
 function rest({ all, stream }: Shared): void {
   if (all.size === 0) stream.close()
 }
@@ -266,7 +265,7 @@ function refusalOf(address: string, response: WatchResponse, next: number): Fail
   }
   const move = moveOfReason(cancelReason)
   if (move !== undefined) {
-    // A watch that stood has told everything up to the revision in the header.
+    // An established watch has delivered everything up to the header's revision.
     const details = { moved: encodePartMoved(move), next: created ? next : (header?.revision ?? 0) + 1 }
     return failure('part-moved', `${address}: the keys are in the part ${move.part.name} now`, details)
   }

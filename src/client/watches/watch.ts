@@ -1,13 +1,11 @@
 /**
- * A watch as an async iterator. watch-streams.ts moves it from server to server, and read-ahead.ts keeps what the
- * application has not read yet.
+ * A watch as an async iterator. `watch-streams.ts` handles failover, and `read-ahead.ts` buffers unread events.
  *
- * Promises: (1) events come in order of revision, each once, and those of one revision in one batch; (2) no event is
- * skipped: if the next ones are compacted away, the watch ends with that error; (3) if the application reads slowly, a
- * limited number of events is kept for it. Then the server is told to stop, and only what is on its way is added; (4)
- * the watch ends with `wrong-cluster` if another cluster answers than the one whose revisions it follows; (5) a watch
- * that begins with the next change tells nothing that this client had written or read before it was asked for.
- * Never: takes the header of an answer with events for progress. etcd sends headers that are ahead of the events.
+ * Guarantees: (1) events arrive once, in revision order, with a revision never split across batches; (2) no event is
+ * skipped: a compaction fails the watch; (3) a slow reader causes backpressure, so the buffer is bounded; (4) the watch
+ * fails with `wrong-cluster` if the cluster changes; (5) without a start revision, it reports nothing that this client
+ * had already written or read.
+ * Never: treats the header of a response with events as progress, since etcd's headers can be ahead of the events.
  */
 import type { Failure } from '../../base/index.ts'
 import { EMPTY, failure, SkeinError } from '../../base/index.ts'
@@ -26,34 +24,34 @@ import type { Subscription, WatchStreams } from './watch-streams.ts'
 export type WatchHost = {
   readonly signals: Signals
   readonly cluster: KnownCluster
-  /** The store's revision, confirmed by a majority, because a single server may lag behind. */
+  /** Reads the store's revision linearizably, since a single server may lag. */
   readonly revisionNow: (key: Uint8Array) => Promise<number | undefined>
 }
 
 export function openWatch(streams: WatchStreams, host: WatchHost, options: WatchOptions): Watch {
   const { signals, cluster, revisionNow } = host
   const interval = keysOf(options)
-  /** The first revision that is in no batch yet. 0 until the watch has begun for the first time. */
+  /** The first revision not yet in a batch. 0 until a watch without a start revision is established. */
   let next = options.startRevision ?? 0
   const beginning = createBeginning(cluster, async () => revisionNow(interval.key))
-  /** True while the watch is created again from an earlier revision. What comes until then will come again. */
+  /** True while the watch restarts from an earlier revision. Responses are dropped meanwhile, and will be resent. */
   let isBeginningAnew = false
   /**
-   * The cluster whose revisions the watch follows, and the highest one that it is known to have reached. A start
-   * revision comes from an earlier answer to this client. The exception is revision 1, with which every cluster begins.
+   * The watched cluster and its highest known revision. A start revision above 1 is assumed to come from an earlier
+   * response to this client.
    */
   let { clusterId, revision: known } = next > 1 ? cluster.last : { clusterId: 0n, revision: 0 }
   let subscription: Subscription | undefined
   const ahead = createReadAhead({ park: () => subscription?.park(), resume: () => subscription?.resume() })
   let isClosed = false
   let unheard: (() => void) | undefined
-  /** Events of a batch of which only a part has come. */
+  /** Events of an incomplete fragmented batch. */
   let parts: WatchedEvent[] = []
   let start: { readonly resolve: (revision: number) => void; readonly reject: (error: SkeinError) => void } | undefined
   const started = new Promise<number>((resolve, reject) => {
     start = { resolve, reject }
   })
-  // The iterator reports the same error, so a program need not handle this promise.
+  // The iterator throws the same error, so avoid an unhandled rejection.
   started.catch(() => undefined)
 
   const end = (error: SkeinError | undefined): void => {
@@ -71,16 +69,16 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
     end(cancelled('the watch', options.signal))
   }
 
-  /** Ends the watch if another cluster answers than the one whose revisions it follows. */
+  /** Fails the watch if the cluster id has changed, or its revision has gone backwards. */
   const checkCluster = (revision: number, found: bigint): void => {
     if (isOtherCluster(clusterId, found)) return end(new SkeinError(otherCluster('the watch', clusterId, found)))
     if (found !== 0n) clusterId = found
     if (revision < known) void checkRevision(known)
     known = Math.max(known, revision)
   }
-  /** A single server may only lag behind, so a majority is asked for its revision. */
+  /** Distinguishes a lagging server from a restored cluster with a linearizable read. */
   const checkRevision = async (reached: number): Promise<void> => {
-    // If nobody answers, the stream breaks as well, and the next server of the watch is checked again.
+    // If the read fails, the stream will break too, and the check reruns on the next server.
     const now = await revisionNow(interval.key).catch(() => undefined)
     if (now !== undefined && now < reached) end(new SkeinError(earlierRevision('the watch', reached, now)))
   }
@@ -97,11 +95,11 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
     if (isBeginningAnew) return
     known = Math.max(known, response.header?.revision ?? 0)
     if (response.events.length === 0) {
-      // This is progress: everything up to this revision has been sent.
+      // A progress notification: everything up to this revision has been sent.
       if (!response.fragment && parts.length === 0) next = Math.max(next, (response.header?.revision ?? 0) + 1)
       return
     }
-    // They are added one by one, because there may be more than a call can have arguments.
+    // No spread: there may be more events than the argument limit.
     for (const event of response.events) parts.push(event)
     if (response.fragment) return
     const events = parts.map(eventOf).filter(({ kv }) => kv.modRevision >= next)

@@ -1,29 +1,27 @@
-/** What a part says when it does not have the keys of a request or watch any more. */
+/** Redirects: the errors with which a shard rejects a request or watch for keys that it no longer owns. */
 import { SkeinError } from '../../base/index.ts'
 import { decodePartMoved } from '../../wire/index.ts'
 import type { Part } from './part-map.ts'
 import { partOf } from './part-map.ts'
 
 export type Move = {
-  /** The part that has the keys now. */
+  /** The child shard that owns the keys now. */
   readonly heir: Part
-  /** The last revision at which the earlier part had them. The first write of the heir has the next one. */
+  /** The parent shard's last revision for these keys. The child continues from the next one. */
   readonly revision: number
-  /**
-   * For a watch: the first revision of the earlier part that the watch has not told. It is 0 if the watch never began.
-   */
+  /** For a watch, the first undelivered revision on the parent shard; 0 if it was never established. */
   readonly next: number
 }
 
 /**
- * Returns whether the part certainly did nothing, because it does not have the keys. That also holds for earlier
- * attempts of the same write: a part never takes keys back.
+ * Whether the request had no effect because the shard does not own the keys. This also covers earlier attempts of the
+ * same write, since a shard never regains keys.
  */
 export function isElsewhere(error: unknown): boolean {
   return error instanceof SkeinError && (error.code === 'part-moved' || error.code === 'space-unknown')
 }
 
-/** Returns undefined if the error does not say where the keys are. */
+/** Extracts the redirect from a `part-moved` error, if it has one. */
 export function moveIn(error: unknown): Move | undefined {
   if (!(error instanceof SkeinError) || error.code !== 'part-moved') return undefined
   const { moved, next } = error.details

@@ -1,6 +1,6 @@
 /**
- * The calls for one part of a wide space. All parts share the client's connections, token and knowledge of which
- * servers are well. Each has sessions of its own, because a part recognises only the writes that were sent to it.
+ * Calls to one shard of a sharded space. Shards share the client's connections, auth token and server health, but each
+ * has its own sessions, because a shard deduplicates only its own writes.
  */
 import type { Result } from '../../base/index.ts'
 import { EMPTY } from '../../base/index.ts'
@@ -14,7 +14,7 @@ import { createCopies } from '../calls/copies.ts'
 import { readRefusal } from '../calls/refusals.ts'
 import type { Roles } from '../calls/roles.ts'
 
-/** The part's answer to the question who it is. It is the same from every server, apart from the state of the log. */
+/** The shard's cached `Describe` response, which is the same from every server except for the log position. */
 type KnownPart = { server: DescribeResponse | undefined }
 
 export function callsOfPart(calls: Calls, name: string, roles: Roles): Calls {
@@ -25,7 +25,7 @@ export function callsOfPart(calls: Calls, name: string, roles: Roles): Calls {
   return calls.over(connections, connections.length < 2 ? undefined : copies)
 }
 
-/** Sends calls for the part over a connection that other parts use as well. */
+/** Wraps a shared connection so that its calls are addressed to one shard. */
 function connectionTo(shared: ServerConnection, name: string, introduction: KnownPart): ServerConnection {
   const inPart = (metadata: Metadata): Metadata => new Map([...metadata, [SPACE_METADATA, name]])
 
@@ -34,8 +34,7 @@ function connectionTo(shared: ServerConnection, name: string, introduction: Know
       {
         ...asked,
         metadata(server) {
-          // If the server is not Skein's, it knows only one space and would carry out the call there. So nothing is
-          // sent to it.
+          // Never send to a non-Skein server, which would run the call in its only keyspace.
           const metadata = server === undefined ? undefined : asked.metadata(introduction.server)
           return metadata && inPart(metadata)
         },
@@ -43,10 +42,7 @@ function connectionTo(shared: ServerConnection, name: string, introduction: Know
       done,
     )
 
-  /**
-   * Sends a call after a question to the part who it is. A write needs that, because the id of its session names the
-   * part.
-   */
+  /** Sends `Describe` to the shard before the first call, because a write's session id must identify the shard. */
   const introduce = (asked: Asked, done: (ended: Ended) => void): (() => boolean) => {
     let withdraw = (): boolean => false
     let isWithdrawn = false
@@ -54,8 +50,7 @@ function connectionTo(shared: ServerConnection, name: string, introduction: Know
     const cancel = send(question, (ended) => {
       if (isWithdrawn) return
       const described = describedBy(ended)
-      // The call itself has not been sent, so it can have had no effect, even if the outcome of the question is
-      // unknown.
+      // Only `Describe` failed. The call itself was never sent, so it certainly had no effect.
       if (described?.ok !== true) return done({ ...ended, outcome: unsent(ended) })
       introduction.server = described.value
       withdraw = send(asked, done)
@@ -74,7 +69,6 @@ function connectionTo(shared: ServerConnection, name: string, introduction: Know
       shared.stream({ ...asked, metadata: inPart(asked.metadata) }, opened, handlers),
     meet: shared.meet,
     forgetIntroduction: () => void (introduction.server = undefined),
-    // The connection belongs to the client, which closes it.
     close: () => undefined,
   }
 }

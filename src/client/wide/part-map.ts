@@ -1,7 +1,6 @@
 /**
- * The parts of a wide space as a client knows them: their keys, and the servers that have copies. One question to any
- * server tells all of it, and it is asked again every few seconds while there are calls. What is known here may be old.
- * A part that does not have a key says so, and then the map is asked for anew.
+ * The client's cached shard map: each shard's key range and replicas. It is fetched from any server, refreshed every
+ * few seconds while in use, and refetched when a shard rejects a key.
  */
 import { compareBytes, EMPTY, failure, SkeinError } from '../../base/index.ts'
 import type { PartBounds, SpaceView } from '../../wire/index.ts'
@@ -11,53 +10,45 @@ import type { Role, Roles } from '../calls/roles.ts'
 import type { CallOptions } from '../types.ts'
 
 export type Part = PartBounds & {
-  /** The name under which servers know the part. No other part ever gets it. */
+  /** The shard's name on the servers, which is never reused. */
   readonly name: string
-  /**
-   * The cluster id in the part's answers. No part of another cluster has it, even if that one was made from a backup.
-   */
+  /** The cluster id in the shard's responses. It is unique, even across clusters restored from a backup. */
   readonly clusterId: bigint
-  /** The ids of the servers that lead the part and that have copies. The leader is 0 if nobody knows it. */
+  /** Member ids of the shard's leader (0 if unknown) and of its replicas. */
   readonly leader: bigint
   readonly holders: readonly bigint[]
 }
 
 export interface PartMap {
-  /** Returns the part that has the key, as far as this client knows. */
+  /** Returns the shard that owns the key, according to the cached map. */
   at(key: Uint8Array, options: CallOptions | undefined): Promise<Part>
-  /**
-   * Asks for all parts, in the order of their keys. If no server answers, these are the parts that the client knows
-   * from before.
-   */
+  /** Fetches all shards in key order. Falls back to the cached map if no server responds. */
   all(options: CallOptions | undefined): Promise<readonly Part[]>
-  /** Forgets the map if `part` comes from it, so that the next question fetches a new one. */
+  /** Invalidates the cached map if `part` came from it. */
   doubt(part: Part): void
-  /** Notes that a part has given keys to another one, the heir. Servers may not list the heir yet. */
+  /** Records a split learned from a redirect, which servers may not list yet. */
   learn(giver: Part, heir: Part): void
-  /** Returns which of the client's servers lead the part or have a copy of it. */
+  /** Returns each endpoint's role (leader, follower or none) for the shard. */
   rolesOf(name: string): Roles
 }
 
 type Heir = { readonly giver: string; readonly part: Part }
 
 const ASK_EVERY_MS = 3_000
-/** Shorter than ASK_EVERY_MS, so that a server is met once at a time. */
+/** Shorter than `ASK_EVERY_MS`, so that probes of one server do not overlap. */
 const PATIENCE_MS = 2_000
 
 export function createPartMap({ world, connections, balancer, call }: Calls, space: string): PartMap {
   let known: readonly Part[] | undefined
   let asking: Promise<readonly Part[]> | undefined
-  /** A part has refused a request, so the answer of a server that only knows an old list would not help. */
+  /** The cached map may be stale, so the next fetch must ask for a fresh one. */
   let isDoubted = false
   let dueMs: number | undefined
-  /** The members at the client's endpoints, in the order of the connections. */
+  /** The member id behind each connection, by index. */
   const members: (bigint | undefined)[] = connections.map(() => undefined)
-  /**
-   * Parts that others have named and no list yet, by their names. `giver` is the name of the part that had the
-   * keys before.
-   */
+  /** Child shards known only from redirects, by name, each with its parent's name. */
   const heirs = new Map<string, Heir>()
-  /** The roles of these members for each part that was asked for. They follow from the map and the members. */
+  /** Cache of the endpoints' roles per shard, derived from the map and `members`. */
   const roles = new Map<string, readonly Role[]>()
 
   const ask = async (options: CallOptions | undefined): Promise<readonly Part[]> => {
@@ -74,10 +65,7 @@ export function createPartMap({ world, connections, balancer, call }: Calls, spa
     roles.clear()
     return known
   }
-  /**
-   * Asks for the map. Calls that need it at the same time share one question. If that fails, each call asks by itself,
-   * with its own deadline.
-   */
+  /** Fetches the map. Concurrent callers share one request; if it fails, each retries with its own deadline. */
   const renew = async (options: CallOptions | undefined): Promise<readonly Part[]> => {
     const shared = asking
     if (shared !== undefined) return shared.catch(async () => ask(options))
@@ -89,7 +77,7 @@ export function createPartMap({ world, connections, balancer, call }: Calls, spa
     }
   }
 
-  /** Notes which member answers on each connection. */
+  /** Records the member id behind each healthy connection. */
   const meet = (): void => {
     const deadlineMs = world.clock.monotonicMs() + PATIENCE_MS
     for (const [place, connection] of connections.entries()) {
@@ -102,10 +90,7 @@ export function createPartMap({ world, connections, balancer, call }: Calls, spa
     }
   }
 
-  /**
-   * Renews the map if it is old. The first call does not do this, so that a program with a single call need not connect
-   * to every server.
-   */
+  /** Refreshes the map if due. Skips the first call, so that a one-shot program need not connect to every server. */
   const lookAgain = (): boolean => {
     const nowMs = world.clock.monotonicMs()
     const isFirst = dueMs === undefined
@@ -118,8 +103,7 @@ export function createPartMap({ world, connections, balancer, call }: Calls, spa
   }
 
   /**
-   * A watch needs this, because it ends if one of its parts no longer exists. Without an answer, the watches of the
-   * known parts go on trying.
+   * Watches need a fresh map, since they fail on a shard that no longer exists. In an outage they get the cached one.
    */
   const all = async (options: CallOptions | undefined): Promise<readonly Part[]> => {
     isDoubted = true
@@ -167,7 +151,7 @@ export function createPartMap({ world, connections, balancer, call }: Calls, spa
   }
 }
 
-/** Returns the place of the last part that begins at the key or before it. */
+/** The index of the last shard that starts at or before the key. */
 function placeOf(parts: readonly Part[], key: Uint8Array): number {
   let [low, high] = [0, parts.length]
   while (low < high) {
@@ -184,7 +168,7 @@ function roleOf(part: Part | undefined, member: bigint | undefined): Role {
   return part.holders.includes(member) ? 'follows' : 'none'
 }
 
-/** Each part ends where the next one begins, also if it had more keys when it was made. */
+/** Ends each shard where the next starts, since its listed end may predate a split. */
 function partsOf(views: readonly SpaceView[]): readonly Part[] {
   return views.map((view, at) => ({ ...partOf(view), end: views[at + 1]?.partStart ?? EMPTY }))
 }
@@ -195,8 +179,8 @@ export function partOf({ name, clusterId, leader, copies, partStart: start, part
 }
 
 /**
- * Adds the heirs that the list does not have yet. An heir gets the end of its giver's keys. Those that are listed are
- * removed from `heirs`, and so are those of a space that no longer exists.
+ * Inserts unlisted child shards, each taking the upper end of its parent's range. Removes from `heirs` those that are
+ * now listed or whose parent is gone.
  */
 function withHeirs(listed: readonly Part[], heirs: Map<string, Heir>): readonly Part[] {
   let parts = listed

@@ -1,6 +1,5 @@
 /**
- * A server that a test plays. It has a wide space whose parts can be cut, and answers for keys that it gave away as
- * Skein's servers do. Keys and values are plain texts.
+ * A fake server with a sharded space that tests can split. It redirects like a real one. Keys and values are strings.
  */
 import assert from 'node:assert/strict'
 import { text, utf8 } from '../../base/index.ts'
@@ -41,7 +40,7 @@ export type PlayedPart = {
   readonly name: string
   readonly id: bigint
   readonly start: string
-  /** Empty if the part has all keys from `start` on. */
+  /** Empty if the shard's range is unbounded. */
   end: string
   revision: number
   isOpen: boolean
@@ -49,7 +48,7 @@ export type PlayedPart = {
   readonly changes: { readonly revision: number; readonly key: string; readonly value: string }[]
   readonly gifts: Gift[]
   readonly watchers: Set<Watcher>
-  /** The revision of each write that took effect, by its session and number. */
+  /** The revision of each applied write, by session and sequence number. */
   readonly written: Map<string, number>
 }
 
@@ -57,11 +56,11 @@ export type Played = {
   readonly simulation: Simulation
   readonly client: Client
   readonly parts: PlayedPart[]
-  /** What was asked of parts, such as `users.2 Put a/1`. */
+  /** The log of shard requests, such as `users.2 Put a/1`. */
   readonly asked: string[]
-  /** Decides about the next attempts to write: whether each takes effect, and whether its answer is lost. */
+  /** Scripts the next write attempts: whether each is applied, and whether its response is lost. */
   readonly fates: { readonly takesEffect: boolean; readonly isLost: boolean }[]
-  /** Hands the keys from `at` on to another part, which is open at once unless `isOpen` is false. */
+  /** Splits a shard at `at`. The child serves requests at once unless `isOpen` is false. */
   cut(at: string, isOpen?: boolean): PlayedPart
   put(key: string, value: string): void
 }
@@ -125,7 +124,7 @@ function changePart(part: PlayedPart, key: string, value: string): number {
   return change.revision
 }
 
-/** Refuses a call if the part does not have the keys. */
+/** Rejects the call and returns true if the shard is not open or does not own the keys. */
 function refuses(part: PlayedPart, call: Call, from: string, to: string): boolean {
   const fail = (code: string, moved?: string): boolean => {
     const metadata = new Map([['skein-code', code], ...(moved === undefined ? [] : [[MOVED_METADATA, moved] as const])])
@@ -160,7 +159,7 @@ function createWatch(part: PlayedPart, call: StreamCall, message: Uint8Array, id
   return tellWatcher(part, one, { canceled: true, cancelReason: movedTo(gift) })
 }
 
-/** Plays a story with one client. */
+/** Runs a test with one client against the fake server. */
 export async function playParts(story: (played: Played) => Promise<void>): Promise<void> {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const parts = [partFrom(PARTS_FROM, '', '', 10)]

@@ -1,8 +1,7 @@
 /**
- * Sends requests to the part that has their keys. If a part does not have them or no longer exists, it refuses the
- * request without any effect. Only then the request begins anew at another part, which the refusal names, or a new map.
- * A write whose outcome is unknown never goes to another part, because only the first one can recognise it as a
- * repetition.
+ * Routes requests to the shard that owns their keys. A request is rerouted, by redirect or a fresh map, only after a
+ * shard rejected it without effect. A write with an unknown outcome never moves to another shard, which could not
+ * deduplicate it.
  */
 import { failure, SkeinError } from '../../base/index.ts'
 import type { KeyInterval } from '../../wire/index.ts'
@@ -23,26 +22,26 @@ import { isElsewhere, moveIn } from './moves.ts'
 import { callsOfPart } from './part-calls.ts'
 import type { Part, PartMap } from './part-map.ts'
 
-/** The calls about keys that one part can answer. */
+/** The KV calls that a single shard can serve. */
 export type FolderCalls = Pick<KeyCalls, 'range' | 'put' | 'deleteRange' | 'txn'>
 
 export type OpenPart = {
   readonly calls: Calls
   readonly keys: KeyCalls
-  /** The stream of all watches of the part. */
+  /** The stream shared by all watches on the shard. */
   readonly watches: WatchStreams
 }
 
 export interface Routing {
   readonly keys: FolderCalls
-  /** The calls of this part. They are made when they are first needed. */
+  /** Returns the shard's call stack, created on first use. */
   open(part: Part): OpenPart
-  /** Watches keys of this part alone. */
+  /** Opens a watch on one shard. */
   watch(part: Part, options: WatchOptions): Watch
   close(): void
 }
 
-/** After this many refusals that name no other part the call fails with the last one. */
+/** A call fails after this many wrong-shard rejections without a redirect. */
 const MOST_DOUBTS = 5
 
 export function createRouting(calls: Calls, map: PartMap, onCall: ClientOptions['onCall']): Routing {

@@ -1,9 +1,9 @@
 /**
- * Reads a range of a wide space from part to part.
+ * Scans a range of a sharded space, shard by shard.
  *
- * Promises: (1) keys come in order, and each key that existed all the time comes exactly once; (2) the keys of one page
- * are as they were at one revision of their part. There is no moment for the whole scan: it goes on at a newer revision
- * if the one that it read at is compacted, or if its keys have moved to another part.
+ * Guarantees: (1) keys arrive in order, and a key that exists throughout appears exactly once; (2) each page is
+ * consistent at one revision of its shard. The scan as a whole is no snapshot: after a compaction or split it continues
+ * at a newer revision.
  */
 import { EMPTY, SkeinError } from '../../base/index.ts'
 import type { KeyValue } from '../../messages/index.ts'
@@ -16,18 +16,18 @@ import { isElsewhere, moveIn } from './moves.ts'
 import type { PartMap } from './part-map.ts'
 import type { Routing } from './routing.ts'
 
-/** `timeoutMs` is the limit for each page. */
+/** `timeoutMs` applies per page. */
 export type WideScanOptions = Omit<ScanOptions, 'revision'>
 
-/** Entries in the order of their keys. Each `for await` begins at the first key again. */
+/** Entries in key order. Each `for await` restarts from the first key. */
 export interface WideScan<E> extends AsyncIterable<E> {
-  /** The same entries, one array for each page. */
+  /** Iterates over the entries one page at a time. */
   pages(): AsyncIterable<readonly E[]>
   /** Reads everything into one array. Use it only if the range is known to be small. */
   all(): Promise<readonly E[]>
 }
 
-/** The number of attempts in a row that may find nothing because the range has moved or was compacted. */
+/** The limit on consecutive attempts that fail on a wrong shard or a compaction. */
 const MOST_ATTEMPTS = 5
 
 export function createWideScan<E>(
@@ -59,7 +59,7 @@ export function createWideScan<E>(
         else if (isElsewhere(error)) map.doubt(part)
         continue
       }
-      // The last part has been read. Nobody is asked for a further one, because that question could fail.
+      // The range is exhausted. Stop here, since a needless shard lookup could fail.
       if (part.end.length === 0 || within({ start: part.end, end: EMPTY }, { key, rangeEnd }) === undefined) return
       key = part.end
     }
@@ -80,7 +80,7 @@ export function createWideScan<E>(
   }
 }
 
-/** Returns whether the scan can go on after the last key that it has read. */
+/** Whether the scan can resume after its last key. */
 function isPassing(error: unknown): boolean {
   return isElsewhere(error) || (error instanceof SkeinError && error.code === 'compacted')
 }

@@ -1,6 +1,6 @@
 /**
- * The token of a watch of a wide space. It says for each interval of the keys which part has them, and from which
- * revision the watch goes on there. If that part has given keys to another one since, it says so to the next watch.
+ * Resume tokens for watches on a sharded space. A token lists each key range with its shard and next revision. If the
+ * shard has split since, it redirects the resumed watch.
  */
 import type { Failure } from '../../base/index.ts'
 import { compareBytes, concatBytes, EMPTY, failure, fromBase64, SkeinError, toBase64 } from '../../base/index.ts'
@@ -9,15 +9,15 @@ import { covers, within } from '../../wire/index.ts'
 import type { Interval } from '../bytes.ts'
 import type { Part } from './part-map.ts'
 
-/** Keys to watch in one part. If `start` is undefined, the watch begins with the next change. */
+/** The keys to watch in one shard. Without `start`, the watch begins with the next change. */
 export type Start = { readonly part: Part; readonly keys: Interval; readonly start: number | undefined }
 
 type WatchedPart = { readonly part: Part; readonly keys: Interval; readonly next: number | undefined }
 
-/** The id of a part, and the revision from which a watch goes on there. */
+/** A token entry: a shard's id, key range and next revision. */
 type PartPlace = PartBounds & { readonly id: string; readonly next: number }
 
-/** Returns undefined if it is not known yet from where one of the watches goes on. */
+/** Encodes a resume token; undefined until every shard's next revision is known. */
 export function tokenOf(watches: Iterable<WatchedPart>): string | undefined {
   const all = Array.from(watches).toSorted((a, b) => compareBytes(a.keys.key, b.keys.key))
   const [first] = all
@@ -26,19 +26,19 @@ export function tokenOf(watches: Iterable<WatchedPart>): string | undefined {
   return [toBase64(first.keys.key), ...items].join(',')
 }
 
-/** Returns the first key after these, or nothing if there is no such bound. */
+/** The interval's exclusive end, or empty if it is unbounded. */
 function endOf({ key, rangeEnd }: Interval): Uint8Array {
   if (rangeEnd.length === 0) return concatBytes([key, Uint8Array.of(0)])
   return rangeEnd.length === 1 && rangeEnd[0] === 0 ? EMPTY : rangeEnd
 }
 
-/** Returns whether the list has all parts that a token names. */
+/** Whether the shard map has every shard that a token names. */
 export function areListed(parts: readonly Part[], places: readonly PartPlace[] | undefined): boolean {
   const ids = new Set(parts.map(idOf))
   return places?.every(({ id }) => ids.has(id)) ?? true
 }
 
-/** Returns where a watch of these keys begins. */
+/** The per-shard starting points of a watch, from a token if there is one. */
 export function startsIn(
   parts: readonly Part[],
   keys: Interval,
@@ -61,12 +61,12 @@ export function startsIn(
 }
 
 /**
- * The token names parts by their ids. A new cluster that is made from a backup gives its parts the names of the old
- * ones, and its revisions begin anew. A watch from an old revision would then miss changes without a word.
+ * Tokens use shard ids, not names: a cluster restored from a backup reuses the names but restarts revisions, so an old
+ * token would silently miss changes.
  */
 const idOf = ({ clusterId }: Part): string => clusterId.toString(16)
 
-/** Throws `invalid-request` if the text is no token. */
+/** Parses a resume token. Throws `invalid-request` if it is malformed. */
 export function readToken(token: string): readonly PartPlace[] {
   const [first = '', ...items] = token.split(',')
   let start = fromBase64(first)

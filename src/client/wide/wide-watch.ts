@@ -1,10 +1,10 @@
 /**
- * Watches a range of a wide space: one watch in each part, joined to one iterator.
+ * Watches a range of a sharded space by merging one watch per shard.
  *
- * Promises: (1) the changes of a folder come once and in order, and those of one transaction together, also if the
- * folder moves to another part meanwhile; (2) a watch that begins with a token goes on exactly after the last change
- * that the earlier watch gave to its reader; (3) for each part at most one batch waits for the reader, besides what the
- * part's own watch reads ahead. Never: orders changes of different parts, because they have no common order.
+ * Guarantees: (1) changes under one partition key arrive once, in order and with transactions intact, even across a
+ * split; (2) a token resumes exactly after the last consumed change; (3) at most one batch per shard is buffered beyond
+ * that shard's read-ahead.
+ * Never: orders changes across shards.
  */
 import { EMPTY, failure, SkeinError } from '../../base/index.ts'
 import { within } from '../../wire/index.ts'
@@ -20,21 +20,16 @@ import type { Start } from './wide-token.ts'
 import { areListed, readToken, startsIn, tokenOf } from './wide-token.ts'
 
 export type WideWatchOptions = Pick<WatchOptions, 'prevKv' | 'noPut' | 'noDelete' | 'signal'> & {
-  /**
-   * The `token` of an earlier watch of the same keys. The new watch goes on after the last change that the earlier one
-   * gave to its reader.
-   */
+  /** The `token` of an earlier watch on the same keys, to resume after its last consumed change. */
   readonly after?: string
 }
 
 export interface WideWatch<Batch> extends AsyncIterable<Batch> {
-  /** Resolves once the watch has begun in every part. Rejects with the error that the iterator throws. */
+  /** Resolves once the watch is established on every shard. Rejects with the same error as the iterator. */
   readonly started: Promise<void>
-  /**
-   * Pass this as `after` to go on after the changes that the iterator has given. Undefined until the watch has begun.
-   */
+  /** Resume token for the changes consumed so far; pass it as `after`. Undefined until the watch is established. */
   readonly token: string | undefined
-  /** Ends the iterator without an error. */
+  /** Closes the iterator without an error. */
   close(): void
   /** The same as `close`. */
   [Symbol.asyncDispose](): Promise<void>
@@ -46,23 +41,20 @@ type Parts = {
   readonly routing: Pick<Routing, 'watch'>
 }
 
-/**
- * A token can name a part that was just made and that no server lists yet. So the list is asked for again for
- * some seconds.
- */
+/** A token may name a new shard that no server lists yet, so refetch the map for a few seconds. */
 const MORE_ASKS = 9
 const PAUSE_MS = 500
 
-/** The watch of some keys in one part. */
+/** The watch on one shard. */
 type PartWatch = {
   readonly part: Part
   readonly keys: Interval
   readonly watch: Watch
-  /** The revision from which it goes on after what was handed out. Undefined until the watch has begun. */
+  /** The revision after the last consumed batch. Undefined until the watch is established. */
   next: number | undefined
 }
 
-/** A batch that waits for the reader. The watch of its part goes on once the reader takes it. */
+/** An unread batch. Its shard's watch is blocked until `taken` is called. */
 type WaitingBatch = { readonly from: PartWatch; readonly batch: WatchBatch; readonly taken: () => void }
 
 export function openWideWatch<Batch>(
@@ -116,7 +108,7 @@ export function openWideWatch<Batch>(
       one.next ??= revision + 1
       if (tokenOf(watches) !== undefined) begun.resolve()
     }
-    // If the client is closed, the watch ends without an error.
+    // A shard's watch finishes without an error when the client closes.
     pump(one).then(
       () => end(),
       (error) => goOn(one, error),
@@ -125,7 +117,7 @@ export function openWideWatch<Batch>(
     watch.started.then(stands, () => undefined)
   }
 
-  /** The watch of a part has told everything that it can. If keys have gone to another part, they are watched there. */
+  /** Handles a failed shard watch: follows a redirect, or else fails the whole watch. */
   const goOn = (one: PartWatch, error: unknown): void => {
     const move = moveIn(error)
     if (move === undefined || isClosed) return end(error)
@@ -135,7 +127,7 @@ export function openWideWatch<Batch>(
   }
 
   const begin = async (): Promise<void> => {
-    // A wrong token is refused before anybody is asked.
+    // Validate the token before sending any request.
     const earlier = after === undefined ? undefined : readToken(after)
     const find = async (moreAsks: number): Promise<readonly Part[]> => {
       const all = await parts.map.all({ ...(options.signal && { signal: options.signal }) })
@@ -183,18 +175,18 @@ export function openWideWatch<Batch>(
 }
 
 /**
- * Returns where the keys of a watch are watched after some of them have gone to an heir. The heir has their changes
- * from its first revision on. The earlier part goes on with its other keys after what it has told.
+ * The watches that replace one after a split: the child shard from its first revision, and the parent for the remaining
+ * keys from where it stopped.
  */
 function afterMove({ part, keys }: PartWatch, { heir, revision, next }: Move): readonly Start[] {
   const isNew = next === 0
   const rest = isNew ? undefined : next
   const begin = isNew ? undefined : revision + 1
   const here = within(heir, keys)
-  // The heir has given these keys away itself, and knows to whom.
+  // The child shard has split again, and will redirect in turn.
   if (here === undefined) return [{ part: heir, keys, start: begin }]
   const before = within({ start: EMPTY, end: heir.start }, keys)
-  // Keys after those of the heir may have gone to another part in an earlier cut. The part that had them knows it.
+  // Keys beyond the child's range may have moved in an earlier split; the parent will redirect those.
   const after = heir.end.length === 0 ? undefined : within({ start: heir.end, end: EMPTY }, keys)
   return [
     ...(before === undefined ? [] : [{ part, keys: before, start: rest }]),
@@ -211,7 +203,7 @@ function deferred(): Deferred {
     resolve = yes
     reject = no
   })
-  // The iterator throws the same error, so a program need not handle this promise.
+  // The iterator throws the same error, so avoid an unhandled rejection.
   promise.catch(() => undefined)
   return { promise, resolve, reject }
 }

@@ -1,6 +1,6 @@
 /**
- * A wide space: keys and values as in a strong space, which may be more than any server can hold. They are in parts,
- * each with an interval of the keys. This file puts the parts together to one space.
+ * The client API of a sharded space: a linearizable key-value store that is range-partitioned into shards, so it can
+ * outgrow one server.
  */
 import { EMPTY, sparing } from '../../base/index.ts'
 import type { KeyValue } from '../../messages/index.ts'
@@ -24,10 +24,9 @@ import type { WideWatch, WideWatchOptions } from './wide-watch.ts'
 import { openWideWatch } from './wide-watch.ts'
 
 /**
- * The keys of a wide space. Each key is linearizable. What changes together must be in one folder: the keys that are
- * equal up to and including their first `/`, such as `ann/profile` and `ann/orders/7`. A transaction, or a deletion of
- * a range, that uses more than one rejects with `folders-apart`. Revisions count in each part by itself, so compare
- * only those of one key.
+ * A sharded space. Each key is linearizable. A transaction or range deletion must stay within one partition key, the
+ * prefix through the first `/` (`ann/profile` and `ann/orders/7` share one), or it rejects with `folders-apart`.
+ * Revisions are per shard, so compare them only for the same key.
  *
  * ```ts
  * const users = client.space('users', { kind: 'wide' })
@@ -37,13 +36,12 @@ import { openWideWatch } from './wide-watch.ts'
  */
 export interface WideSpace<T = string> extends FolderView<T> {
   /**
-   * Reads entries in the order of their keys, over all parts. Each key that existed all the time comes exactly once.
-   * There is no single moment for all of them, as there is in a strong space.
+   * Reads entries in key order across shards. Not a snapshot, but a key that exists throughout appears exactly once.
    */
   scan(options?: ViewRange & WideScanOptions): WideScan<Entry<T>>
   /**
-   * Watches one key or a range, and the whole space if neither is given. The changes of a folder come once and in
-   * order. Those of different parts come in no particular order.
+   * Watches a key, a range or (by default) the whole space. Changes under one partition key arrive once and in order;
+   * there is no order across shards.
    *
    * ```ts
    * const watch = users.watch({ prefix: 'ann/', after: savedToken })
@@ -51,11 +49,11 @@ export interface WideSpace<T = string> extends FolderView<T> {
    * ```
    */
   watch(options?: ViewRange & WideWatchOptions & { readonly key?: Bytes }): WideWatch<WideBatch<T>>
-  /** The keys under a prefix, with values that the codec encodes and decodes. */
+  /** Returns a typed view with this prefix and codec. */
   with<U>(options: ViewOptions<U>): WideSpace<U>
 }
 
-/** All changes of one or more transactions in one part, in their order. */
+/** All changes of one or more transactions on one shard, in order. */
 export type WideBatch<T> = { readonly events: readonly ViewEvent<T>[] }
 
 export type OpenedWide = { readonly space: WideSpace; readonly close: () => void }
