@@ -1,6 +1,6 @@
 /**
- * A place for backups whose callers can be killed or paused between any two steps. All of them see the same bytes. What a killed caller asks for
- * never happens, and what a paused one asks for happens late, or fails if it is too late.
+ * An in-memory backup target shared by callers that can be killed or paused between any two steps. A killed caller's
+ * requests never execute; a paused one's execute late or time out.
  */
 import type { Target } from '../../backup/index.ts'
 import { withLimits } from '../../backup/index.ts'
@@ -8,9 +8,9 @@ import type { World } from '../../world/index.ts'
 import type { Simulation } from '../sim/simulation.ts'
 
 export type CallerLife = {
-  /** After this time the caller does nothing more. */
+  /** When the caller is killed. */
   readonly killedMs: number
-  /** Between these times it stands still. */
+  /** The interval in which the caller is paused. */
   readonly pausedMs: readonly [from: number, to: number]
 }
 
@@ -18,7 +18,7 @@ export const WELL: CallerLife = { killedMs: Number.POSITIVE_INFINITY, pausedMs: 
 
 const NEVER = new Promise<never>(() => {})
 
-/** Resolves when a caller with this life can go on. */
+/** Resolves when the caller may proceed: after its pause, and never once it is killed. */
 export async function living(simulation: Simulation, { killedMs, pausedMs: [from, to] }: CallerLife): Promise<void> {
   const { nowMs } = simulation
   if (nowMs >= from && nowMs < to) await simulation.sleep(to - nowMs)

@@ -1,9 +1,9 @@
 /**
- * Two machines back up a cluster again and again, a third forgets what is old, and a fourth restores what is listed, all at the same time. Each of
- * them is killed or paused at random moments, servers are restarted, and an application stores, replaces and deletes files. Every moment that is
- * listed must be whole, and have each file that was there when it began (`restored`).
+ * Backup scenario: two machines back up a cluster, a third prunes and a fourth restores, all concurrently. Commands are
+ * killed or paused at random, servers restart, and an application changes objects. Every listed snapshot must be intact
+ * and contain each object that existed when it began (`restored`).
  *
- * Locks and holds last for minutes, so servers seldom speak, and this scenario has a cluster and a simulation of its own.
+ * Locks and pins last minutes, so this scenario runs its own simulation, with infrequent heartbeats.
  */
 import type { BackupContext, SpaceSource } from '../../backup/index.ts'
 import { forget, listMoments, readMoment, restoreFiles, saveCluster } from '../../backup/index.ts'
@@ -23,11 +23,11 @@ import { BackupStore, type CallerLife, living, WELL } from './backup-store.ts'
 
 const MINUTE_MS = 60_000
 const DURATION_MS = 15 * MINUTE_MS
-/** Moments of the last minutes are kept. */
+/** Retention of backup snapshots. */
 const KEEP_MS = 4 * MINUTE_MS
 const ELECTION_TIMEOUT_MS = 10_000
 const TIMEOUT_MS = 30_000
-/** A command takes less than this if nothing is in its way. */
+/** Upper bound on the duration of an unobstructed backup command. */
 const MOST_MS = 60 * MINUTE_MS
 const MOST_EVENTS = 10_000_000
 const BUCKET = 'photos'
@@ -37,7 +37,7 @@ type State = {
   readonly cluster: SimCluster
   readonly store: BackupStore
   readonly files: SavedBucket
-  /** When each backup has asked the cluster to hold its files. */
+  /** When each backup asked the cluster to pin its objects. */
   readonly heldMs: Map<string, number>
   readonly draw: (purpose: string) => number
   readonly problems: string[]
@@ -45,7 +45,7 @@ type State = {
 }
 type Machine = { readonly context: BackupContext; readonly calls: SavingCalls; readonly client: Client }
 
-/** A machine with a command that lives for some time. */
+/** Sets up a machine that runs one backup command, killed or paused as `life` says. */
 function machine({ simulation, cluster, store, draw, heldMs }: State, name: string, life: CallerLife): Machine {
   const { world } = simulation.process(name)
   const options = { endpoints: cluster.endpoints, timeoutMs: TIMEOUT_MS }
@@ -74,7 +74,7 @@ function machine({ simulation, cluster, store, draw, heldMs }: State, name: stri
   }
 }
 
-/** The space `default`. It takes as long as large spaces do, so that files change between the two readings of their names. */
+/** Backup source for `default`, slowed like a large space so that objects change between the backup's two listings. */
 function slowly({ simulation, draw }: State, kind: string, client: Client): ReadonlyMap<string, SpaceSource> {
   const source: SpaceSource = {
     async least() {
@@ -89,7 +89,7 @@ function slowly({ simulation, draw }: State, kind: string, client: Client): Read
   return new Map([['default', source]])
 }
 
-/** Runs commands of one kind, one after the other. Each is a machine of its own, so that nothing of a killed one goes on. */
+/** Runs commands of one kind in sequence, each on its own machine so that nothing of a killed one keeps running. */
 async function repeat(state: State, kind: 'one' | 'two' | 'forget'): Promise<void> {
   const { simulation, draw, tally } = state
   for (let run = 0; simulation.nowMs < DURATION_MS; run++) {
@@ -118,7 +118,7 @@ async function repeat(state: State, kind: 'one' | 'two' | 'forget'): Promise<voi
   }
 }
 
-/** Restores a moment into an empty bucket, and compares it with what was there. */
+/** Restores a snapshot into an empty bucket and compares it with the expected objects. */
 async function judge(state: State, moment: string, name: string): Promise<void> {
   const { files, heldMs, tally, problems } = state
   const { context, calls, client } = machine(state, name, WELL)
@@ -136,7 +136,7 @@ async function judge(state: State, moment: string, name: string): Promise<void> 
     if (!(error instanceof SkeinError)) throw error
     found.push(`${error.code}: ${error.message}`)
   }
-  // Somebody may have forgotten it meanwhile.
+  // The snapshot may have been pruned meanwhile.
   if ((await listMoments(context)).includes(moment)) {
     tally.restored++
     problems.push(...found.map((problem) => `restored: ${moment}: ${problem}`))

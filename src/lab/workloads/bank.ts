@@ -1,7 +1,6 @@
 /**
- * Transactions move money between accounts. A client that reads all accounts at once must always see the same sum, and
- * no account below zero. This is the classical test of snapshot reads and of atomic writes across keys, after Jepsen's
- * workload of that name.
+ * Jepsen's bank workload, for snapshot reads and multi-key atomicity: transactions transfer money between accounts, and
+ * every read of all accounts must see the same total and no negative balance.
  */
 import { type Client, codecs, type View } from '../../client/index.ts'
 import type { Sketch } from './sketch.ts'

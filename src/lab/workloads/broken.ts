@@ -1,8 +1,7 @@
 /**
- * Calls of every kind are broken off in their middle, by the thousand and under all faults: callers are killed, lose
- * their power, or close their connections. Nobody can see from outside what a server forgets to let go of. So the
- * simulator counts what each server has asked its world for, and has not given back: timers, connections and open
- * files. Together with the figures that the server reports itself, that must be as little in the end as at first.
+ * Resource leak scenario: thousands of calls of every kind are aborted midway under faults, as callers are killed, lose
+ * power or disconnect. Each server's timers, connections and open files, counted by the simulator, and its own gauges
+ * must return to their baseline.
  */
 import { utf8 } from '../../base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
@@ -15,28 +14,25 @@ import { lateAfter } from './lateness.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 import { type Sketch, scenarioFrom, type Turn } from './sketch.ts'
 
-/** So many large answers would fill narrow lines between distant servers, and then nobody could lead. */
+/** LAN only: the large responses would saturate slow WAN links and prevent stable leadership. */
 const WORKLOAD = { servers: 3, clients: 4, durationMs: 6_000, planet: 'lan' } as const
 const BUCKET = 'broken'
-/** Such calls take several messages, so that many are broken off between two of them. */
+/** Large enough to span several messages, so that many calls are aborted between two of them. */
 const LARGE = utf8('x'.repeat(70_000))
 const LONGEST_CALL_MS = 120
-/** Each time so many of the calls are made. The draws for that begin with this one. */
+/** Fraction of `CALLS` issued per round. Their draws start at `FIRST_CALL`. */
 const CHOSEN = 0.4
 const FIRST_CALL = 3
 const LOCK_SECONDS = 5
 const FIRST_LOOKS = 5
 const FIRST_LOOK_MS = 100
 const LOOK_MS = 1_000
-/** A server notices after 80 s that a silent client is gone. */
+/** Time limit for cleanup. A server detects a silent client's death after 80 s. */
 const LONGEST_MS = 120_000
-/** A server may happen to do a little more than at first. Thousands of calls that leave anything behind leave more. */
+/** Tolerance above the baseline. A real leak over thousands of calls exceeds it. */
 const SLACK = 25
 
-/**
- * What servers report of calls under way. The content of uploads that were broken off is not among it, because servers
- * keep that for ten minutes, which is longer than a run.
- */
+/** Gauges of in-flight work. Aborted uploads' data is excluded: servers keep it for ten minutes, longer than a run. */
 const GAUGES = [
   'skein_port_connections',
   'skein_port_open_calls',
@@ -53,7 +49,7 @@ type HeldFigures = ReadonlyMap<string, number>
 
 type State = {
   readonly stage: Stage
-  /** The most that any server held before the first call was broken off. */
+  /** Baseline: the maximum of each resource count over all servers before the first abort. */
   readonly first: Map<string, number>
   readonly problems: string[]
   signer: Signer
@@ -88,7 +84,7 @@ async function breakOff({ id, integer, fraction, sleep }: Turn, state: State): P
     askFiles(world, address, state.signer, { method: 'PUT', path, body: LARGE }),
     askFiles(world, address, state.signer, { method: 'GET', path }),
   ]
-  // Most of them never end, and the answers of the others do not matter.
+  // Most of these calls never complete, and the other results do not matter.
   for (const one of begun) one.catch(() => {})
   state.broken += begun.length
   await sleep(fraction(1) ** 2 * LONGEST_CALL_MS)

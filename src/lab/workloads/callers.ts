@@ -1,6 +1,6 @@
 /**
- * People who show a certificate, a login, or neither, call a server that may have to pass the call on. Whichever server
- * answers must take them for who they are: it may neither refuse what they may do, nor let them do more.
+ * Authentication check: clients with a certificate, an auth token or neither call a server that may forward the call.
+ * The executing server must see the same identity and grant exactly its permissions.
  */
 import type { Client } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
@@ -16,7 +16,7 @@ type CallingUser = {
   readonly who: string
   readonly certificate?: string
   readonly hasLogin?: boolean
-  /** Whether this is a user with the role `keeper`. */
+  /** Whether the user has the role `keeper`. */
   readonly isKeeper: boolean
 }
 
@@ -28,7 +28,7 @@ const PEOPLE: readonly CallingUser[] = [
   { who: 'somebody whose certificate names no user', certificate: 'eve', isKeeper: false },
 ]
 
-/** Makes ann and bob, who may read and write what begins with `KEPT`. */
+/** Creates the users ann and bob, with read-write permission on the prefix `KEPT`. */
 export async function openKeepers({ users }: Client): Promise<void> {
   await users.roles.add(KEEPER)
   await users.roles.allow(KEEPER, 'readwrite', { prefix: KEPT })
@@ -60,7 +60,7 @@ export async function callAsSomebody(turn: Turn, rights: Rights): Promise<void> 
   await judge(rights, { process: processOf(turn), server: drawServer(rights.stage, turn, 3), person, token }, asked)
 }
 
-/** Lets everybody try everything at each server, once all faults have ended. Nothing may stay undecided then. */
+/** Tries every call as every user on each server after healing. Each must get a definite outcome. */
 export async function judgeCallers(rights: Rights, servers: readonly SimServer[]): Promise<void> {
   const { stage, problems } = rights
   const root = callerAt(stage, 'settle', servers[0] as SimServer, { certificate: 'root' })

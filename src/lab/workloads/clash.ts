@@ -1,7 +1,6 @@
 /**
- * The key-value scenario, short and crowded. Elections are quick, logs are compacted after a few entries, and faults
- * wait for the moments at which mistakes show. Most of a long run proves the same thing again and again; this one is
- * for what goes wrong within two round trips.
+ * A short, fault-dense variant of the key-value scenario, for races within a few round trips: fast elections, frequent
+ * log compaction, and faults aimed at Raft trigger points.
  */
 import { drawsOf, type Seed } from '../sim/draws.ts'
 import type { FaultKind } from '../faults/fault.ts'
@@ -17,8 +16,8 @@ const SIZES = [3, 3, 5, 3, 4] as const
 const FIRST_FAULT_MS = 500
 const GAPS_MS = [50, 180] as const
 /**
- * How often each kind of fault comes. Kinds that are left out never come: they have time enough in longer runs. Some
- * are more frequent than elsewhere, because mistakes show when they meet.
+ * Relative frequency of each fault kind; omitted kinds are left to longer runs. Some are boosted because bugs need them
+ * to coincide.
  */
 const WEIGHTS: Readonly<Partial<Record<FaultKind, number>>> = {
   crash: 3,

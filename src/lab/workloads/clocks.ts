@@ -1,7 +1,7 @@
 /**
- * Clients that read by the servers' clocks (`ReadOptions.trustClocks`). While these clocks are as good as they must be,
- * no answer may be old (`clocks`). If the clock of a leader that is cut off stands still, answers are old, and the
- * checks must find that (`frozen`). This proves that they would also find it in `clocks`.
+ * Lease read scenarios (`ReadOptions.trustClocks`). With clock drift within bounds, no read may be stale (`clocks`). If
+ * a partitioned leader's clock freezes, reads are stale and the checkers must detect it (`frozen`), which validates
+ * them.
  */
 import type { Case, Loss, Scenario } from '../scenario.ts'
 import type { Seed } from '../sim/draws.ts'
@@ -9,9 +9,9 @@ import { CLASH, crowdedCharacter, REGROUP } from './clash.ts'
 import { KV, runKv } from './kv.ts'
 
 const SHAPE = { servers: 3, clients: 4, durationMs: 7_000 } as const
-/** When the clock of the leader stops. It has answered reads by it before. */
+/** When the leader's clock freezes, after it has served some lease reads. */
 const FROZEN_MS = 3_000
-/** After this time the others have another leader, and clients have written there and read here. */
+/** Time for a new leader to accept writes and for clients to then read from the old one. */
 const SEEN_MS = 3_000
 
 const isRegrouped = (seed: Seed): boolean => Number(seed) % 2 === 0
@@ -20,7 +20,7 @@ export const CLOCKS: Scenario = {
   name: 'clocks',
   summary: 'as clash and regroup, while clients trust the clocks of servers, which are as wrong as they may be',
   draw: (seed, changes) => (isRegrouped(seed) ? REGROUP : CLASH).draw(seed, { ...changes, trustsClocks: true }),
-  // In a space followers begin an election as soon as they lose their leader, unless they have promised something else.
+  // In a space, followers campaign as soon as they lose the leader, unless a leader lease forbids it.
   run: runKv((seed) => ({ ...crowdedCharacter(seed), ...(isRegrouped(seed) ? {} : { space: 'orders' }) })),
 }
 
@@ -36,7 +36,7 @@ export const FROZEN: Scenario = {
   lossOf,
 }
 
-/** Says whether there must be old answers. An edited plan may leave no time for them. */
+/** Whether stale reads are certain. An edited plan may leave no time for them. */
 function lossOf({ plan, workload }: Case): Loss {
   const { trustsClocks = false, durationMs, only } = workload
   const frozen = plan.filter(({ kind }) => kind === 'unaware-leader' || kind === 'clock-freeze')

@@ -1,6 +1,6 @@
 /**
- * Available spaces whose copies come and go, first in all kinds of trouble, and then in two moves that ask for certain
- * what random faults ask by chance: see `copy-moves.ts`.
+ * Scenario for adding and removing replicas of an available space: first under random faults, then in the scripted
+ * moves of `copy-moves.ts`.
  */
 import type { Client } from '../../client/index.ts'
 import type { Stage } from '../run-case.ts'
@@ -18,9 +18,9 @@ const SERVERS = 5
 const DURATION_MS = 5_000
 const SPACE = 'carts'
 const COPIES = 3
-/** The share of operations that change where copies are. */
+/** Fraction of operations that move replicas or change the replication factor. */
 const CHANGES = 0.08
-/** Copies of a server that is away for longer are made again on others. */
+/** Downtime after which a server's replicas are re-created elsewhere. */
 const REPLACE_AFTER_MS = 1_500
 
 type State = {
@@ -35,7 +35,7 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
   summary: 'copies of an available space come and go while all write: nothing is lost, and new ones have everything',
   server: {
     replaceAfterMs: REPLACE_AFTER_MS,
-    // With few entries in their logs, new copies have to take over the state of others.
+    // Short logs force new replicas to use a full-state transfer.
     tuning: { keepEntries: 4, checkpointBytes: 8_192, checkpointDelayMs: 300, segmentBytes: 65_536 },
   },
   begin(stage) {
@@ -52,7 +52,7 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
   judge: ({ ledger, problems }) => [...problems, ...ledger.problems()],
 }
 
-/** Moves a copy to a server without one, or changes how many there should be. */
+/** Moves a replica to a server without one, or changes the replication factor. */
 async function changeCopies({ client, fraction, integer }: Turn): Promise<void> {
   if (fraction(21) < 0.3) return void (await client.spaces.resize(SPACE, 1 + integer(22, COPIES + 1)))
   const route = await routeIn(client, (count) => integer(23, count))

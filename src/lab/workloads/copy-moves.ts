@@ -1,10 +1,9 @@
 /**
- * Moves copies of an available space in a mended cluster while every server writes all the time, and asks
- * three questions:
+ * Scripted replica moves of an available space, in a healed cluster under continuous writes. Checks that:
  *
- * - May this copy be deleted? One that leaves takes writes alone, and others must have them before it goes.
- * - May this copy answer? A new one must show everything that all copies had before it began (`incomplete`).
- * - Does it ever catch up? It must be whole within a bounded time, although nobody stops writing (`catches-up`).
+ * - a departing replica is deleted only after others have all its writes;
+ * - a new replica serves only once it has all previously converged data (`incomplete`);
+ * - a new replica catches up in bounded time (`catches-up`).
  */
 import { drawsOf } from '../sim/draws.ts'
 import type { Cuts } from './available-cuts.ts'
@@ -13,16 +12,16 @@ import type { Pair, Trial } from './copy-trial.ts'
 import { awaitCopies, cut, letOthersLead, LOOK_MS, lookAt, slow, writeAtAll, writeKnown } from './copy-trial.ts'
 import type { SimServer } from '../cluster.ts'
 
-/** For how long servers with copies do not reach each other. */
+/** Duration of the partition between replicas. */
 const APART_MS = 1_200
-/** After this time servers know whom they do not reach. */
+/** Time for servers to detect unreachable peers. */
 const NOTICED_MS = 4_500
-/** How many copies are made at the same time. */
+/** Number of replicas added at once. */
 const NEW_COPIES = 2
-/** More data than one answer to a new copy can contain. */
+/** More data than fits in one anti-entropy message. */
 const BALLAST = { count: 40, bytes: 40_000 } as const
 
-/** Returns what went wrong, for a person. */
+/** Runs the scripted moves and returns the problems found. */
 export async function tryMoves(cuts: Cuts): Promise<readonly string[]> {
   const [space = ''] = cuts.spaces
   const ballast = cuts.client.space(space, { kind: 'available' })
@@ -38,8 +37,8 @@ export async function tryMoves(cuts: Cuts): Promise<readonly string[]> {
 }
 
 /**
- * Moves a copy to another server, which at first does not reach those that could fill it. The old copy is alone until
- * the new one is whole, and takes writes that only it has.
+ * Moves a replica to a server that at first reaches no existing replica. The old replica stays isolated, accepting
+ * writes that only it has, until the new one has caught up.
  */
 async function oneComes(trial: Trial): Promise<readonly string[]> {
   const { stage, client, space, draws, servers } = trial
@@ -80,8 +79,8 @@ async function oneComes(trial: Trial): Promise<readonly string[]> {
 }
 
 /**
- * Leaves one copy of several. Those that are to go reach each other, and for a while not the one that stays. It does
- * not have their last writes, so none of them may go before it has.
+ * Shrinks to one replica while the departing ones reach each other but not the survivor. None may be deleted before the
+ * survivor has its last writes.
  */
 async function twoGo(trial: Trial): Promise<readonly string[]> {
   const { stage, client, space } = trial
@@ -102,7 +101,7 @@ async function twoGo(trial: Trial): Promise<readonly string[]> {
   const why = await awaitCopies(trial, ({ copies }) => copies.length === 1)
   await endWrites()
   if (why !== undefined) return [`goes: one copy is to stay, and ${why}`]
-  // Everything that only the others had must be on this server now.
+  // The surviving replica must now have every write of the deleted ones.
   return allEqual(trial, 'the end of all copies but one')
 }
 
@@ -110,8 +109,8 @@ const pairsOf = (servers: readonly SimServer[]): readonly Pair[] =>
   servers.flatMap((one, place) => servers.slice(place + 1).map((other): Pair => [one, other]))
 
 /**
- * Makes several copies at the same time, while the only one that has anything reaches none of the new ones. These reach
- * each other, and none of them may take that for a sign that there is nothing to know.
+ * Adds several replicas while the only populated one is partitioned away. The new ones reach each other, and must not
+ * conclude that the space is empty.
  */
 async function severalCome(trial: Trial): Promise<readonly string[]> {
   const { stage, client, space, servers } = trial

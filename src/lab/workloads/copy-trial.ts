@@ -1,6 +1,5 @@
 /**
- * What is done to a mended cluster while copies of an available space move: cuts, slow links, and clients that write
- * and look all the time.
+ * Helpers for scripted replica moves in an available space: partitions, slow links, and continuous readers and writers.
  */
 import { SkeinError } from '../../base/index.ts'
 import type { SpaceInfo } from '../../client/index.ts'
@@ -11,7 +10,7 @@ import { THERE } from './available-calls.ts'
 import type { Cuts } from './available-cuts.ts'
 import { allEqual } from './available-cuts.ts'
 
-/** A new copy on a healthy network has long been filled by then. */
+/** Ample time for a new replica to catch up on a healthy network. */
 const WHOLE_MS = 12_000
 export const LOOK_MS = 50
 const ELECTION_MS = 1_000
@@ -19,17 +18,17 @@ const MOST_LEADERS = 6
 const PAUSE_MS = 40
 const OFTEN_MS = 5
 const WRITE_MS = 1_000
-/** The delay of every message to and from the new copy, so that filling it takes a while. */
+/** Latency added to the new replica's links, to prolong its catch-up. */
 const SLOWER_MS = 100
-/** What every copy has before others begin. */
+/** Set elements that all replicas have before new ones are added. */
 const KNOWN = ['a', 'b', 'c', 'd', 'e', 'f'] as const
 
 export type Trial = Cuts & { readonly space: string; readonly draws: Draws; readonly servers: readonly SimServer[] }
 export type Pair = readonly [SimServer, SimServer]
 
 /**
- * Sees to it that a server without a copy leads the home group. So servers hear what becomes of their copies while
- * these do not reach each other. Returns the servers with copies.
+ * Moves the home group's leadership to a server without a replica, so that placement changes still arrive while the
+ * replicas are partitioned from each other. Returns the servers with replicas.
  */
 export async function letOthersLead({ stage, ledger, space, servers }: Trial): Promise<readonly SimServer[]> {
   const { simulation, cluster } = stage
@@ -45,7 +44,7 @@ export async function letOthersLead({ stage, ledger, space, servers }: Trial): P
   return having
 }
 
-/** Makes each message to and from the server late. Returns a function that undoes it. */
+/** Adds latency to all of the server's links. Returns an undo function. */
 export function slow({ stage: { simulation }, servers }: Trial, server: SimServer): () => void {
   const undos = servers.flatMap((other) =>
     other === server
@@ -62,14 +61,14 @@ export function slow({ stage: { simulation }, servers }: Trial, server: SimServe
 
 const knownIn = (space: string, element: string): Value => ({ space, type: 'set', name: 'known', element })
 
-/** Writes through one copy what the new ones must show, and waits until all copies have it. Returns what went wrong. */
+/** Writes the elements that new replicas must serve, and waits for convergence. Returns the problems found. */
 export async function writeKnown(trial: Trial, server: SimServer): Promise<readonly string[]> {
   for (const element of KNOWN)
     await trial.ledger.write({ process: 'known', server }, knownIn(trial.space, element), { type: 'put', value: THERE })
   return allEqual(trial, 'a few writes')
 }
 
-/** Writes to every server until the returned function is called, which resolves when the last write has ended. */
+/** Writes through every server until the returned function is called, which awaits the last write. */
 export function writeAtAll(
   { stage: { simulation }, ledger, space, servers }: Trial,
   name: string,
@@ -90,8 +89,8 @@ export function writeAtAll(
 }
 
 /**
- * Reads from a new copy what all others have, from the moment on at which it answers calls, until the returned function
- * is called. The judge looks at the answers.
+ * Reads the `KNOWN` elements from a new replica as soon as it serves, until the returned function is called. The ledger
+ * checks the results.
  */
 export function lookAt({ stage: { simulation }, ledger, space }: Trial, server: SimServer): () => Promise<void> {
   const until = { isOver: false }
@@ -114,7 +113,7 @@ function ignoreRefusal(error: unknown): void {
   if (!(error instanceof SkeinError)) throw error
 }
 
-/** Cuts the links between the servers of each pair. Returns a function that heals them. */
+/** Partitions each pair of servers. Returns a function that heals them. */
 export function cut({ stage: { simulation } }: Trial, pairs: readonly Pair[]): () => void {
   const undos = pairs.flatMap(([one, other]) => [
     simulation.link(one.name, other.name).impair({ blocked: true }),
@@ -125,7 +124,7 @@ export function cut({ stage: { simulation } }: Trial, pairs: readonly Pair[]): (
   }
 }
 
-/** Waits until the space is as wanted. Returns what it is like instead if that does not come. */
+/** Waits until the space satisfies `isRight`. On timeout, returns a description of its replicas. */
 export async function awaitCopies(
   { stage: { simulation }, client, space }: Trial,
   isRight: (space: SpaceInfo) => boolean,

@@ -1,15 +1,13 @@
 /**
- * Many clients add to a counter. A read must return at least what had been acknowledged when it began, and at most what
- * may have been added when it ended. After Jepsen's checker `counter`.
+ * Jepsen's counter workload: a read must return at least the increments acknowledged before it started, and at most
+ * those attempted before it completed.
  */
 import type { Client } from '../../client/index.ts'
 import { isUnknown, type Sketch } from './sketch.ts'
 
 type CountAnswer = { readonly by: string; readonly count: number; readonly least: number; readonly most: number }
 
-/**
- * `least` is the sum of the acknowledged additions. `most` includes those that are under way or may have taken effect.
- */
+/** `least` sums the acknowledged increments; `most` adds those in flight or with an unknown outcome. */
 type State = { least: number; most: number; readonly told: CountAnswer[] }
 
 const NAME = 'visits'

@@ -1,4 +1,4 @@
-/** Asks simulated servers as a browser does for a device: a request with JSON, whose answer comes line by line. */
+/** Simulated HTTP transport of offline clients: posts JSON and streams the response line by line, as in a browser. */
 import { latin1, text, utf8 } from '../../base/index.ts'
 import type { AskForLines } from '../../edge/index.ts'
 import type { Address, World } from '../../world/index.ts'
@@ -6,7 +6,7 @@ import type { Address, World } from '../../world/index.ts'
 const DIAL_MS = 3_000
 const HEAD_END = '\r\n\r\n'
 
-/** `addressOf` says which server is reached now. Undefined: the device is in a tunnel. */
+/** `addressOf` returns the server to call, or undefined while the client is offline. */
 export function askSimulated(
   { network, clock }: Pick<World, 'network' | 'clock'>,
   addressOf: () => Address | undefined,
@@ -38,7 +38,7 @@ export function askSimulated(
       if (isOver) close()
       const bytes = utf8(body)
       const fields = `host: ${address}\r\nauthorization: Bearer ${token}\r\ncontent-length: ${bytes.length}\r\n`
-      // Version 1.0 has no chunks: an answer of unknown length ends with its connection.
+      // HTTP/1.0 avoids chunked encoding: the response ends when the connection closes.
       connection.write(utf8(`POST ${url} HTTP/1.0\r\n${fields}\r\n`))
       connection.write(bytes)
       let held = ''

@@ -1,10 +1,9 @@
 /**
- * What devices have written, and what must be left of it.
+ * Model of offline clients' writes, and which of them must survive.
  *
- * Servers give writes their names, and a write gets another name if it is sent again after the loss of a disk. Every
- * name is owed that any disk has which is still whole: a copy never forgets. A device sends a write again, which then
- * has another name, until it was told that two copies have it. So only what was told so, and was on lost disks alone,
- * may be missing.
+ * Servers assign the dots, so a write resent after a disk loss gets a new one. Every dot on an intact disk must
+ * survive. A client resends a write until two replicas have acknowledged it, so only an acknowledged write whose disks
+ * were all lost may be missing.
  */
 import { EMPTY, fromBase64, text } from '../../base/index.ts'
 import type { Device } from '../../edge/index.ts'
@@ -15,58 +14,58 @@ type Push = ReturnType<typeof createHttpRemote>['push']
 type ShownValues = ReturnType<Device['shown']>['values']
 
 export interface Disks {
-  /** The copies that run on sound disks now, with the names of their disks. */
+  /** The replicas running on healthy disks, with their disk ids. */
   copies(): readonly {
     readonly disk: string
     readonly server: string
     readonly vector: ReadonlyMap<bigint, number>
   }[]
-  /** Returns whether the disk has lost nothing since it was named. */
+  /** Whether the disk has lost nothing since this id was issued. */
   isWhole(disk: string): boolean
 }
 
-/** `name` is undefined if there was nothing to remove. Then `disk` is the one of the server that has answered. */
+/** `name` is the write's dot, undefined for a no-op removal. `disk` belongs to the responding server. */
 type Answer = { readonly name: string | undefined; readonly disk: string | undefined }
 
 export type DeviceWrite = {
   readonly kind: 'put' | 'remove' | 'add'
   readonly name: string
-  /** The value, the amount or the time. It tells the write apart from others of its device. */
+  /** The value, amount or timestamp, which identifies the write among its client's writes. */
   readonly what: string
   readonly person: string
-  /** What its device showed before. */
+  /** The values that the client showed before this write. */
   readonly seen: ShownValues
 }
 
 export interface DeviceWrites {
   add(write: DeviceWrite): void
-  /** Returns the same calls of a device, which also note what servers answer. */
+  /** Wraps an offline client's remote to record the servers' responses. */
   listen<Remote extends { readonly push: Push }>(person: string, remote: Remote): Remote
-  /** Looks at what the copies have. Call it often, because the next disk may be lost soon. */
+  /** Samples the replicas' version vectors. Call often, since a disk may be lost at any time. */
   look(): void
-  /** Says what is wrong if the register has these values. Undefined if nothing is. */
+  /** Describes why these register values are wrong, or returns undefined. */
   mistakeIn(name: string, values: readonly string[]): string | undefined
-  /** The amounts that the counter must have counted. */
+  /** The increments that the counter must include. */
   amountsIn(name: string): readonly bigint[]
-  /** How many writes were lost with all the disks that had them. */
+  /** Number of writes lost along with all disks that had them. */
   readonly lost: number
-  /** How many writes have got another name, because their devices have sent them again. */
+  /** Number of writes that got a second dot because they were resent. */
   readonly resent: number
 }
 
 export function createDeviceWrites(disks: Disks): DeviceWrites {
   const writes = new Map<string, DeviceWrite>()
   const answers = new Map<string, readonly Answer[]>()
-  /** Writes of which their device was told that two copies have them. */
+  /** Writes acknowledged to their client as being on two replicas. */
   const shared = new Set<string>()
-  /** What each disk had when it was last looked at. */
+  /** Last sampled version vector of each disk. */
   const known = new Map<string, Map<string, number>>()
 
   const look = (): void => {
     for (const { disk, vector } of disks.copies()) {
       const had = known.get(disk) ?? new Map<string, number>()
       known.set(disk, had)
-      // A copy that moves to another disk hands over what it had, so that is owed as well.
+      // Never lower the vector: a replica that moves away hands over its writes, so they must still survive.
       for (const [run, number] of vector) if (number > (had.get(String(run)) ?? 0)) had.set(String(run), number)
     }
   }
@@ -86,7 +85,7 @@ export function createDeviceWrites(disks: Disks): DeviceWrites {
   return {
     add(write) {
       const key = keyOfWrite(write)
-      // Two removals within one millisecond count as one.
+      // Merge the contexts: two removals in the same millisecond share a key.
       const before = writes.get(key)?.seen ?? []
       writes.set(key, { ...write, seen: [...before, ...write.seen] })
     },
@@ -121,11 +120,11 @@ export function createDeviceWrites(disks: Disks): DeviceWrites {
       const there = left().filter(isHere)
       const isReplaced = ({ what, person }: DeviceWrite): boolean =>
         there.some((by) =>
-          // A value that was lost and sent again has another name than the one that others had seen.
+          // A value that was lost and resent has a new dot, which other clients had not observed.
           by.seen.some(({ value, name }) => value === what && (by.person === person || isOwed(name))),
         )
       const may = there.flatMap((write) => (write.kind === 'put' && !isReplaced(write) ? write.what : []))
-      // What was replaced on a lost disk is gone if the device that had written either of the two has heard of that in
+      // A value overwritten on a lost disk may still be gone, if the client of either write learned of the overwrite in
       // time.
       const replaced = new Set(
         Array.from(writes.values())
@@ -161,7 +160,7 @@ export function disksOf({ servers, writesAt }: SimCluster, space: string): Disks
     copies: () =>
       servers.flatMap(({ name, process, running }) => {
         const vector = running && writesAt(name, space)
-        // What a server has in memory may be damaged on its disk, and then it is lost at the next start.
+        // A damaged disk does not count: the state in memory may be lost at the next restart.
         if (vector === undefined || process.disk.isDamaged) return []
         return { disk: `${name} ${process.disk.losses}`, server: String(running?.memberId), vector }
       }),

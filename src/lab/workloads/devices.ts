@@ -1,8 +1,7 @@
 /**
- * Devices that read and write an available space over HTTP, in and out of tunnels, while servers fail. Devices end and
- * start again with what they have stored. Afterwards every queue is empty, counters have exactly what was added, a
- * value is gone only if a write that had seen it replaced it, and every device shows what the servers have.
- * `device-writes.ts` knows what lost disks excuse.
+ * Offline sync scenario: clients use an available space over HTTP, going offline and restarting from local storage,
+ * while servers fail. In the end all outboxes are empty, counters are exact, a value is gone only if a write that
+ * observed it overwrote it, and clients match the servers. `device-writes.ts` models what disk losses excuse.
  */
 import { EMPTY, fromBase64, SkeinError, text, toBase64, utf8 } from '../../base/index.ts'
 import type { AvailableSpace, Client } from '../../client/index.ts'
@@ -22,7 +21,7 @@ import { createSurely } from './space-plan.ts'
 const SPACE = 'notes'
 const NAMES = ['a/0', 'a/1', 'a/2'] as const
 const YEAR_SECONDS = 31_536_000
-/** Copies that were away are not replaced: they would take with them what nobody else has. */
+/** Never replace a down replica: it may hold writes that no other has. */
 const NEVER_MS = 1e12
 const PATIENCE_MS = 120_000
 const LOOK_MS = 250
@@ -30,7 +29,7 @@ const LOOK_MS = 250
 type Person = {
   readonly store: Store
   device: Device
-  /** The place of the server that it reaches. Undefined in a tunnel. */
+  /** Index of the server that the client reaches; undefined while offline. */
   at: number | undefined
 }
 
@@ -39,9 +38,9 @@ type State = {
   readonly people: Map<string, Person>
   readonly writes: DeviceWrites
   readonly problems: string[]
-  /** The application's own client, which signs for devices. */
+  /** The application backend's client, which issues tokens to offline clients. */
   client: Client | undefined
-  /** The addresses of the servers that devices reach. */
+  /** Server addresses available to offline clients. */
   endpoints: readonly string[]
   added: number
   written: number
@@ -83,7 +82,7 @@ function open(state: State, turn: Turn, store: Store, person: () => Person | und
       if (typeof device !== 'string') opened = device
     },
   )
-  // The store of this scenario answers at once.
+  // The in-memory store calls back synchronously.
   return opened as Device
 }
 
@@ -123,7 +122,7 @@ function write(
   const kind = which < 0.45 ? 'add' : which < 0.55 ? 'remove' : 'put'
   const cell = keyOf(kind === 'add' ? 'COUNTER' : 'REGISTER', name)
   const [value, wallMs] = [toBase64(utf8(turn.id)), Math.max(0, Math.floor(clock.wallMs()))]
-  // Each addition has an amount of its own, so that a wrong sum tells which one is missing or counts twice.
+  // Unique amounts, so that a wrong sum identifies the lost or duplicated increment.
   const amount = BigInt(kind === 'add' ? ++state.added : 0)
   const what = { add: String(amount), remove: String(wallMs), put: value }[kind]
   state.writes.add({ kind, name, what, person: personOf(turn), seen: device.shown(cell).values })
@@ -154,7 +153,7 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
   },
   act,
   async settle(client, state, sleep, servers) {
-    // The others were removed, or are gone for good.
+    // Servers that are not running by now were removed or are permanently down.
     state.endpoints = servers.flatMap(({ address, running }) => (running === undefined ? [] : [address]))
     state.client = client
     const people = Array.from(state.people.values())
@@ -181,7 +180,7 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
   }),
 }
 
-/** What is not yet, or will never be, as it must be. */
+/** Lists the current differences between servers, offline clients and the expected state. */
 async function differences(client: Client, state: State): Promise<readonly string[]> {
   const space = spaceOf(client)
   const found = Array.from(state.people).flatMap(([person, { device }]) => troubleOf(person, device))
@@ -231,7 +230,7 @@ export const DEVICES: Scenario = {
   ...drawn,
   draw(seed, changes) {
     const planet = drawPlanet(seed)
-    // No space can be made before every server has said what it knows, which takes minutes from Mars.
+    // Skip Mars: creating a space needs every server's feature level, which would take minutes.
     return drawn.draw(seed, { planet: planet === 'mars' ? 'lan' : planet, ...changes })
   },
 }

@@ -1,17 +1,13 @@
 /**
- * Candidates stand for election, and the leader writes a key in transactions that succeed only while it leads. Each
- * leadership has a token of its own. The writes of the key must come from one leader after the other. A client that
- * asks for the leader must not be told of an earlier one after anybody was told of a later one.
+ * Workload for the client's leader election recipe. Each leadership has a unique fencing token and guards its writes
+ * with it. Writes must be ordered by token, and no client may observe an earlier leader after a later one was observed.
  */
 import type { Client } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
 import { type Hold, judgeTokens, problemsOf } from '../../histories/index.ts'
 import type { Sketch } from './sketch.ts'
 
-/**
- * The answer to a client that asked for the leader. `known` is the newest leader that anybody had been told of when it
- * asked.
- */
+/** Result of a leader query. `known` is the highest token any client had observed when it started. */
 type LeaderAnswer = { readonly by: string; readonly token: number; readonly known: number }
 
 type State = {

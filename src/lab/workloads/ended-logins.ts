@@ -1,6 +1,6 @@
 /**
- * Makes a user, logs in as that user, and then changes or deletes the user. As soon as that is acknowledged the login
- * is worth nothing any more: no server answers a call with it, and a watch that was open tells nothing new.
+ * Auth token revocation check: logs in, then changes or deletes the user. Once that is acknowledged, every server must
+ * reject the token, and its open watches must deliver no new events.
  */
 import { text } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -9,7 +9,7 @@ import type { Rights, ShownCredentials } from './users-of-space.ts'
 import { callerAt, drawServer, KEEPER, KEPT, outcomeOf, processOf, TEAM } from './users-of-space.ts'
 
 const PASSWORD = 'first'
-/** How long a watch is listened to after its user may not read any more. */
+/** How long to monitor a watch after its user lost read access. */
 const LISTEN_MS = 300
 
 type Ending = { readonly what: string; readonly end: (users: Client['users'], name: string) => Promise<void> }
@@ -72,7 +72,7 @@ export async function useEndedLogin(turn: Turn, { stage, problems, refused }: Ri
   after.close()
 }
 
-/** Watches a key until the watch ends, and collects the values. `started` resolves if the watch is refused as well. */
+/** Collects a key's values until the watch closes. `started` also resolves if the watch is rejected. */
 function listen(client: Client, key: string): { readonly started: Promise<unknown>; readonly values: string[] } {
   const watch = client.watch({ key })
   const values: string[] = []

@@ -1,4 +1,4 @@
-/** Asks the servers of a run for files in its bucket: one server once, or one after the other until one answers. */
+/** Sends S3 requests for the scenario's bucket: once, or with retries across servers. */
 import { failure, SkeinError } from '../../base/index.ts'
 import type { Signer } from '../../s3/index.ts'
 import type { Stage } from '../run-case.ts'
@@ -9,7 +9,7 @@ export const BUCKET = 'photos'
 const RETRY_MS = 100
 const MOST_ATTEMPTS = 50
 
-/** Whoever asks. `id` names the client and what it does at the moment. */
+/** The requesting client. `id` identifies it and its current operation. */
 export type Asker = Pick<Turn, 'id' | 'integer' | 'sleep'>
 
 export type Asking = {
@@ -21,7 +21,7 @@ export type Ask = (request: FilesRequest) => Promise<FilesAnswer>
 
 export const nameOf = ({ id }: Pick<Asker, 'id'>): string => id.slice(0, id.lastIndexOf('-'))
 
-/** The path of the request begins behind the bucket. */
+/** Sends one attempt. `request.path` is relative to the bucket. */
 export async function askOnce(
   { stage, signer }: Asking,
   asker: Asker,
@@ -35,8 +35,8 @@ export async function askOnce(
 }
 
 /**
- * All attempts have the same name, as those of AWS' SDKs. A server that refuses the signature has not looked at the file,
- * so its answer is not final if an earlier attempt may have taken effect.
+ * Retries across servers with one invocation id, as the AWS SDKs do. A 403 is not final if an earlier attempt may have
+ * taken effect, since that server never looked at the object.
  */
 export async function askSurely(asking: Asking, asker: Asker, request: FilesRequest): Promise<FilesAnswer> {
   const fields = { 'amz-sdk-invocation-id': `${asker.id} ${request.method}`, ...request.fields }

@@ -1,10 +1,10 @@
-/** Asks simulated servers over S3's API, as programs for files do: one request for each connection. */
+/** Minimal S3 client for simulated servers, with one request per connection. */
 import { concatBytes, failure, latin1, SkeinError, utf8 } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { signedFields, type Signer } from '../../s3/index.ts'
 import type { Address, World } from '../../world/index.ts'
 
-/** Longer than a server works on a request, because real programs wait for minutes. */
+/** Longer than the server's request timeout, since real S3 clients wait for minutes. */
 const TIMEOUT_MS = 20_000
 const RETRY_MS = 100
 
@@ -22,8 +22,8 @@ export type FilesRequest = {
 }
 
 /**
- * Rejects with `unreachable` if the server has heard nothing, and with `outcome-unknown` if it has not answered, or
- * with an error of its own.
+ * Sends a signed S3 request. Rejects with `unreachable` if it was never sent, and with `outcome-unknown` on a 5xx or no
+ * response.
  */
 export function askFiles(
   { network, clock }: Pick<World, 'network' | 'clock'>,
@@ -61,7 +61,7 @@ export function askFiles(
   })
 }
 
-/** Makes a bucket, however often that takes, and returns a key for it. */
+/** Creates a bucket, retrying until it succeeds, and returns a new access key. */
 export async function openBucket(client: Client, name: string, sleep: (ms: number) => Promise<void>): Promise<Signer> {
   for (;;) {
     try {
@@ -74,7 +74,7 @@ export async function openBucket(client: Client, name: string, sleep: (ms: numbe
   }
 }
 
-/** Returns undefined if the answer is not whole. */
+/** Parses an HTTP response; undefined if it is truncated. */
 function answerIn(bytes: Uint8Array, isHead: boolean): FilesAnswer | undefined {
   const text = latin1(bytes)
   const end = text.indexOf('\r\n\r\n')

@@ -1,13 +1,12 @@
 /**
- * Says whether the time on which the servers agree has been right since the run began. It has if no monotonic clock
- * has left the simulated time, and only a minority of wall clocks was ever wrong. Otherwise nobody can say from outside
- * what a server took for the time.
+ * Tracks whether cluster time has been accurate since the run began: no monotonic clock drifted, and only a minority of
+ * wall clocks was ever wrong. Otherwise time-based checks are inconclusive.
  */
 import type { Stage } from '../run-case.ts'
 import { EPOCH_MS } from '../sim/clock.ts'
 
 const LOOK_MS = 50
-/** Servers hear of each other's clocks over a network that takes time. */
+/** Tolerance on cluster time, since servers exchange clock readings with network delay. */
 export const SLACK_MS = 400
 
 export interface RightTime {

@@ -1,19 +1,19 @@
-/** Looks whether servers make every copy of large files again once nothing is broken, and remove what nobody needs. */
+/** Checks that after healing, servers repair all under-replicated blobs and garbage-collect unreferenced ones. */
 import { equalBytes } from '../../base/index.ts'
 import type { Client, FilesCheck } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
 import { lateAfter } from './lateness.ts'
 
 const LOOK_MS = 1_000
-/** A server asks for a copy again after 30 s, and records of uploads that were cut off stay for a minute. */
+/** Time limit for repair. A failed fetch is retried after 30 s, and records of aborted uploads stay for a minute. */
 const LONGEST_MS = 200_000
 const COPIES = 3
-/** Waiting for the last leftover makes a run twice as long, so only one of so many runs does. */
+/** Waiting for garbage collection doubles a run's length, so only one in this many runs does. */
 const RUNS = 8
 
 export type Looked = { readonly seed: number; readonly sleep: (ms: number) => Promise<void> }
 
-/** Returns what is still wrong after a long time. */
+/** Waits for repair, and returns the problems that remain on timeout. */
 export async function judgeCopies(
   client: Client,
   servers: readonly SimServer[],
@@ -32,7 +32,7 @@ export async function judgeCopies(
 }
 
 function whatLacks({ files, servers }: FilesCheck, all: readonly SimServer[]): readonly string[] {
-  // If two disks were lost, both may have had the only copies.
+  // With two lost disks, a blob may have lost all its replicas.
   const mayLose = all.filter(({ process }) => process.disk.losses > 0).length > 1
   const lost = mayLose ? files.filter(({ lostBytes }) => lostBytes === 0) : files
   const late = servers.filter((one) => one.isAway || one.late + one.unchecked > 0)
@@ -42,14 +42,14 @@ function whatLacks({ files, servers }: FilesCheck, all: readonly SimServer[]): r
   ]
 }
 
-/** A server can be drained until the end, if the answer to the order that should have undone it was lost. */
+/** Expected replicas per chunk. A server may still be drained if the response to its undo request was lost. */
 async function wantedCopies(client: Client, servers: readonly SimServer[]): Promise<number> {
   const { drained } = await client.spaces.drain()
   const isDrained = ({ running }: SimServer): boolean => drained.some(({ memberId }) => memberId === running?.memberId)
   return Math.min(COPIES, servers.filter((server) => !isDrained(server)).length)
 }
 
-/** All copies of a chunk have the same bytes, and there are as many as wanted, if that is said. */
+/** Reports chunks whose replicas differ, or whose replica count is not `wanted` (if given). */
 function differing(servers: readonly SimServer[], wanted: number | undefined): readonly string[] {
   const copies = new Map<string, Uint8Array[]>()
   for (const { process } of servers)

@@ -1,7 +1,7 @@
 /**
- * Files that a rule of the bucket ends after a day, which is short here. None may go earlier, whoever leads, crashes or
- * has a wrong clock. After the run days pass at once, and then exactly these files are gone: every version of the others
- * is still there, and the disks have the content of what is listed, and nothing else.
+ * Lifecycle expiration check, with a shortened day. No object may expire early, despite failovers, crashes or wrong
+ * clocks. After the run the clocks leap by days; then exactly the covered objects are gone, all other versions remain,
+ * and the disks hold only listed data.
  */
 import { utf8 } from '../../base/index.ts'
 import type { SimServer } from '../cluster.ts'
@@ -12,19 +12,19 @@ import type { KeptVersions } from './files-versions.ts'
 import { listVersions } from './files-versions.ts'
 import type { Turn } from './sketch.ts'
 
-/** An hour by which a wall clock jumps is several days, and no run lasts for one. */
+/** Shortened day: longer than any run, yet a one-hour wall clock jump spans several days. */
 export const DAY_MS = 600_000
 const PREFIX = 'ended/'
-/** Objects with more bytes are on disk. */
+/** Larger objects are stored as blobs on disk. */
 const INLINE_BYTES = 65_536
-/** A server takes another one for lost that it has not heard for longer than this. */
+/** Step of each clock leap. After a longer silence, servers would consider each other lost. */
 const LEAP_MS = 200_000
-/** Rules wait for so long after a clock has jumped. */
+/** Lifecycle rules pause for this long after a clock jump. */
 const STEADY_MS = DAY_MS / 24
 const PAUSE_MS = 2_000
-/** Files end on the second day, their old versions on the fourth, and what was deleted then leaves the disks. */
+/** Enough leaps for objects to expire (day 2), then noncurrent versions (day 4), then for garbage collection. */
 const MOST_LEAPS = 30
-/** What is deleted leaves the disks ten minutes later, also if that is a mistake. */
+/** Extra leaps after success: garbage collection lags by ten minutes, also for wrongly deleted data. */
 const SURE_LEAPS = 4
 const PAGE = 1_000
 
@@ -41,16 +41,16 @@ const RULE: FilesRequest = {
 
 export interface EndedFiles {
   readonly problems: readonly string[]
-  /** Gives the bucket its rule. If the server refuses because its clock is wrong, `settle` asks again. */
+  /** Sets the bucket's lifecycle rule. If clock skew gets that rejected, `settle` retries. */
   prepare(ask: Ask): Promise<void>
   access(turn: Turn, ask: Ask): Promise<void>
-  /** Lets days pass, and looks at what is left. */
+  /** Advances the clocks by days and checks what remains. */
   settle(world: Settled): Promise<void>
 }
 
 export type Settled = {
   readonly servers: readonly SimServer[]
-  /** The machine that asks. Servers refuse a signature of another day. */
+  /** The client machine. Its clock must leap too, or servers reject its signatures. */
   readonly asker: Pick<SimServer['process'], 'clock'>
   readonly sleep: (ms: number) => Promise<void>
   readonly ask: Ask
@@ -60,7 +60,7 @@ export type Settled = {
 export function createEnded(time: RightTime): EndedFiles {
   const problems: string[] = []
   const written: string[] = []
-  /** A rule that was accepted is never written again, because that would hide its loss. */
+  /** Never rewrite an accepted lifecycle rule, which would hide its loss. */
   let hasRule = false
 
   const prepare = async (ask: Ask): Promise<void> => {

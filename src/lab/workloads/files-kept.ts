@@ -1,42 +1,40 @@
 /**
- * Objects that nobody changes. From the answer to its upload on, each must outlive the loss of any one server at every
- * moment, and not only once all servers are well again. So the disks are looked at all the time: two servers must have
- * the object's chunk, in such a way that a loss of power leaves it there. What a fault has taken from a disk is no
- * mistake of the servers until they have made another copy. Nor is it one if people empty all servers but one: then one
- * disk has to be enough.
+ * Durability check for immutable objects: from the upload's acknowledgement on, two servers must hold the chunk durably
+ * at all times, so disks are polled throughout the run. Excused are replicas destroyed by a fault, until repaired, and
+ * periods in which all servers but one are drained.
  */
 import { text, utf8 } from '../../base/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Stage } from '../run-case.ts'
 
-/** Objects with less content are in the database, whose copies other checks judge. */
+/** Above the inline limit. Smaller objects are stored in the metadata, which other checks cover. */
 const SIZE_BYTES = 66_000
 const LOOK_MS = 50
 const SAFE_COPIES = 2
-/** So long ago people may have emptied all servers but one, if a server deletes its copy for that reason. */
+/** How long after all servers but one were drained a replica's deletion is still excused. */
 const EMPTIED_MS = 10_000
-/** A chunk begins with a checksum of this size. */
+/** Size of the checksum at the start of a chunk. */
 const CHECK_BYTES = 4
 const CHUNK = /\/files\/.*\/[0-9a-f]{32}-\d+$/
 
 export interface Kept {
   readonly count: number
   readonly problems: readonly string[]
-  /** Returns where an object of this name goes, and what is in it. */
+  /** Returns the path and body for an object of this name. */
   draft(name: string): { readonly path: string; readonly body: Uint8Array }
-  /** From now on the object has to be safe. */
+  /** Records an acknowledged upload, which must be durable from now on. */
   answered(name: string): void
   stop(): void
 }
 
 /**
- * `holders` has the servers with a copy, each with the number of losses that its disk had by then. `taken` counts the
- * copies that faults have taken since there were enough.
+ * `holders` maps servers with a replica to their disk's loss count at that time. `taken` counts replicas destroyed by
+ * faults since there were last enough.
  */
 type Copies = { readonly holders: Map<SimServer, number>; taken: number }
 
 export function createKept({ simulation, cluster }: Pick<Stage, 'simulation' | 'cluster'>): Kept {
-  /** The chunks of each object. An attempt that was not answered may have left one that is removed later. */
+  /** Chunks per object. An unacknowledged attempt may have left an extra one, collected later. */
   const objects = new Map<string, ReadonlyMap<string, Copies>>()
   const problems: string[] = []
   let isStopped = false
@@ -79,7 +77,7 @@ export function createKept({ simulation, cluster }: Pick<Stage, 'simulation' | '
   }
 }
 
-/** Returns the paths of all chunks that begin with this name. They are the same on each server. */
+/** Paths of the chunks whose content starts with this name. A path is the same on every server. */
 function chunksOf(servers: readonly SimServer[], name: string): readonly string[] {
   const begin = `${name} `
   const paths = servers.flatMap(({ process: { disk } }) =>
@@ -93,10 +91,7 @@ function chunksOf(servers: readonly SimServer[], name: string): readonly string[
   return [...new Set(paths)]
 }
 
-/**
- * `isExcused`: there was no server for a second copy. So one may go although no other one comes, and what is uploaded
- * then has only one.
- */
+/** Updates a chunk's replica count. `isExcused`: no server was eligible for a second replica, so one is enough. */
 function count(servers: readonly SimServer[], path: string, copies: Copies, isExcused: boolean): void {
   const { holders } = copies
   for (const server of servers) {

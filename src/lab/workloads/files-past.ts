@@ -1,7 +1,7 @@
 /**
- * Files with a past: one client alone writes them, deletes them, removes single versions, and puts them back. So the
- * answers say which versions each has, and every listing is compared with that. If an answer is missing, the client
- * goes on with other files.
+ * Model check of S3 versioning: a single client per key puts, deletes, removes versions and undeletes, so responses
+ * determine the version history, and every listing is compared with it. After an unknown outcome the client moves on to
+ * new keys.
  */
 import type { Client } from '../../client/index.ts'
 import type { Ask } from './files-asking.ts'
@@ -12,44 +12,44 @@ import { contentOf } from './files-register.ts'
 import { type Listed, listVersions, shown } from './files-versions.ts'
 import type { Turn } from './sketch.ts'
 
-/** What S3 calls the version of a time without versions. */
+/** S3's version id for objects written while versioning is off. */
 const NULL = 'null'
 const NAMES = ['a', 'a/b'] as const
 const EVER_MS = 1e9
 
-/** A marker has no ETag. `fromMs` and `toMs` are when its request began and when it was answered. */
+/** A delete marker has no ETag. `fromMs` and `toMs` are the request's start and completion. */
 export type PastVersion = {
   readonly id: string
   readonly etag: string | undefined
   readonly fromMs: number
   readonly toMs: number
 }
-/** The versions of a name, the newest first. */
+/** An object's versions, newest first. */
 export type History = readonly PastVersion[]
 
 type Own = {
   readonly prefix: string
-  /** What each name may have. There are several possibilities if two requests were under way at once. */
+  /** Possible version histories per key; several after concurrent requests. */
   readonly files: Map<string, readonly History[]>
 }
 
 export interface PastFiles {
   readonly problems: readonly string[]
   access(turn: Turn, ask: Ask): Promise<void>
-  /** Compares all files once more. */
+  /** Rechecks all objects' versions. */
   compareAll(ask: Ask): Promise<void>
 }
 
 const isNull = ({ id }: PastVersion): boolean => id === NULL
-/** There is at most one null version, and a new one takes the place of the one before. */
+/** Adds a version. A new null version replaces the previous one. */
 export const withNew = (history: History, version: PastVersion): History => [
   version,
   ...(isNull(version) ? history.filter((one) => !isNull(one)) : history),
 ]
 
 /**
- * Returns what may come back of a deleted name. What counts is when its newest content was deleted. `sinceMs` is the
- * earliest and the latest moment that the server can have meant.
+ * Possible histories after an undelete, depending on when the latest data version was deleted. `earliest` and `latest`
+ * bound the cutoff time that the server used.
  */
 export function putBack(history: History, [earliest, latest]: readonly [number, number]): readonly History[] {
   const at = history.findIndex(({ etag }) => etag !== undefined)
@@ -66,7 +66,7 @@ export function createPast(time: RightTime): PastFiles {
   const problems: string[] = []
   const clients = new Map<string, Own>()
   let begun = 0
-  /** Whether the bucket has kept versions. It never forgets them again. */
+  /** Whether versioning was ever enabled. It can then only be suspended. */
   let hasKept = false
 
   const ownOf = (turn: Turn): Own => {
@@ -97,7 +97,7 @@ export function createPast(time: RightTime): PastFiles {
   const change = ({ files }: Own, name: string, by: (history: History) => readonly History[]): void =>
     void files.set(name, (files.get(name) ?? [[]]).flatMap(by))
 
-  /** Sends a write or a deletion, and returns what it does to the versions. */
+  /** Sends a PUT or DELETE and returns its effect on the version history. */
   const send = async (turn: Turn, path: string, method: 'PUT' | 'DELETE', ask: Ask) => {
     const fromMs = turn.passedMs()
     const answer = await ask({ method, path, ...(method === 'PUT' && { body: contentOf(turn.id) }) })
@@ -108,7 +108,7 @@ export function createPast(time: RightTime): PastFiles {
     return (history: History): readonly History[] => {
       if (method === 'DELETE' && id === undefined) return [history.filter((one) => !isNull(one))]
       const made = withNew(history, version)
-      // The first attempt can have deleted the file before versions were switched on, and its answer was lost.
+      // An earlier attempt, whose response was lost, may have deleted the object before versioning was enabled.
       const isFirst = method === 'DELETE' && history.length > 0 && history.every(isNull)
       return isFirst ? [made, [version]] : [made]
     }
@@ -167,7 +167,7 @@ export function createPast(time: RightTime): PastFiles {
         await act(turn, own, ask)
         await compare(own, ask)
       } catch (error) {
-        // Nobody knows what became of the request, or when it takes effect.
+        // The outcome is unknown, so abandon these keys.
         clients.delete(nameOf(turn))
         throw error
       }

@@ -1,6 +1,6 @@
 /**
- * Objects that all clients read and change. The content of each follows from the name of the write, which is in the
- * metadata, so that every read can be compared with what was written.
+ * S3 objects used as linearizable registers by all clients. The body derives from the write id in the metadata, so
+ * every read can be verified.
  */
 import { crc32, equalBytes, utf8 } from '../../base/index.ts'
 import type { Ask } from './files-asking.ts'
@@ -8,9 +8,9 @@ import type { FilesAnswer, FilesRequest } from './files-client.ts'
 import { createRecord, type Record } from './record.ts'
 import type { Turn } from './sketch.ts'
 
-/** How many operations each client makes on one object. */
+/** Operations per client on each object. */
 const EACH = 12
-/** No content is empty, because each must have an ETag of its own. */
+/** Body sizes. Never empty, because each write needs a distinct ETag. */
 const SIZES = [30, 3_000, 70_000] as const
 const WRITTEN_BY = 'x-amz-meta-by'
 
@@ -18,13 +18,13 @@ type SeenFile = { readonly by: string; readonly etag: string }
 
 export interface FileRegisters {
   readonly record: Record
-  /** What was read and never written. */
+  /** Reads that returned bytes that were never written. */
   readonly problems: readonly string[]
-  /** Does one operation. */
+  /** Performs one random operation. */
   access(turn: Turn, ask: Ask): Promise<void>
 }
 
-/** The content that a write of this name has. */
+/** The body for a given write id. */
 export function contentOf(by: string): Uint8Array {
   const sizeBytes = SIZES[crc32(utf8(by)) % SIZES.length] ?? SIZES[0]
   return utf8(`${by} `.repeat(Math.ceil(sizeBytes / by.length)).slice(0, sizeBytes))
@@ -52,7 +52,7 @@ export function createRegisters(): FileRegisters {
     const range = from === undefined ? {} : { range: `bytes=${from}-` }
     const answer = await ask({ method: 'GET', path, fields: range })
     if (answer.status === 404) return null
-    // The range begins behind the content, which says nothing about it.
+    // Inconclusive, for example a range that starts past the end of the object.
     if (answer.status >= 300) return undefined
     const by = answer.fields.get(WRITTEN_BY) ?? ''
     if (!equalBytes(answer.body, contentOf(by).subarray(answer.status === 206 ? from : 0)))
@@ -61,7 +61,7 @@ export function createRegisters(): FileRegisters {
     return by
   }
 
-  /** Replaces the object that somebody has seen last, or only its metadata. */
+  /** Conditionally replaces the last observed object, or only its metadata. */
   const replaceSeen = async (turn: Turn, path: string, { by, etag }: SeenFile, ask: Ask): Promise<void> => {
     const { id, fraction } = turn
     if (fraction(4) < 0.3) {

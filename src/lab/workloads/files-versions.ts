@@ -1,6 +1,7 @@
 /**
- * Versions of files that nobody removes. From the answer to its write on, each must be there under its id with the
- * bytes that were sent, whatever clients write, delete and switch. The ids of a name sort as its writes were answered.
+ * Checks object versions that are never removed: once acknowledged, each stays readable by id with the same bytes,
+ * despite later writes, deletes and versioning changes. A key's version ids sort in acknowledgement order, newest
+ * first.
  */
 import { equalBytes } from '../../base/index.ts'
 import { readXml } from '../../s3/index.ts'
@@ -10,9 +11,9 @@ import type { FilesAnswer, FilesRequest } from './files-client.ts'
 export interface KeptVersions {
   readonly count: number
   readonly problems: readonly string[]
-  /** Sends a request, and notes the version that it has made. */
+  /** Sends a request and records the version it created. */
   send(request: FilesRequest, ask: Ask): Promise<FilesAnswer>
-  /** Reads one of the versions. `fraction` says which. */
+  /** Verifies one recorded version, selected by `fraction`. */
   look(fraction: number, ask: Ask): Promise<void>
   lookAtAll(ask: Ask): Promise<void>
 }
@@ -22,13 +23,13 @@ type NotedVersion = { readonly path: string; readonly id: string; readonly body:
 export function createVersions(): KeptVersions {
   const versions: NotedVersion[] = []
   const problems: string[] = []
-  /** The id of the newest answered write of each name, which is the lowest one. */
+  /** Latest acknowledged version id per key, which sorts lowest. */
   const newest = new Map<string, string>()
 
   const read = async ({ path, id, body }: NotedVersion, ask: Ask): Promise<void> => {
     const answer = await ask({ method: 'GET', path: `${path}?versionId=${id}` })
     const isThere = answer.status === 200 && equalBytes(answer.body, body)
-    // A server with a wrong clock refuses the signature, and says nothing about the file.
+    // A 403 is inconclusive: a server with clock skew rejects the signature.
     if (isThere || answer.status === 403) return
     problems.push(`version: ${path} had the version ${id}, which now answers ${answer.status} or has other bytes`)
   }
@@ -68,7 +69,7 @@ export const switching = (isOn: boolean): FilesRequest => ({
   ),
 })
 
-/** A version in a listing. A marker has no ETag. */
+/** An entry of ListObjectVersions. A delete marker has no ETag. */
 export type Listed = {
   readonly path: string
   readonly id: string
@@ -78,10 +79,10 @@ export type Listed = {
   readonly sizeBytes: number
 }
 
-/** Pages are short, so that names are often divided between two. */
+/** Small pages, so that a key's versions often span two. */
 const PAGE = 4
 
-/** Lists all versions of the names that begin so. Resolves with undefined if a server refuses to answer. */
+/** Lists all object versions under a prefix. Resolves with undefined if a request is rejected. */
 export async function listVersions(
   prefix: string,
   ask: Ask,
@@ -112,6 +113,6 @@ export async function listVersions(
   }
 }
 
-/** Shows a listing in a problem. */
+/** Formats versions for a problem message. */
 export const shown = (versions: readonly { readonly id: string; readonly etag: string | undefined }[]): string =>
   `[${versions.map(({ id, etag }) => `${id}${etag === undefined ? ' (marker)' : ''}`).join(', ')}]`

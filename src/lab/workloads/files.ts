@@ -1,19 +1,13 @@
 /**
- * Clients keep files through S3's API while servers fail. Each server answers for all files, wherever their copies are.
- * There are four kinds of objects:
+ * S3 scenario: clients use objects through any server while servers fail. The objects are:
  *
- * - Registers, which all clients read, replace, delete and change under conditions. Each attempt counts by itself, as a
- *   client without repetitions sees it, and the whole must be linearizable (`files-register.ts`).
- * - Locks, which all clients want to create. Whoever gets no answer asks again, as AWS' SDKs do. Exactly one may win.
- * - One object for each client, which nobody else writes. Once a write was answered, no earlier one may come back.
- * - Objects that stay. At every moment from the answer on, each is on so many disks that any one server may be lost
- *   (`files-kept.ts`).
+ * - registers, with reads, puts, deletes and conditional writes, no retries; linearizable (`files-register.ts`);
+ * - locks, created conditionally with SDK-style retries; exactly one client wins;
+ * - single-writer objects; after an acknowledged write, no earlier one reappears;
+ * - immutable objects, which always survive the loss of any one server (`files-kept.ts`).
  *
- * In the end every large object has all its copies again (`files-copies.ts`).
- *
- * In some runs the clients also switch the versions of the bucket on and off all the time, and all of this must hold as
- * well. There every version stays (`files-versions.ts`), files have exactly the past that their clients gave them
- * (`files-past.ts`), and rules end what they cover (`files-ended.ts`).
+ * In the end all blobs are fully replicated (`files-copies.ts`). Some runs also toggle versioning, and check version
+ * durability (`files-versions.ts`), version histories (`files-past.ts`) and expiration (`files-ended.ts`).
  */
 import { text, utf8 } from '../../base/index.ts'
 import type { Stage } from '../run-case.ts'
@@ -35,9 +29,9 @@ import type { Sketch, Turn } from './sketch.ts'
 import { scenarioFrom } from './sketch.ts'
 import { drawWithSpaces } from './space-plan.ts'
 
-/** All clients that race within this time want the same lock. */
+/** Clients within the same time window race for the same lock object. */
 const RACE_MS = 700
-/** In so many of five runs the bucket keeps versions now and then. */
+/** Runs out of five that use bucket versioning. */
 const KEEPING = 3
 
 type Race = { readonly winners: string[]; readonly racers: Set<string>; losers: number }
@@ -46,7 +40,7 @@ type State = Asking & {
   readonly stage: Stage
   readonly registers: FileRegisters
   readonly races: Map<string, Race>
-  /** The last write of each client that was answered. */
+  /** Each client's last acknowledged write. */
   readonly newest: Map<string, string | undefined>
   readonly kept: Kept
   readonly versions: KeptVersions
@@ -57,7 +51,7 @@ type State = Asking & {
 
 const keeps = ({ seed }: Pick<Stage, 'seed'>): boolean => seed % 5 < KEEPING
 
-/** Asks one server after the other, until one answers. */
+/** Sends a request with retries, and records any version it creates. */
 const surely = async (state: State, asker: Asker, request: FilesRequest): Promise<FilesAnswer> =>
   state.versions.send(request, async (one) => askSurely(state, asker, one))
 
@@ -89,7 +83,7 @@ async function replaceOwn(state: State, turn: Turn): Promise<void> {
     problems.push(`newest: ${path} was ${value ?? 'gone'} after the answer to ${newest.get(name) ?? 'its deletion'}`)
 }
 
-/** Changes or reads what only buckets with versions have. */
+/** Performs a random versioning or lifecycle operation. */
 async function useVersions(state: State, turn: Turn): Promise<void> {
   const { versions, past, ended } = state
   const which = turn.fraction(1)
@@ -156,7 +150,7 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
       askSurely(state, { id: 'settle-1', integer: () => 0, sleep }, one)
     const { simulation } = stage
     const asker = simulation.process('settle')
-    // Servers refuse a request whose time is far from their own, so people have set all clocks right by now.
+    // Reset all wall clocks, because servers reject S3 requests with too much clock skew.
     for (const { clock } of [asker, ...servers.map(({ process }) => process)])
       clock.jumpWall(EPOCH_MS + simulation.nowMs - clock.wallMs(simulation.nowMs))
     await past.compareAll(ask)
@@ -179,7 +173,7 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
 
 const drawn = scenarioFrom(SKETCH)
 
-/** The server that leads the files may have this clock. Rules must not go by it. */
+/** A wall clock jump of days, possibly on the object metadata's leader. Lifecycle rules must ignore it. */
 function wrongClock(seed: number, { servers, durationMs }: Workload): Fault {
   const draws = drawsOf(seed, 'files', 'clock')
   const byMs = Math.round((1 + draws.fraction(0) * 2) * DAY_MS)

@@ -1,14 +1,13 @@
 /**
- * Checks what servers remember of each other after they have moved. Once everything is mended, each of them must list
- * all servers where they are. Then all start again with the lists that they began with, which name places where nobody
- * is any more. So they can find each other only by what they have on their disks.
+ * Checks that servers persist their peers' new addresses. After healing, each must list the current addresses. Then all
+ * restart with their original, stale peer lists and must find each other from their disks alone.
  */
 import { SkeinError } from '../../base/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Stage } from '../run-case.ts'
 
-/** How long a server may take to tell its new address, and all servers to find each other again. */
+/** Time limit for address changes to propagate and for servers to reconnect. */
 const PATIENCE_MS = 15_000
 const ASK_EVERY_MS = 100
 const CALL_MS = 2_000
@@ -30,10 +29,7 @@ export async function judgeFoundAgain(stage: Stage, servers: readonly SimServer[
   return found
 }
 
-/**
- * Waits until each server answers, and lists all of them at their present addresses. Returns what is wrong if that does
- * not come.
- */
+/** Waits until every server responds and lists all current addresses. Returns the problems on timeout. */
 async function awaitAddresses(
   { simulation }: Stage,
   servers: readonly SimServer[],
@@ -56,7 +52,7 @@ async function misplaced(
   const { world } = simulation.process('settle')
   const client = connectClient(world, { endpoints: [asked.address], timeoutMs: CALL_MS })
   try {
-    // A read that a leader has confirmed shows that the servers have found each other.
+    // A linearizable read proves that a quorum has reconnected.
     await client.get('anything')
     const { members } = await client.memberList()
     return servers.flatMap(({ name, address }) => {

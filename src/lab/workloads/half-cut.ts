@@ -1,6 +1,6 @@
 /**
- * Two servers do not hear each other, and all others hear both, as behind a switch that has half failed. A majority
- * keeps its leader, so no client that knows all servers may notice: each of its calls is answered, and soon.
+ * Partial partition scenario: two servers cannot reach each other, but all others reach both. The leader keeps its
+ * quorum, so a client that knows all servers must see no errors and no long waits.
  */
 import { SkeinError } from '../../base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
@@ -14,16 +14,10 @@ import { scenarioFrom, type Sketch } from './sketch.ts'
 const SIZES = [3, 3, 5] as const
 const SHAPE = { clients: 4, durationMs: 10_000 } as const
 const FIRST_CUT_MS = 1_500
-/**
- * Connections hang instead of breaking, so nobody is told. This is long enough for a call to be noticed that waits for
- * the end of the cut.
- */
+/** Partition length: enough to expose a call that blocks until it heals. Connections hang without a reset. */
 const CUT_MS = 2_700
 const PAUSE_MS = 100
-/**
- * The share of the calls that come from new clients, as those of short programs do. A new client does not know
- * who leads.
- */
+/** Fraction of calls from new clients, which do not know the leader yet. */
 const FRESH = 0.5
 
 type State = { readonly stage: Stage; readonly waits: Wait[] }
@@ -49,7 +43,7 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
     const [fromMs, leader, elections] = [simulation.nowMs, cluster.leader(), cluster.elections]
     const note = (refusal?: string): void => {
       const untilMs = simulation.nowMs
-      // After the workload, other faults show whether the cluster makes progress.
+      // Ignore calls that overlap the liveness check's faults after the workload.
       if (untilMs > stage.workloadEndMs) return
       const isLed = leader !== undefined && cluster.leader() === leader && cluster.elections === elections
       waits.push({ client: id, what, fromMs, untilMs, isLed, ...(refusal !== undefined && { refusal }) })
@@ -80,7 +74,7 @@ export const HALF_CUT: Scenario = {
     const plan: Fault[] = []
     for (let atMs = FIRST_CUT_MS, item = 0; atMs + CUT_MS <= durationMs; atMs += CUT_MS + PAUSE_MS, item += 2) {
       const other = draws.integer(item, servers)
-      // Mostly the leader is one of the two, because then the other one can do nothing.
+      // Usually include the leader, because that leaves the other server unable to serve.
       const one = draws.fraction(item + 1) < 0.8 ? 'leader' : (other + 1) % servers
       plan.push({
         kind: 'cut-pair',

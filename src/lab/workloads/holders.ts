@@ -1,6 +1,6 @@
 /**
- * Clients acquire a lock, an election or a job, call a method of it, and die at that moment. Whatever they called, what
- * they held must become free when their lease ends. So at the end others get all of it, and each job is done once.
+ * Client crash scenario: clients acquire a lock, leadership or job, call one of its methods and die mid-call. Lease
+ * expiry must release everything, so others can acquire it and each job completes exactly once.
  */
 import { SkeinError, utf8 } from '../../base/index.ts'
 import { type Client, codecs, connectClient } from '../../client/index.ts'
@@ -12,15 +12,15 @@ import { drawCase, type Scenario } from '../scenario.ts'
 const TTL_SECONDS = 2
 const SHAPE = { servers: 3, clients: 4, durationMs: 8_000 } as const
 const MENDED_MS = 1_000
-/** A client that waits for longer than this dies while it waits. */
+/** A client that waits longer than this is killed while waiting. */
 const LONGEST_WAIT_MS = 3_000
 const LONGEST_AFTER_MS = 40
-/** How long it may take to get each thing that dead clients held, after everything was mended. */
+/** Time limit, after healing, to acquire each resource that dead clients held. */
 const SETTLE_MS = 20_000
 
 type State = { readonly stage: Stage; readonly held: Hold[]; readonly pushed: Set<string>; deaths: number }
 
-/** Acquires something, passes its token to `hold`, and calls a method of it. Resolves with the result of that. */
+/** Acquires a resource, passes its fencing token to `hold`, and calls one of its methods. */
 type Action = (client: Client, id: string, hold: (token: number) => void) => Promise<unknown>
 
 const options = { ttlSeconds: TTL_SECONDS, timeoutMs: LONGEST_WAIT_MS } as const
@@ -118,8 +118,7 @@ async function work(state: State, name: string, draws: Draws): Promise<void> {
         state.held.push({ holder: id, token })
         resolve()
       }
-      // A client that gets nothing dies as well. Its calls never end once it is dead, so nothing here may wait for
-      // them.
+      // A client that acquires nothing is killed too. A dead client's calls never settle, so do not await them.
       void act(client, id, hold)
         .catch(passOver)
         .then(() => resolve())
@@ -141,7 +140,7 @@ function passOver(error: unknown): void {
   if (!(error instanceof SkeinError)) throw error
 }
 
-/** Checks that everything that dead clients held is free again, and that every job that was pushed is done. */
+/** Checks that all resources of dead clients are free again and that every pushed job completes. */
 async function inherit({ stage, held, pushed }: State): Promise<void> {
   const client = connect(stage, 'heir', SETTLE_MS)
   const heir = { ttlSeconds: TTL_SECONDS, timeoutMs: SETTLE_MS } as const

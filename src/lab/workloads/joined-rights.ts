@@ -1,19 +1,18 @@
 /**
- * Gives a new user several rights, one after the other, that lie beside, in and over each other, and takes some of them
- * back. After each change that was acknowledged the user may do exactly what the rights say together, whichever server
- * is asked. Some calls read and write at once, so whoever may only write must not learn from them what was there
- * before.
+ * Authorization check for adjacent, nested and overlapping key range permissions, granted and revoked in turn. After
+ * each acknowledged change, every server must allow exactly their union. A write-only user must not learn previous
+ * values through `prevKv`.
  */
 import { utf8 } from '../../base/index.ts'
 import type { Client, Right } from '../../client/index.ts'
 import type { Turn } from './sketch.ts'
 import { callerAt, drawServer, outcomeOf, processOf, type Rights, TEAM } from './users-of-space.ts'
 
-/** Keys end in one of these digits, and ranges begin and end at them. */
+/** Number of distinct keys, each ending in one digit; ranges start and end at them. */
 const PLACES = 8
 const CHANGES = 5
 const CALLS = 3
-/** Each change and each call draws this many items at most, and a turn has 30. */
+/** Random draws per permission change, out of the 30 per operation. */
 const DRAWS = 3
 const PASSWORD = 'of many rights'
 const RIGHTS: readonly Right[] = ['read', 'write', 'readwrite', 'readwrite']
@@ -58,7 +57,7 @@ export async function useJoinedRights(turn: Turn, { stage, problems, refused }: 
       const range = draw.range()
       const right = RIGHTS[draw.integer(RIGHTS.length)] as Right
       await users.roles.allow(name, right, keysOf(range))
-      // A right for exactly the same keys takes the place of the one before.
+      // A permission on exactly the same range replaces the previous one.
       const same = given.findIndex(({ from, to }) => from === range.from && to === range.to)
       given.splice(same === -1 ? given.length : same, 1, { ...range, right })
     }
@@ -81,7 +80,7 @@ export async function useJoinedRights(turn: Turn, { stage, problems, refused }: 
   }
 }
 
-/** Whether the rights together allow this for each place of the range. */
+/** Whether the union of the permissions grants `need` on the whole range. */
 function covers(given: readonly Given[], need: 'read' | 'write', { from, to }: Range): boolean {
   for (let place = from; place < to; place++)
     if (!given.some((one) => one.from <= place && place < one.to && (one.right === need || one.right === 'readwrite')))
@@ -89,10 +88,7 @@ function covers(given: readonly Given[], need: 'read' | 'write', { from, to }: R
   return true
 }
 
-/**
- * Draws what one change and the calls after it need. A turn has too few draws for that, so each gives several
- * small numbers.
- */
+/** Random source for one change and its calls. Draws are scarce, so each yields several small integers. */
 function rangesOf(turn: Turn, change: number): { integer(below: number): number; range(): Range } {
   let left = Math.floor(turn.fraction(10 + change * DRAWS) * 2 ** 52)
   let more = 1

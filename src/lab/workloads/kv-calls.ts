@@ -1,22 +1,22 @@
-/** Draws the calls that clients make on keys, sends them, and records them for the checkers. */
+/** Generates and sends key-value calls, and records them for the checkers. */
 import { crc32, SkeinError, strictText, utf8 } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS } from '../../messages/index.ts'
 import type { Draws } from '../sim/draws.ts'
 import type { Answer, Call, HistoryRecorder } from '../../histories/index.ts'
 
-/** Returns what is stored for a value: the value with dots behind it. Their number depends on the value. */
+/** Pads a value with dots; their number derives from the value. */
 function padded(value: string, longestPadding: number): string {
   return value + '.'.repeat(crc32(utf8(value)) % (longestPadding + 1))
 }
 
-/** Returns the value that was stored. Damaged text is returned as it is, and no history explains it. */
+/** Strips the padding. Corrupt text is returned unchanged, so that the checker rejects it. */
 function unpadded(stored: string, longestPadding: number): string {
   const value = stored.replace(/\.+$/, '')
   return padded(value, longestPadding) === stored ? value : stored
 }
 
-/** Draws the next call, with `value` if it writes: reads, puts, compare-and-sets and some deletions. */
+/** Draws a get, put, compare-and-set or delete; writes use `value`. */
 export function drawCall(draws: Draws, item: number, value: string, lastSeen: string | undefined): Call {
   const u = draws.fraction(item)
   if (u < 0.4) return { type: 'get' }
@@ -27,13 +27,13 @@ export function drawCall(draws: Draws, item: number, value: string, lastSeen: st
 
 export type Recording = {
   readonly history: HistoryRecorder
-  /** At most this many dots are stored behind each value. */
+  /** Maximum padding per value, in bytes. */
   readonly longestPadding?: number
-  /** Whether reads trust the servers' clocks. */
+  /** Whether to use lease reads. */
   readonly trustsClocks?: boolean | undefined
 }
 
-/** Makes a call and records it for the client `name`. Returns undefined if there was no answer. */
+/** Performs a call and records it in the history as client `name`. Returns undefined if it failed. */
 export async function perform(
   client: Client,
   { history, longestPadding = 0, trustsClocks = false }: Recording,

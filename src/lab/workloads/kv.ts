@@ -1,6 +1,6 @@
 /**
- * One run of the key-value scenario: a cluster of real servers, clients that read and write a few keys, faults from the
- * seed, and at the end a healed cluster that must make progress and have kept what it acknowledged.
+ * The key-value scenario: clients read and write a few keys under seeded faults. The history must be linearizable, and
+ * the healed cluster must make progress and retain all acknowledged writes.
  */
 import { SkeinError, text, utf8 } from '../../base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
@@ -27,30 +27,30 @@ import { trustSome } from './trust.ts'
 const SMALL = { checkpointBytes: 8_192, checkpointDelayMs: 300, segmentBytes: 65_536 } as const
 const ELECTION_TIMEOUTS_MS = [1000, 300, 150] as const
 const KEPT_ENTRIES = [64, 8] as const
-/** After 800 ms a server gives up a request before its client does, and must say what became of it. */
+/** With 800 ms the server times out before its client does, and must report the outcome correctly. */
 const REQUEST_TIMEOUTS_MS = [7_000, 800] as const
-/** The longest padding of a value, in bytes. Long values make batches of many sectors, which a crash can tear. */
+/** Maximum value padding in bytes. Large values make multi-sector writes that a crash can tear. */
 const LONGEST_PADDINGS = [0, 6_000] as const
 const RETENTION_MS = 2_000
 const COMPARE_MS = 700
 const SETTLE_MS = 15_000
-/** How long clients go on after everything was mended. */
+/** How long clients keep running after all faults have healed. */
 const MENDED_MS = 2_500
 const CLIENT_TIMEOUT_MS = 3_000
 const READER_TIMEOUT_MS = 1_000
 const READER_PAUSE_MS = 80
 const REFUSED_PAUSE_MS = 50
 
-/** How many large keys there are that nobody reads. With them, a server cannot write or send its state in one turn. */
+/** Number of large filler keys, which make checkpoints and snapshots span several turns. */
 const BALLASTS = [0, 0, 0, 0, 0, 0, 0, 32] as const
 const BALLAST_BYTES = 60_000
 
 const KEYS = 3
 const CLIENTS = 4
-/** How many servers there are, mostly five. The seed chooses, so that it describes the whole run. */
+/** Cluster sizes, chosen by the seed. */
 const SIZES = [5, 5, 3, 5, 7, 5, 1, 5, 3, 5] as const
 const CHANGED_SIZES = [3, 5, 1, 3, 4, 3] as const
-/** The time between two changes of the membership. */
+/** Range of intervals between membership changes. */
 const CHANGES_MS = [200, 900] as const
 
 export const KV: Scenario = {
@@ -81,7 +81,7 @@ function oneOf(sizes: readonly number[], seed: number): number {
   return sizes[seed % sizes.length] as number
 }
 
-/** `atEnd` judges servers that are well, after everything else. It returns what is wrong. */
+/** `atEnd` is an optional final check on the healed servers, which returns its problems. */
 export function runKv(
   characterOf: (seed: Seed) => Character = drawCharacter,
   atEnd?: (stage: Stage, members: readonly SimServer[]) => Promise<readonly string[]>,
@@ -100,7 +100,7 @@ export function runKv(
       electionTimeoutMs,
       requestTimeoutMs,
       tuning,
-      // The run includes what a cluster does by itself: it compacts, and compares its replicas.
+      // Also exercise auto-compaction and the periodic hash check of replicas.
       autoCompaction: { mode: 'periodic', retentionMs: RETENTION_MS },
       corruptCheckMs: COMPARE_MS,
     } as const
@@ -138,14 +138,14 @@ export function runKv(
   }
 }
 
-/** The objects that the clients of a run share. */
+/** State shared by a run's clients. */
 type Table = Recording & {
   readonly stage: Stage
-  /** Returns the client for the space whose keys are judged. */
+  /** Scopes a client to the space under test. */
   readonly keysOf: (client: Client) => Client
 }
 
-/** How many operations a message shows. */
+/** Maximum operations listed in a problem message. */
 const SHOWN = 6
 
 function judge(operations: readonly Operation[]): readonly Evidence<Operation>[] {
@@ -169,7 +169,7 @@ function describe({ client, call, outcome, invoked, completed }: Operation): str
   return `${client} ${JSON.stringify(call)} -> ${JSON.stringify(outcome)} [${invoked}, ${completed}]`
 }
 
-/** One client's life: a pause, an operation, the next pause. */
+/** A client's main loop: pause, then one random operation. */
 async function work(table: Table, endpoints: readonly string[], name: string, draws: Draws): Promise<void> {
   const { stage } = table
   const { simulation } = stage
@@ -178,7 +178,7 @@ async function work(table: Table, endpoints: readonly string[], name: string, dr
   const client = connectClient(world, {
     endpoints: [...endpoints.slice(first), ...endpoints.slice(0, first)],
     timeoutMs: CLIENT_TIMEOUT_MS,
-    // Only half of the clients use a session, because a session would hide that a server applied a write twice.
+    // Only half the clients use sessions, whose deduplication would hide a write applied twice.
     resendWrites: draws.fraction(1) < 0.5,
   })
   let lastSeen: string | undefined
@@ -195,7 +195,7 @@ async function work(table: Table, endpoints: readonly string[], name: string, dr
   client.close()
 }
 
-/** Makes the space, which takes several attempts if faults come early. */
+/** Creates the space, retrying through early faults. */
 async function found(stage: Stage, space: string): Promise<void> {
   const { simulation, cluster } = stage
   const client = connectClient(simulation.process('founder').world, { endpoints: cluster.endpoints })
@@ -210,7 +210,7 @@ async function found(stage: Stage, space: string): Promise<void> {
   client.close()
 }
 
-/** Puts large keys, and then changes one now and then. */
+/** Writes the large filler keys, then overwrites one periodically. */
 async function load(stage: Stage, count: number): Promise<void> {
   const { seed, simulation, cluster } = stage
   const draws = drawsOf(seed, 'ballast', 'keys')
@@ -223,14 +223,14 @@ async function load(stage: Stage, count: number): Promise<void> {
     try {
       await client.put(utf8(`b${key}`), new Uint8Array(BALLAST_BYTES).fill(n & 0xff))
     } catch (error) {
-      // If a write fails, there is a little less ballast.
+      // A failed filler write is harmless.
       if (!(error instanceof SkeinError)) throw error
     }
   }
   client.close()
 }
 
-/** Reads from one server only, also while that is cut off or down. It must never answer with an old state. */
+/** Reads from a single server, even while it is partitioned or down, to catch stale reads. */
 async function readFrom(table: Table, server: SimServer): Promise<void> {
   const { stage } = table
   const { seed, simulation } = stage
@@ -251,22 +251,22 @@ async function readFrom(table: Table, server: SimServer): Promise<void> {
   client.close()
 }
 
-/** The settings that differ from run to run. */
+/** Settings that vary per seed. */
 export type Character = {
   readonly electionTimeoutMs: number
   readonly requestTimeoutMs: number
-  /** The longest padding of a value, in bytes. */
+  /** Maximum padding per value, in bytes. */
   readonly longestPadding: number
-  /** How many large keys there are that nobody reads. */
+  /** Number of large filler keys. */
   readonly ballast?: number
-  /** The name of the space in which clients work. If left out, it is `default`. */
+  /** The space under test. Default: `default`. */
   readonly space?: string
   readonly tuning: NonNullable<ServerOptions['tuning']>
-  /** How long clients go on after everything was mended. */
+  /** How long clients keep running after all faults have healed. */
   readonly mendedMs: number
 }
 
-/** Draws the settings: quick or slow elections, a long or a short log, small or large values. */
+/** Draws a seed's timeouts, log retention and value sizes. */
 function drawCharacter(seed: Seed): Character {
   const draws = drawsOf(seed, 'character', 'cluster')
   const one = <T>(item: number, choices: readonly T[]): T => choices[draws.integer(item, choices.length)] as T
@@ -276,13 +276,13 @@ function drawCharacter(seed: Seed): Character {
     requestTimeoutMs: one(3, REQUEST_TIMEOUTS_MS),
     longestPadding: one(2, LONGEST_PADDINGS),
     ballast,
-    // With large keys there are fewer checkpoints, because each writes megabytes.
+    // Checkpoint less often with filler keys, since each checkpoint writes megabytes.
     tuning: { ...SMALL, keepEntries: one(1, KEPT_ENTRIES), ...(ballast > 0 && { checkpointDelayMs: 1_000 }) },
     mendedMs: MENDED_MS,
   }
 }
 
-/** Checks that each server answers after everything was mended, and that all have the same contents. */
+/** Checks that after healing, every server serves reads and writes and has the same contents. */
 async function settle(table: Table, servers: readonly SimServer[]): Promise<readonly string[]> {
   const problems: string[] = []
   const { world } = table.stage.simulation.process('settle')
@@ -299,7 +299,7 @@ async function settle(table: Table, servers: readonly SimServer[]): Promise<read
     if (written === undefined) problems.push(`alive: ${server.name} does not take a write after everything was mended`)
     client.close()
   }
-  // One more linearizable read through each server brings its state past the last write; then the states are compared.
+  // A linearizable read first catches each server up with the last write.
   for (const server of servers) {
     const client = connectClient(world, { endpoints: [server.address], timeoutMs: SETTLE_MS })
     try {
@@ -312,8 +312,8 @@ async function settle(table: Table, servers: readonly SimServer[]): Promise<read
         )
         .join('\n')
       const revision = range.header?.revision ?? 0
-      // The hash covers all versions since the newest compaction. Servers compact between two questions as well, so the
-      // answer says which one that was.
+      // The hash covers all versions since the last compaction, which may advance between calls, so record its
+      // revision.
       const { hash, compactRevision } = await keys.maintenance.hashKv(server.address, revision)
       replicas.push({ name: server.name, revision, contents, hash, compactRevision })
       for (const { memberId, alarm } of await client.maintenance.alarms())

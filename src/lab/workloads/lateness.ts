@@ -1,7 +1,6 @@
 /**
- * Returns a function that says whether this much simulated time has passed since then. Whoever adds up only the pauses
- * between calls leaves out what the calls take, and then the time for the whole run is over before anybody has said
- * what is wrong.
+ * A deadline in simulated time: returns a function that tells whether `ms` have elapsed. Summing sleeps instead would
+ * ignore call latency, so the run could time out before reporting the problem.
  */
 export function lateAfter(ms: number, sleep: (ms: number) => Promise<void>): () => boolean {
   let isLate = false

@@ -1,12 +1,9 @@
 /**
- * One run of the leader scenario: what a cluster owes its clients while nobody writes. At moments from the seed, the
- * leader is cut off. It must step down, and the others must elect a leader that answers reads at once. When the old one
- * comes back, it must not depose the new one. Then a follower is cut off, from all servers or only from its leader. It
- * must not depose the leader either.
+ * Leadership scenario, without writes. A partitioned leader must step down, its successor must serve reads at once, and
+ * neither the returning leader nor a partitioned follower may depose it.
  *
- * The scenario looks for what a correct but less careful Raft lacks: CheckQuorum (`steps-down`), PreVote and leader
- * stickiness (`undisturbed`), and the empty entry of a new leader (`reads-at-once`).
- * Source: Ongaro's dissertation, 4.2.3, 6.2, 6.4, 9.6.
+ * This tests CheckQuorum (`steps-down`), PreVote and leader stickiness (`undisturbed`), and the new leader's no-op
+ * entry (`reads-at-once`). Source: Ongaro's dissertation, 4.2.3, 6.2, 6.4, 9.6.
  */
 import { utf8 } from '../../base/index.ts'
 import { connectClient } from '../../client/index.ts'
@@ -18,14 +15,9 @@ import type { SimServer } from '../cluster.ts'
 const SIZES = [3, 5] as const
 const ELECTION_TIMEOUTS_MS = [300, 1_000] as const
 const ROUNDS = 3
-/**
- * After so many election timeouts without an answer a leader must have stepped down: one until it next looks for
- * answers, and one more.
- */
+/** Election timeouts within which an isolated leader must step down: one until its next quorum check, plus one. */
 const STEP_DOWN = 2
-/**
- * How many election timeouts an election may take. It may have to be repeated, and links and disks take time as well.
- */
+/** Election timeouts allowed per election, including repeated rounds and network and disk latency. */
 const ELECT = 8
 const READ_MS = 400
 
@@ -35,15 +27,12 @@ type LeaderStage = Pick<Shared, 'simulation' | 'cluster' | 'problems'> & {
   answered: number
 }
 
-/**
- * The tally counts the faults that the scenario makes itself. They depend on which server leads, so they are not in the
- * plan.
- */
+/** This scenario injects its own faults, which depend on the current leader; they appear in the tally, not the plan. */
 export const LEADER: Scenario = {
   name: 'leader',
   summary:
     'nobody writes: a leader that is cut off steps down, a server that comes back deposes nobody, and reads go on',
-  // Of two servers, neither has a majority without the other.
+  // With two servers, neither has a quorum alone.
   leastServers: 3,
   draw(seed, changes) {
     const servers = SIZES[drawsOf(seed, 'leader', 'stages').integer(0, SIZES.length)] as number
@@ -76,7 +65,7 @@ export const LEADER: Scenario = {
   },
 }
 
-/** Waits until these servers agree on a leader, and returns that. Returns undefined if it takes too long. */
+/** Waits until these servers agree on a leader and returns it; undefined on timeout. */
 async function agreedLeader(stage: LeaderStage, among: readonly SimServer[]): Promise<SimServer | undefined> {
   const { simulation, timeoutMs } = stage
   const end = simulation.nowMs + ELECT * timeoutMs
@@ -96,8 +85,7 @@ async function loseLeader(stage: LeaderStage, draws: Draws, item: number): Promi
   const old = await agreedLeader(stage, cluster.servers)
   if (old === undefined) return
   const others = cluster.servers.filter((server) => server !== old)
-  // If the others do not hear the leader, they replace it. A leader that is heard but hears nobody must step down by
-  // itself, because nobody replaces it.
+  // One-way partition: a leader that can send but not receive is not replaced, so it must step down by itself.
   const isDeaf = draws.fraction(item + 2) < 0.4
   stage.tally.lostLeaders++
   for (const { name } of others) simulation.partition(name, old.name, { oneWay: isDeaf })
@@ -116,7 +104,7 @@ async function loseFollower(stage: LeaderStage, draws: Draws, item: number): Pro
   if (leader === undefined) return
   const followers = cluster.servers.filter((server) => server !== leader)
   const lost = followers[draws.integer(item + 4, followers.length)] as SimServer
-  // A follower that is cut off only from its leader can still ask the others for their votes.
+  // Partial partition: a follower that only lost its leader can still request the others' votes.
   const isPartly = draws.fraction(item + 5) < 0.5
   stage.tally.lostFollowers++
   for (const { name } of cluster.servers)
@@ -126,7 +114,7 @@ async function loseFollower(stage: LeaderStage, draws: Draws, item: number): Pro
   await comeBack(stage, lost, lost.name)
 }
 
-/** Lets all servers reach each other again, and checks that the leader goes on leading. */
+/** Heals the partition and checks that the leader keeps its term. */
 async function comeBack(stage: LeaderStage, lost: SimServer, who: string): Promise<void> {
   const { simulation, cluster, timeoutMs } = stage
   const others = cluster.servers.filter((server) => server !== lost)
@@ -145,7 +133,7 @@ function undisturbed({ problems }: LeaderStage, leader: SimServer, term: number 
   problems.push(`undisturbed: ${leader.name} led in term ${term}, and does not any more: ${why}`)
 }
 
-/** Checks that a server answers a linearizable read soon. It leads or follows the leader, and nothing is in its way. */
+/** Checks that a healthy, connected server serves a linearizable read promptly. */
 async function read(stage: LeaderStage, server: SimServer): Promise<void> {
   const { simulation, problems, timeoutMs } = stage
   const limitMs = READ_MS + timeoutMs

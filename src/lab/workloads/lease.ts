@@ -1,15 +1,11 @@
 /**
- * One run of the lease scenario: a cluster of real servers under faults from the seed, holders of leases, and one
- * watcher at each server. A holder is granted a lease, attaches keys to it and keeps it alive for a while. Then it lets
- * the lease go, revokes it, or vanishes.
+ * Lease scenario: under faults, holders get a lease, attach keys and keep it alive, then let it expire, revoke it or
+ * crash. A watcher per server records the events. Checks:
  *
- * The run is judged by what clients saw:
- *
- * - A lease never ends early. Its time to live counts from when its holder sent the last request that was confirmed,
- *   less what the servers' clocks are allowed to be wrong.
- * - No lease is immortal: soon after everything was mended, all that nobody keeps alive are gone.
- * - The keys of a lease vanish with it in one revision, all of them, in key order, and no others.
- * - Nothing is attached to a lease that has ended.
+ * - No lease expires early: its TTL counts from the last acknowledged request's send time, less allowed clock drift.
+ * - Soon after healing, every lease without keep-alives has expired.
+ * - Exactly a lease's keys are deleted with it, in one revision and in key order.
+ * - No key is attached to an expired or revoked lease.
  */
 import { SkeinError, utf8 } from '../../base/index.ts'
 import type { Client, Lease, WatchEvent } from '../../client/index.ts'
@@ -22,43 +18,43 @@ import { drawCase, type Scenario } from '../scenario.ts'
 import type { Simulation } from '../sim/simulation.ts'
 import { PUT_DEFAULTS } from '../../messages/index.ts'
 
-/** The state of one lease as its holder knows it. */
+/** A lease as its holder sees it. */
 type Held = {
   readonly lease: Lease
   readonly holder: string
   readonly ttlMs: number
-  /** The time until which the holder may rely on the lease, in simulated time. Holders have true clocks. */
+  /** Simulated time until which the holder may rely on the lease. Holders' clocks are exact. */
   validUntilMs: number
-  /** True if the holder asked to end the lease, which may then end at any time. */
+  /** True once the holder has requested revocation, after which the lease may disappear at any time. */
   isRevoked: boolean
-  /** False once the holder has vanished. */
+  /** False once the holder has crashed. */
   isKept: boolean
-  /** How many elections there had been when the lease was granted; -1 once it was kept alive after a later one. */
+  /** Election count when the lease was granted; -1 once it was renewed after a later election. */
   electionsAtGrant: number
 }
 
 type State = {
   readonly stage: Stage
   readonly held: Held[]
-  /** The changes at each revision, and when the first watcher was told them. */
+  /** The events of each revision, and when a watcher first received them. */
   readonly told: Map<number, LeaseRevision>
 }
 
 const ELECTION_TIMEOUTS_MS = [1_000, 300] as const
-/** How fast and how slow a server's clock may go under the fault `clock-drift`. */
+/** Bounds on a server's clock rate under the `clock-drift` fault. */
 const FASTEST_CLOCK = 1.1
 const SLOWEST_CLOCK = 0.9
-/** Faults that make a server's clock leap. The leases that it counts may end early then, so nothing could be judged. */
+/** Excluded faults: they make a server's clock leap, which may legitimately expire leases early. */
 const NEVER: ReadonlySet<FaultKind> = new Set(['clock-leap', 'rivals'])
 const ROUNDING_MS = 2
 const SAMPLE_MS = 25
-/** The key of the only lease that exists at the end. */
+/** Key attached to the only lease that remains at the end. */
 const KEPT_KEY = 'kept'
 const KEPT: ReadonlySet<string> = new Set([KEPT_KEY])
-/** How long it may take to find a leader after everything was mended. */
+/** Time limit for electing a leader after healing. */
 const SETTLE_MS = 6_000
 const LONGEST_TTL = 6
-/** The keys of a lease are deleted one in each turn, with checkpoints between them, so that a crash can leave some. */
+/** Deletes a lease's keys one per turn, with checkpoints in between, so that a crash can interrupt the deletion. */
 const TUNING = {
   keepEntries: 64,
   checkpointBytes: 256,
@@ -67,7 +63,7 @@ const TUNING = {
   stepsPerSlice: 1,
 } as const
 
-/** The tally counts leases that ran out, that were revoked, and that were kept alive beyond a change of leader. */
+/** The tally counts leases that expired, were revoked, or survived a failover. */
 export const LEASE: Scenario = {
   name: 'lease',
   summary: 'three servers, clients that hold leases: none ends early, none is immortal, its keys go in one revision',
@@ -83,8 +79,8 @@ export const LEASE: Scenario = {
       const watchers = cluster.servers.map(({ name, address }) => {
         const act = async (): Promise<void> => {
           const { world } = simulation.process(`watcher-${name}`)
-          // If members change, the watcher may use every server. Its own one may be removed, and some watcher must be
-          // told everything.
+          // With membership changes, allow failover: the watcher's server may be removed, and some watcher must see
+          // every event.
           const endpoints = given.workload.mayJoin === true ? cluster.endpoints : [address]
           const client = connectClient(world, { endpoints })
           watches.push({ client, told: follow(simulation, client, state) })
@@ -119,7 +115,7 @@ export const LEASE: Scenario = {
   },
 }
 
-/** Keeps one lease alive while nobody keeps any other, and checks that it is the only one left. */
+/** Keeps a single lease alive and checks that all others expire. */
 async function onlyOneLeft({ stage, told }: State, goneMs: number): Promise<void> {
   const { simulation, cluster, problems } = stage
   const last = connectClient(simulation.process('last').world, { endpoints: cluster.endpoints, timeoutMs: SETTLE_MS })
@@ -136,7 +132,7 @@ async function onlyOneLeft({ stage, told }: State, goneMs: number): Promise<void
   last.close()
 }
 
-/** One holder's life: one lease after the other. */
+/** A holder's main loop, one lease at a time. */
 async function hold(name: string, draws: Draws, state: State): Promise<void> {
   const { stage } = state
   const { simulation, cluster } = stage
@@ -173,7 +169,7 @@ async function hold(name: string, draws: Draws, state: State): Promise<void> {
         await lease.revoke()
       } else if (u < 0.7) lease.letGo()
       else {
-        // The holder vanishes without a word.
+        // The holder crashes without revoking its lease.
         held.isKept = false
         client.close()
         client = connect(item + 5)
@@ -187,7 +183,7 @@ async function hold(name: string, draws: Draws, state: State): Promise<void> {
   client.close()
 }
 
-/** Attaches keys to a lease, not in key order. One of them is detached again, and one more key is never attached. */
+/** Attaches keys to a lease out of key order. One is detached again, and another is never attached. */
 async function attach(client: Client, prefix: string, lease: Lease, more: number): Promise<void> {
   await client.put(`${prefix}/free`, 'x')
   await client.put(`${prefix}/b`, 'x', { lease })
@@ -200,7 +196,7 @@ async function attach(client: Client, prefix: string, lease: Lease, more: number
   await client.put(`${prefix}/left`, 'y')
 }
 
-/** Holds the lease for a while, and asks now and then whether the cluster knows it. */
+/** Holds the lease for a while, periodically checking that it still exists. */
 async function keep(client: Client, held: Held, draws: Draws, item: number, state: State): Promise<void> {
   const { simulation } = state.stage
   const untilMs = simulation.nowMs + draws.fraction(item + 3) * 8_000
@@ -215,7 +211,7 @@ async function keep(client: Client, held: Held, draws: Draws, item: number, stat
   }
 }
 
-/** Notes until when the holder may rely on the lease, again and again until the lease is lost. */
+/** Samples the lease's client-side deadline until the lease is lost. */
 async function sample(held: Held, state: State): Promise<void> {
   const { simulation, cluster } = state.stage
   const { signal } = held.lease
@@ -230,7 +226,7 @@ async function sample(held: Held, state: State): Promise<void> {
   if (why.endsWith('is gone')) early(held, simulation.nowMs, 'it could not be kept alive', state)
 }
 
-/** Reports a lease that ended too early. By `atMs` it had ended, as `what` shows. */
+/** Reports a problem if the lease, gone by `atMs` as `what` shows, expired early. */
 function early(
   { lease, holder, ttlMs, validUntilMs, isRevoked }: Held,
   atMs: number,
@@ -241,7 +237,7 @@ function early(
   state.stage.problems.push(...problemsOf(judgeLeaseEnd(hold, atMs, what, FASTEST_CLOCK)))
 }
 
-/** Watches everything from the beginning, and notes when each revision was first told. */
+/** Watches all keys from revision 1 and records when each revision first arrived. */
 async function follow(simulation: Simulation, client: Client, state: State): Promise<void> {
   const everything = { key: utf8('\0'), rangeEnd: utf8('\0'), startRevision: 1, requireLeader: false }
   for await (const { events } of client.watch(everything)) {

@@ -1,7 +1,6 @@
 /**
- * Servers are replaced, removed and drained all the time, while spaces are made, moved, resized and cut. Each change is
- * harmless by itself. Together they must never leave a space without most of its copies, and every server that has to
- * leave must do so in the end.
+ * Scenario with constant server replacement, removal and draining while spaces are created, moved, resized and split.
+ * No combination may cost a space its quorum, and every departing server must eventually leave.
  */
 import { SkeinError } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -17,19 +16,19 @@ import { cutSomewhere, endOfCuts } from './wide-cuts.ts'
 const SERVERS = 5
 const CLIENTS = 4
 const DURATION_MS = 8_000
-/** The time between two changes of the members. */
+/** Range of intervals between membership changes. */
 const CHANGES_MS = [150, 900] as const
-/** Copies of a server that is away for longer are made again on others. */
+/** Downtime after which a server's replicas are re-created elsewhere. */
 const REPLACE_AFTER_MS = 1_000
 const WIDE = 'users'
 const CUTS: readonly string[] = ['h/', 'q/']
-/** The spaces that stay, with the number of their copies. */
+/** The permanent spaces and their replication factors. */
 const STAYING: ReadonlyMap<string, number> = new Map([
   ['pair', 2],
   ['three', 3],
   ['more', 3],
 ])
-/** The shares of operations that change where copies are, make a space, and cut a part. */
+/** Fractions of operations that move replicas, create a space, and split a shard. */
 const MOVES = 0.15
 const MADE = 0.05
 const PARTS = 0.02
@@ -80,7 +79,7 @@ async function untilMade(make: () => Promise<unknown>, sleep: (ms: number) => Pr
   }
 }
 
-/** Changes the number of copies of a space that stays, or moves one of them. */
+/** Changes a permanent space's replication factor, or moves one of its replicas. */
 async function changeCopies({ client, fraction, integer }: Turn): Promise<void> {
   const names = Array.from(STAYING.keys())
   const name = names[integer(24, names.length)] ?? 'three'

@@ -1,21 +1,19 @@
 /**
- * Many clients ask for calls under one rate limit, whose window outlasts the run. It must not let more calls through
- * than it allows, and must refuse none while there is room. Half of the calls write a key in the transaction that counts
- * them, which must exist exactly if the call was let through.
+ * Rate limiter workload with one window that outlasts the run: exactly the limit must be admitted. Half the calls write
+ * a key in the same transaction, which must exist if and only if the call was admitted.
  */
 import type { Client, RateLimiter, View } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
 import { isUnknown, type Sketch } from './sketch.ts'
 
 /**
- * `allowed` counts the calls that were let through, and `maybe` those that may have been. `refusedAt` is the lowest sum
- * of both at which a call was refused.
+ * `allowed` counts admitted calls, `maybe` those in flight or unknown. `refusedAt` is their lowest sum at a rejection.
  */
 type State = {
   allowed: number
   maybe: number
   refusedAt: number | undefined
-  /** For each call with a key, whether it was let through. A call without an answer is left out. */
+  /** Whether each call with a key was admitted; unanswered calls are omitted. */
   readonly answers: Map<string, boolean>
   readonly problems: string[]
 }
@@ -33,7 +31,7 @@ export const LIMIT_OF_RATE: Sketch<State> = {
   summary: 'many ask for calls under a rate limit: as many are let through as it allows',
   begin: () => ({ allowed: 0, maybe: 0, refusedAt: undefined, answers: new Map(), problems: [] }),
   async act({ client, id, number }, state) {
-    // The server may count this call before others that end earlier, so it counts as possible from its beginning.
+    // Count the call as possibly admitted from its start: the server may order it before calls that complete earlier.
     state.maybe++
     try {
       const hasKey = number % 2 === 0

@@ -1,15 +1,12 @@
 /**
- * One run of the lock scenario: workers take turns with a lock while faults hit the servers. Now and then the holder is
- * cut off for longer than its lease lasts, and its writes to what the lock protects may take long. The lock protects
- * two things:
+ * Distributed lock scenario: workers contend for a lock under faults; the holder is sometimes partitioned past its
+ * lease TTL, and its writes may be delayed. The lock guards:
  *
- * - one outside of the store, which takes every write: it shows that a lock alone does not exclude;
- * - a key of the store, written by transactions that succeed only while the lock is held.
+ * - an unfenced external resource, whose out-of-order writes are only counted, to show that a lock alone is unsafe;
+ * - a key, written by transactions conditional on holding the lock.
  *
- * No two holders may have the same token. The writes of the key must be ordered by token, and each must come from the
- * worker that was first in line at that revision. After everything was mended, every worker must get the lock. For the
- * thing outside, the run only counts the writes that it should have refused.
- * Source: Kleppmann, "How to do distributed locking" (2016).
+ * Fencing tokens must be unique, the key's writes must be in token order and come from the head of the wait queue, and
+ * after healing every worker must get the lock. Source: Kleppmann, "How to do distributed locking" (2016).
  */
 import { SkeinError, strictText } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -31,32 +28,31 @@ import { type Case, drawCase, type Scenario } from '../scenario.ts'
 const TTL_SECONDS = 2
 const CONTENDED = 'lock'
 const GUARDED_KEY = 'guarded'
-/** The range of the keys of all workers that have the lock or wait for it. */
+/** Key range of the lock's wait queue, including the holder. */
 const LINE = `${CONTENDED}/`
 const LINE_END = `${CONTENDED}0`
-/** How long a write to what the lock protects may be under way: longer than a lease lasts. */
+/** Maximum delay of a guarded write; longer than the lease TTL. */
 const LONGEST_WRITE_MS = 12_000
 const SETTLE_MS = 30_000
 
-/** The history of the store: the line for the lock and the writes of the key, in order of revision. */
+/** Changes to the lock's wait queue and writes to the guarded key, in revision order. */
 type StoreHistory = { readonly line: readonly LineChange[]; readonly writes: readonly FencedWrite[] }
 
 type State = {
   readonly stage: Stage
   holds: number
   losses: number
-  /** The worker that got the lock last, as long as it believes that it has it. */
+  /** The latest worker to acquire the lock, while it believes it holds it. */
   holder: string | undefined
   overlaps: number
   readonly hadBy: Hold[]
-  /** The newest token that the thing outside of the store has taken. */
+  /** Highest fencing token that the external resource has seen. */
   newest: number
 }
 
 /**
- * The tally counts how often a holder learnt from its signal that it had lost the lock (`losses`), the writes of the
- * key (`fenced`), and how often the thing outside took an older token after a newer one (`overlaps`). It would have
- * refused these if it compared tokens.
+ * The tally counts lock losses signalled to holders (`losses`), writes to the guarded key (`fenced`), and stale-token
+ * writes to the external resource, which fencing would have rejected (`overlaps`).
  */
 export const LOCK: Scenario = {
   name: 'lock',
@@ -94,7 +90,7 @@ export const LOCK: Scenario = {
     }),
 }
 
-/** Judges the tokens that holders reported, and what the store says about the line and the writes under the lock. */
+/** Checks the holders' fencing tokens, and the guarded writes against the wait queue. */
 export function judgeLock(hadBy: readonly Hold[], { line, writes }: StoreHistory): readonly string[] {
   const tokens = writes.map(({ token }) => token)
   return [
@@ -104,7 +100,7 @@ export function judgeLock(hadBy: readonly Hold[], { line, writes }: StoreHistory
   ]
 }
 
-/** Adds faults that cut off the holder of the lock for longer than its lease lasts. */
+/** Adds faults that partition the lock holder for longer than its lease TTL. */
 function withCuts(drawn: Case): Case {
   const { seed, plan, workload } = drawn
   const draws = drawsOf(seed, 'cut', 'holder')
@@ -143,8 +139,7 @@ async function work(name: string, draws: Draws, state: State): Promise<void> {
       try {
         const writes = 2 + draws.integer(item, 3)
         for (let i = 1; i <= writes && !lock.signal.aborted; i++) {
-          // The worker believes that it has the lock while its write is on its way. All writes but the first may take
-          // long.
+          // Delay most writes after the first, so that the lock can be lost while one is in flight.
           const isLate = i > 1 && draws.fraction(item + i) < 0.7
           await simulation.sleep(isLate ? draws.fraction(item + 10 + i) * LONGEST_WRITE_MS : 5)
           if (lock.token < state.newest) state.overlaps++
@@ -170,10 +165,7 @@ async function work(name: string, draws: Draws, state: State): Promise<void> {
   client.close()
 }
 
-/**
- * Checks that every worker gets the lock after everything was mended: nobody who is gone may hold it for longer than a
- * lease.
- */
+/** Checks that after healing every worker acquires the lock: a dead holder keeps it for one lease TTL at most. */
 async function settle(names: readonly string[], { stage }: State): Promise<void> {
   await Promise.all(
     names.map(async (name) => {
@@ -190,19 +182,19 @@ async function settle(names: readonly string[], { stage }: State): Promise<void>
   )
 }
 
-/** Reads the line for the lock and the writes of the key from the store's history, up to the last of these writes. */
+/** Reads the wait queue's changes and the guarded writes from the MVCC history, up to the last write. */
 async function historyOf({ stage }: State): Promise<StoreHistory> {
   const client = connect(stage, 'historian')
   const last = (await client.get(GUARDED_KEY))?.modRevision
   const line: LineChange[] = []
   const writes: FencedWrite[] = []
   if (last === undefined) return { line, writes }
-  // One watch covers both, so that it can end at the last write.
+  // One watch covers both ranges, so that it can stop at the last write.
   for await (const { revision, events } of client.watch({ key: GUARDED_KEY, rangeEnd: LINE_END, startRevision: 1 })) {
     for (const { type, kv } of events) {
       const key = strictText(kv.key) ?? ''
       if (key === GUARDED_KEY) writes.push({ revision: kv.modRevision, token: Number(strictText(kv.value)) })
-      // The range also has keys that faults wrote, which do not count.
+      // Ignore other keys in the range, which faults wrote.
       else if (key.startsWith(LINE)) line.push({ revision: kv.modRevision, key, isThere: type === 'put' })
     }
     if (revision >= last) break

@@ -1,7 +1,7 @@
 /**
- * Clusters that lose more than they can bear. If servers can notice that, they must refuse to go on rather than lie
- * (`lost`). If nobody can notice it, promises are broken, and the checks must find that (`lying` and `old`). These two
- * fail if the checks find nothing, which proves that the checks would also find such a loss in other runs.
+ * Scenarios with more data loss than a cluster tolerates. If servers can detect it, they must stop rather than serve
+ * wrong data (`lost`). If they cannot, the checkers must (`lying`, `old`): those two fail when nothing is found, which
+ * validates the checkers.
  */
 import { drawsOf } from '../sim/draws.ts'
 import type { Fault, FaultPlan } from '../faults/fault.ts'
@@ -13,7 +13,7 @@ import type { Case, Loss, Scenario, ScenarioRun } from '../scenario.ts'
 
 const SHAPE = { servers: 3, clients: 4, durationMs: 5_000 } as const
 const EVERYBODY: readonly number[] = [0, 1, 2, 3, 4, 5, 6]
-/** At least one of these checks must find the loss. They know only what clients saw. */
+/** At least one of these checkers, which see only the client history, must detect the loss. */
 const SEEN_BY: readonly string[] = ['linearizable', 'revisions']
 const NOTICED: ReadonlySet<string> = new Set(['flipped-bits', 'misdirected-writes'])
 const FIRST_FAULT_MS = 1_500
@@ -50,7 +50,7 @@ export const OLD: Scenario = broken(
   (fromMs, untilMs) => [{ kind: 'old-image', atMs: fromMs, untilMs, params: { targets: EVERYBODY } }],
 )
 
-/** `planOf` returns the faults, which begin at one moment and take something at a later one. */
+/** Builds a scenario whose faults (`planOf`) start at `fromMs` and destroy data at `untilMs`. */
 function broken(name: string, summary: string, planOf: (fromMs: number, untilMs: number) => FaultPlan): Scenario {
   return {
     name,
@@ -59,7 +59,7 @@ function broken(name: string, summary: string, planOf: (fromMs: number, untilMs:
     draw(seed, changes) {
       const { workload } = KV.draw(seed, { ...SHAPE, ...changes })
       const draws = drawsOf(seed, name, 'plan')
-      // Clients must have been answered between the two moments, and the first leader may take two seconds.
+      // Leave time for acknowledged writes between the two; the first election may take two seconds.
       const fromMs = Math.round(2_000 + draws.fraction(0) * 500)
       const untilMs = Math.round(workload.durationMs - 500 - draws.fraction(1) * 500)
       return { seed, plan: planOf(fromMs, untilMs), workload }
@@ -69,14 +69,11 @@ function broken(name: string, summary: string, planOf: (fromMs: number, untilMs:
   }
 }
 
-/**
- * Says what a run lost, by its plan and by what clients were told. An edited plan may lose nothing, or only what other
- * servers still have.
- */
+/** Classifies a run's data loss from its plan and history. An edited plan may lose nothing, or only replicated data. */
 function lossOf({ plan, workload: { servers, durationMs } }: Case, { history = [] }: ScenarioRun): Loss {
   const came = plan.filter(({ atMs }) => atMs < durationMs)
   const lies = came.some(({ kind }) => kind === 'lying-syncs')
-  // A disk that lies about syncs loses nothing until a fault ends its server.
+  // A disk that fakes fsync loses nothing until its server crashes.
   const takes = (fault: Fault): boolean =>
     fault.kind === 'old-image' ||
     (lies && fault.kind !== 'lying-syncs' && !(fault.kind === 'crash' && fault.params.keepWrites))
@@ -90,9 +87,7 @@ function lossOf({ plan, workload: { servers, durationMs } }: Case, { history = [
   return isLost ? 'acknowledged' : 'possible'
 }
 
-/**
- * Returns the time from which on a fault takes everything that a server wrote; Infinity if it takes nothing from it.
- */
+/** Time from which the fault destroys all of a server's writes; Infinity if it destroys none. */
 function lostSince(place: number, fault: Fault, plan: FaultPlan): number {
   if (fault.kind === 'old-image') return fault.params.targets.includes(place) ? fault.atMs : Number.POSITIVE_INFINITY
   if (fault.kind !== 'crash' || fault.params.keepWrites || !fault.params.targets.includes(place))
@@ -107,7 +102,7 @@ function lostSince(place: number, fault: Fault, plan: FaultPlan): number {
   return Math.min(...lies.map(({ atMs }) => atMs))
 }
 
-/** Whether a client was told that it changed something. */
+/** Whether the operation is an acknowledged write that changed something. */
 function isChange({ call, outcome }: Operation): boolean {
   return call.type !== 'get' && outcome.type === 'answered' && (call.type === 'put' || outcome.answer.changed === true)
 }

@@ -1,4 +1,4 @@
-/** Compares the disks of all servers with the files that an application has. Each file is one chunk. */
+/** Compares the chunks on all servers' disks with the application's objects. Each object is one chunk. */
 import { DEFAULT_COPIES, SAFE_COPIES, text } from '../../base/index.ts'
 import type { SimServer } from '../cluster.ts'
 import { FILE_BYTES, type Stock } from './many-files-stock.ts'
@@ -6,19 +6,19 @@ import { FILE_BYTES, type Stock } from './many-files-stock.ts'
 const CHUNK = /\/files\/.*\/[0-9a-f]{32}-0$/
 
 export interface StockOnDisks {
-  /** Describes the files that would not outlive the loss of any one server. */
+  /** Reports objects that would not survive the loss of one server. */
   unsafe(): readonly string[]
-  /** Describes the files that have more or fewer copies than they should, and content that no file has. */
+  /** Reports under- or over-replicated objects, and orphaned chunks. */
   untidy(): readonly string[]
-  /** Returns the paths of the chunks on a server that have all their copies. */
+  /** Paths of the fully replicated chunks on a server. */
   wholeOn(server: SimServer): readonly string[]
 }
 
 export function watchDisks(servers: readonly SimServer[], { files }: Pick<Stock, 'files'>): StockOnDisks {
-  /** The content of each chunk by its path, which is the same on all servers. */
+  /** Chunk contents by path, which is the same on all servers. */
   const contents = new Map<string, string>()
 
-  /** Counts for each chunk the disks on which a loss of power would leave it. */
+  /** Counts the durable replicas of each chunk. */
   const count = (): ReadonlyMap<string, number> => {
     const copies = new Map<string, number>()
     for (const { disk } of servers.map(({ process }) => process))
@@ -30,7 +30,7 @@ export function watchDisks(servers: readonly SimServer[], { files }: Pick<Stock,
     return copies
   }
 
-  /** An attempt that was not answered may have left a second chunk with the same content, so the best one counts. */
+  /** An unacknowledged attempt may have left a duplicate chunk, so use the best-replicated one. */
   const filesWith = (copies: ReadonlyMap<string, number>, isWrong: (disks: number) => boolean): readonly string[] => {
     const best = new Map<string | undefined, number>()
     for (const [path, disks] of copies) best.set(contents.get(path), Math.max(disks, best.get(contents.get(path)) ?? 0))

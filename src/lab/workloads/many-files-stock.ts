@@ -1,19 +1,19 @@
-/** An application with very many files. It stores, replaces and deletes them, and knows what the bucket must have. */
+/** Workload that puts, overwrites and deletes many objects, and models the bucket's expected contents. */
 import { equalBytes, utf8 } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { readXml } from '../../s3/index.ts'
 import { type Asking, askSurely } from './files-asking.ts'
 import type { FilesAnswer, FilesRequest } from './files-client.ts'
 
-/** The machine of the application. */
+/** Name of the application's simulated machine. */
 export const APPLICATION = 'application'
-/** Every file has this size, and servers take it for large. */
+/** Size of every object; above this scenario's inline limit, so stored as a blob. */
 export const FILE_BYTES = 32
 const AT_ONCE = 16
-/** A rule ends these files at the first midnight. They sort behind all others, so the rule has to read far. */
+/** Prefix of objects that expire at the first midnight. It sorts last, so the lifecycle scan must page far. */
 const PASSING = 'passing/'
 const PASSING_SHARE = 0.1
-/** A listing has about so many pages, unless S3 allows no pages that are long enough. */
+/** Target page count of a listing, unless S3's page size limit forces more. */
 const PAGES = 20
 
 const RULE: FilesRequest = {
@@ -26,15 +26,15 @@ const RULE: FilesRequest = {
 }
 
 export interface Stock {
-  /** The content of each file by its name. A file is left out while it is being changed. */
+  /** Expected content by object key. An object is absent while being changed. */
   readonly files: ReadonlyMap<string, string>
   readonly answered: number
   fill(count: number): Promise<void>
-  /** Replaces or deletes so many files. */
+  /** Overwrites or deletes up to `count` objects. */
   change(count: number): Promise<void>
-  /** From now on the files that the rule covers need not be there. */
+  /** Drops the objects that the lifecycle rule expires from the model. */
   passMidnight(): void
-  /** Compares what servers list, return and count with what there must be. `members` are the ids of all servers. */
+  /** Checks listings, reads and counts against the model. `members` are the ids of all servers. */
   compare(client: Client, members: readonly bigint[]): Promise<void>
 }
 
@@ -44,7 +44,7 @@ export type StockContext = {
   readonly problems: Pick<string[], 'push'>
 }
 
-/** Works on all items, some at a time. */
+/** Processes the items with concurrency `AT_ONCE`. */
 async function forEach<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
   const left = items.values()
   const worker = async (): Promise<void> => {
@@ -72,7 +72,7 @@ export function createStock({ asking, draw, problems }: StockContext): Stock {
     files.set(path, content)
   }
 
-  /** Says how these names differ from those that there must be. */
+  /** Reports a problem if these keys differ from the model's. */
   const expectAll = (who: string, names: readonly string[]): void => {
     const wanted = Array.from(files.keys()).sort()
     const at = wanted.findIndex((name, i) => name !== names[i])

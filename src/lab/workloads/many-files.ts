@@ -1,11 +1,11 @@
 /**
- * A cluster keeps very many large files for a day. Meanwhile servers start again, one is emptied and perhaps filled again, files
- * are replaced and deleted, a rule ends some at midnight, and one disk loses a few without a word. No file may ever be on
- * too few disks (`outlives`). In the end each has all its copies (`copies`) and its content (`bytes`), nothing else is
- * left (`parts`), and whatever lists or counts files has all of them (`counted`).
+ * Object storage scale scenario over one simulated day, with restarts, a drain, overwrites, deletes, lifecycle
+ * expiration and silent chunk loss. No object may ever be on too few disks (`outlives`). In the end each is fully
+ * replicated (`copies`) and intact (`bytes`), no orphans remain (`parts`), and listings and counts are complete
+ * (`counted`).
  *
- * A campaign cannot pay for 100,000 files. So its files are fewer and tiny, and servers read their records in pages that
- * are shorter by as much. The hours between the events pass at once, so this scenario has a simulation of its own.
+ * 100,000 objects are too slow for a campaign, so object count and page size are scaled down together. Clocks leap
+ * between events, so the scenario runs its own simulation.
  */
 import { DEFAULT_COPIES, SkeinError } from '../../base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
@@ -21,21 +21,21 @@ import { APPLICATION, createStock, FILE_BYTES, type Stock } from './many-files-s
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
-/** Something happens so many times a day. */
+/** Rounds of activity per simulated day. */
 const ROUNDS = 4
 const SERVERS = 4
 const ELECTION_TIMEOUT_MS = 2_000
 const TIMEOUT_MS = 30_000
 const LOOK_MS = 250
-/** From so many files on, pages are as long as they really are. */
+/** From this object count on, the production page size is used. */
 const REAL_FILES = 40_000
-/** Pages have one record for so many files. Then 100,000 files and a few hundred fill about as many of them. */
+/** Objects per record of page size, so that a few hundred objects span about as many pages as 100,000 do. */
 const FILES_FOR_RECORD = 400
 const LEAST_PAGE = 2
-/** So many of the files change in each round, and the disk loses so many of its own. */
+/** Fraction of objects changed per round, and of its chunks that one disk loses. */
 const CHANGED_SHARE = 0.08
 const LOST_SHARE = 0.05
-/** A rule waits for an hour after a start, and what it ends leaves the disks after two more looks. */
+/** Time limit for cleanup: lifecycle rules wait an hour after a start, and garbage collection takes two more passes. */
 const TIDY_MS = 12 * HOUR_MS
 const TIDY_LEAP_MS = HOUR_MS / 2
 const SHOWN_PROBLEMS = 5
@@ -50,7 +50,7 @@ type State = {
 }
 type Day = State & { readonly client: Client; readonly stock: Stock; readonly disks: StockOnDisks }
 
-/** How long servers get for their work between two leaps of the clocks. */
+/** Time for background work between two clock leaps. */
 const pauseOf = ({ count }: Pick<State, 'count'>): number => 3 * ELECTION_TIMEOUT_MS + count
 
 async function untilAllRun({ simulation, cluster }: State): Promise<void> {
@@ -63,7 +63,7 @@ function leap({ simulation, cluster, tally }: State, byMs: number): void {
   tally.hours += byMs / HOUR_MS
 }
 
-/** Lets servers work for a while, and looks at their disks meanwhile. */
+/** Lets the servers run for a while, checking replica counts on disk. */
 async function watch(day: Day): Promise<void> {
   const looks = 6
   for (let i = 0; i < looks; i++) {
@@ -72,7 +72,7 @@ async function watch(day: Day): Promise<void> {
   }
 }
 
-/** Most restarts come early in a round, while copies move and files change. */
+/** Restarts a server, usually early in a round, while replicas move and objects change. */
 async function restart({ simulation, draw, tally }: State, server: SimServer): Promise<void> {
   await simulation.sleep(draw('restart') ** 2 * 2 * ELECTION_TIMEOUT_MS)
   tally.restarts++
@@ -94,7 +94,9 @@ async function drain(day: Day, server: SimServer, undo: boolean): Promise<void> 
   }
 }
 
-/** Nobody reads these files, and their server runs on, so only its daily comparison can miss them. */
+/**
+ * Silently deletes chunks. They are not read and the server is not restarted, so only daily anti-entropy can notice.
+ */
 async function loseSome({ simulation, disks, draw, tally }: Day, server: SimServer): Promise<void> {
   const lost = disks.wholeOn(server).filter(() => draw('loss') < LOST_SHARE)
   tally.lost = lost.length
@@ -109,7 +111,7 @@ async function passDay(day: Day): Promise<void> {
   const others = cluster.servers.filter((server) => server !== steady)
   const emptied = pick(others)
   const emptiedAt = Math.floor(draw('drain') * 2)
-  // In some runs the day ends before the server is filled again. No copy moves in the last round.
+  // In some runs the drain is never undone. No replica moves in the last round.
   const filledAt = emptiedAt + 1 + Math.floor(draw('drain') * 3)
   for (let round = 0; round < ROUNDS; round++) {
     const isMoving = round === emptiedAt || (round === filledAt && round < ROUNDS - 1)
@@ -128,7 +130,7 @@ async function passDay(day: Day): Promise<void> {
   }
 }
 
-/** Describes what is wrong with the numbers that servers tell of their files. */
+/** Reports wrong chunk and byte counts in the servers' statistics. */
 async function miscounted({ client, stock }: Day): Promise<readonly string[]> {
   const { servers } = await client.buckets.check()
   const parts = servers.reduce((sum, server) => sum + server.parts, 0)
@@ -170,7 +172,7 @@ async function play(state: State): Promise<number> {
   return stock.answered
 }
 
-/** Returns the scenario with so many files. */
+/** Builds the scenario with `count` objects. */
 export const manyFiles = (count: number): Scenario => ({
   name: 'many-files',
   summary: 'very many large files outlive a day in which servers start again and copies move',

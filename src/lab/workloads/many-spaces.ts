@@ -1,6 +1,6 @@
 /**
- * Several spaces in one cluster: some stay, and have clients and a judge of their own, others come and go. Whatever
- * becomes of the others, a space must be as good as a cluster that has no other.
+ * Multi-space scenario: permanent spaces, each with its own linearizability check, must be unaffected while others are
+ * created and deleted.
  */
 import type { Client } from '../../client/index.ts'
 import type { Scenario } from '../scenario.ts'
@@ -15,14 +15,14 @@ import { awaitFigures, awaitRest } from './space-rest.ts'
 
 const SERVERS = 6
 const NAMES = ['one', 'two'] as const
-/** The share of operations on spaces that are made and deleted during the run. */
+/** Fraction of operations on short-lived spaces. */
 const LIVES = 0.3
-/** Copies of a server that is away for longer are made again on others. */
+/** Downtime after which a server's replicas are re-created elsewhere. */
 const REPLACE_AFTER_MS = 2_000
 
 type State = {
   readonly records: ReadonlyMap<string, Record>
-  /** The spaces that each client has created, by the name of the client. */
+  /** Each client's short-lived spaces, by client name. */
   readonly lives: Map<string, SpaceLives>
   readonly problems: string[]
 }
@@ -70,7 +70,7 @@ const SKETCH: Sketch<State> = {
   ],
 }
 
-/** Whether the space still has what was written to it when everything was mended. */
+/** Whether the space still has the write made after healing. */
 const hasLastWrite = async (client: Client, name: string): Promise<boolean> =>
   (await client.space(name).get('register/last')) !== undefined
 

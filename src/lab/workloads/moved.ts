@@ -1,7 +1,6 @@
 /**
- * The key-value scenario on machines whose addresses change while their servers are down: those of one, some or all.
- * What servers remember of each other is wrong then, and they must find each other by what they are told when they
- * start.
+ * The key-value scenario with address changes of one, some or all servers while they are down. Their persisted peer
+ * addresses are then stale, so they must reconnect using their startup options.
  */
 import { drawsOf } from '../sim/draws.ts'
 import type { Fault, FaultKind, FaultPlan, Target } from '../faults/fault.ts'
@@ -18,9 +17,7 @@ const SHAPE = { clients: 3, durationMs: 6_000 } as const
 const FIRST_FAULT_MS = 1_500
 const GAPS_MS = [400, 1_500] as const
 const LONGEST_DOWN_MS = 1_500
-/**
- * Faults that replace a server are left out, because a new server must stay at the address that the cluster was told.
- */
+/** No server replacements: a new server must stay at the address announced to the cluster. */
 const WITHOUT: ReadonlySet<FaultKind> = new Set(
   FAULT_KINDS.filter((kind) => kind in LOSS_KINDS || kind in MEMBER_KINDS),
 )
@@ -46,7 +43,7 @@ function movesOf(seed: number, servers: number, untilMs: number): FaultPlan {
     atMs += Math.round(200 + draws.fraction(item) * 2_000)
     if (atMs >= untilMs) return moves
     const first = draws.integer(item + 1, servers)
-    // Two of five moves take all servers.
+    // Two in five address changes affect all servers.
     const count = draws.fraction(item + 2) < 0.4 ? servers : 1 + draws.integer(item + 2, servers)
     const targets = Array.from({ length: count }, (_, i): Target => (first + i) % servers)
     const downMs = Math.round(draws.fraction(item + 3) ** 2 * LONGEST_DOWN_MS)

@@ -1,7 +1,6 @@
 /**
- * Some users may only read a space, and others may only write it, in every kind of space. Whatever calls they make,
- * whoever may only write learns nothing of what is there, and whoever may only read changes nothing. The calls that do
- * both at once matter most.
+ * Authorization check for read-only and write-only users in every kind of space: a writer must learn no data and a
+ * reader must change none, above all through calls that both read and write.
  */
 import { codecs } from '../../client/index.ts'
 import type { AvailableSpace, Client, WideSpace } from '../../client/index.ts'
@@ -89,8 +88,8 @@ const KINDS: readonly Kind[] = [
 ]
 
 /**
- * Makes the spaces, and a user for each right. The strong space has users of its own, and the others have those
- * of `default`.
+ * Creates the spaces and one user per permission. The strong space has its own users; the others use those of
+ * `default`.
  */
 export async function openNarrow(client: Client, sleep: (ms: number) => Promise<void>): Promise<void> {
   await createSurely(client, CARTS, { kind: 'available', copies: 2 }, sleep)
@@ -113,11 +112,11 @@ export async function useNarrowRight(turn: Turn, rights: Rights): Promise<void> 
   const attempt = kind.attempts[turn.integer(3, kind.attempts.length)] as TriedCall<Client>
   const token = await loginOf(turn.client, kind, may)
   const visit = { process: processOf(turn), server: drawServer(rights.stage, turn, 4), token, may }
-  // A server that lags behind may not know a right yet. What it does not know, it may not allow.
+  // A lagging server may not know a permission yet, so rejections are tolerated here.
   await judge(rights, visit, kind, attempt, false)
 }
 
-/** Lets both users try everything at each server, once all faults have ended. */
+/** Tries every call as both users on each server after healing. */
 export async function judgeNarrow(rights: Rights, servers: readonly SimServer[]): Promise<void> {
   const root = callerAt(rights.stage, 'settle', servers[0] as SimServer, { certificate: 'root' })
   for (const kind of KINDS)

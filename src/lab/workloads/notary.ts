@@ -1,7 +1,6 @@
 /**
- * A notary follows a space on a disk that is full now and then. It is killed and loses its power, and servers fail. It
- * must always start again, never give out two roots of one size, and have signed exactly the changes that the space has
- * in the end.
+ * Notary scenario: it follows a space through full disks, kills, power losses and server faults. It must always
+ * restart, never publish two roots for one tree size, and end up signing exactly the space's changes.
  */
 import { crc32, SkeinError, utf8 } from '../../base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
@@ -18,7 +17,7 @@ const DIRECTORY = 'tree'
 const KEYS = 5
 const DELETED = 0.15
 const TIMEOUT_MS = 3_000
-/** How long the disk has room, and how long it is full, at most. */
+/** Maximum durations of the phases with free space and with a full disk. */
 const ROOM_MS = 1_500
 const FULL_MS = 2_500
 const MOST_SPARE_BYTES = 2_048
@@ -29,7 +28,7 @@ const RETRY_MS = 500
 const LOOK_MS = 100
 const PATIENCE_MS = 25_000
 
-/** A signature only has to be the same each time. */
+/** A fake signer; signatures only need to be deterministic. */
 const SIGNATURE = {
   key: noteKey('notary', new Uint8Array(32)),
   sign: (text: Uint8Array): Uint8Array => utf8(String(crc32(text))),
@@ -39,13 +38,13 @@ type State = {
   readonly stage: Stage
   readonly draws: Draws
   readonly problems: string[]
-  /** The root that the notary has given out for each size. */
+  /** The root hash published for each tree size. */
   readonly roots: Map<string, string>
   journal: Journal | undefined
   signed: number
   lives: number
   full: number
-  /** Nothing happens to the notary any more. */
+  /** True once faults on the notary have stopped. */
   isSpared: boolean
 }
 
@@ -55,7 +54,7 @@ async function write({ client, id, fraction, integer }: Turn): Promise<void> {
   else await client.put(key, id)
 }
 
-/** Notes what anybody may ask the notary for from now on. */
+/** Records a published checkpoint, and checks it against earlier ones of the same size. */
 function giveOut(state: State, { checkpoint, size }: Journal): void {
   const [, told = '', root = ''] = checkpoint.split('\n')
   const before = state.roots.get(told) ?? root
@@ -78,7 +77,7 @@ async function open(state: State, { disk }: World, first: number): Promise<Journ
   return journal
 }
 
-/** One life of the notary. It goes on as `skein notary` does, and is started anew if it ends. */
+/** One incarnation of the notary: follows the space as `skein notary` does, retrying after errors. */
 async function live(state: State, world: World, first: number): Promise<never> {
   const { clock } = world
   const { cluster, problems } = state.stage
@@ -94,7 +93,7 @@ async function live(state: State, world: World, first: number): Promise<never> {
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       const { code, message } = error
-      // A tree can only begin where there is room. Everything else that the disk has must be enough to go on.
+      // A full disk may prevent opening the tree. Once it is open, only cluster errors are expected.
       const isExpected = journal === undefined ? code === 'disk-full' : error.retryable || code === 'wrong-cluster'
       if (!isExpected) problems.push(`notary: it does not go on: ${code}: ${message}`)
     }
@@ -132,7 +131,7 @@ async function fillNowAndThen(state: State): Promise<void> {
   }
 }
 
-/** Compares what was signed with what the space tells now. */
+/** Compares the signed changes with the space's watch history. */
 async function compare(client: Client, { journal }: State, last: number): Promise<readonly string[]> {
   if (journal === undefined) return ['notary: there is no tree']
   const signed: string[] = []

@@ -1,7 +1,6 @@
 /**
- * Plays famous outages: the first server leads, clients write, and servers stop hearing each other as they did then. At
- * the end every write that was acknowledged must be there. The tally has what the clients saw until the workload ended,
- * because other faults follow it in every run.
+ * Replays well-known outages as partitions under a write workload; every acknowledged write must survive. The tally
+ * covers only the workload, since the liveness check's faults follow it.
  */
 import { SkeinError } from '../../base/index.ts'
 import { type Client, codecs, connectClient } from '../../client/index.ts'
@@ -13,20 +12,20 @@ import type { Scenario } from '../scenario.ts'
 import { isUnknown } from './sketch.ts'
 
 /**
- * In a campaign the outage of each seed begins at another moment and is shorter than it was then, because what goes
- * wrong goes wrong at its beginning or its end. By the earliest of these moments the first server leads.
+ * Campaigns vary each outage's start and shorten it, as bugs show at its start or end. By `EARLIEST_MS` the first
+ * server is leader.
  */
 const EARLIEST_MS = 5_000
 const LATEST_MS = 9_000
 const SHORTEST_MS = 3_000
 const LONGEST_MS = 30_000
-/** How long clients go on after the outage. */
+/** How long clients keep running after the outage. */
 const AFTER_MS = 5_000
 const PAUSE_MS = 200
 const FRESH = 0.5
 const ASK_EVERY_MS = 50
 const SETTLE_MS = 30_000
-/** How many lost writes are reported, because one mistake often loses many. */
+/** Maximum lost writes to report, since one bug often loses many. */
 const SHOWN = 3
 
 type SeenWrites = {
@@ -36,7 +35,7 @@ type SeenWrites = {
   longestMs: number
   refused: number
   unknown: number
-  /** How often the leader has changed since the first server took the lead. */
+  /** Leader changes since the first server became leader. */
   leaderChanges: number
 }
 
@@ -54,7 +53,7 @@ export const OUTAGES_PLAYED: Scenario = {
   },
   async run(given, doors) {
     const { electionTimeoutMs } = PLANETS[given.workload.planet ?? 'lan']
-    // Two of three servers reach each other and the leader in this pattern, so no other server may take its place.
+    // In a partial partition the leader keeps its quorum, so it must not be deposed.
     const keepsLeader = given.plan.every(({ kind }) => kind === 'cut-pair')
     const faultMs = Math.min(given.workload.durationMs, ...given.plan.map(({ atMs }) => atMs))
     return runCase(given, doors, { electionTimeoutMs }, (stage) => {
@@ -98,7 +97,7 @@ async function letFirstLead({ simulation, cluster, workloadEndMs }: Stage, seen:
     await simulation.sleep(ASK_EVERY_MS)
     const id = first?.running?.memberId
     if (id === undefined || cluster.leader() === undefined) continue
-    // A refusal means that the servers are not ready for it yet.
+    // A rejected leader transfer is retried.
     await client.moveLeader(id).catch((error: unknown) => {
       if (!(error instanceof SkeinError)) throw error
     })
@@ -109,9 +108,8 @@ async function letFirstLead({ simulation, cluster, workloadEndMs }: Stage, seen:
 }
 
 /**
- * Writes one new key after the other, as applications do that set no time limit of their own. Half of the writes come
- * from short programs, which have just begun and do not know who leads. If a write is still open when the workload
- * ends, only the wait until then counts.
+ * Writes new keys in sequence with default timeouts. Half come from new clients that do not know the leader. Latency is
+ * counted only until the workload ends.
  */
 async function write(stage: Stage, name: string, seen: SeenWrites, faultMs: number): Promise<void> {
   const { simulation, cluster, seed, workloadEndMs } = stage
