@@ -1,7 +1,6 @@
 /**
- * etcdserverpb.Auth, with all 17 calls. The users and roles are those of the call's space. A change that only root may
- * make is refused when it is applied. Questions are answered from the newest state.
- * Source: etcd 3.5 `server/etcdserver/api/v3rpc/auth.go`, `apply_auth.go`.
+ * etcdserverpb.Auth, all 17 RPCs, on the users and roles of the call's space. Root-only changes are authorized at apply
+ * time. Reads are linearizable. Source: etcd 3.5 `server/etcdserver/api/v3rpc/auth.go`, `apply_auth.go`.
  */
 import type { Result } from '../base/index.ts'
 import { err, failure, fromBase64, ok, text } from '../base/index.ts'
@@ -108,7 +107,7 @@ export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandl
 
 const BCRYPT_HASH = /^\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./\dA-Za-z]{53}$/
 
-/** A request may contain the hash in place of the password, because a restored backup has only the hashes. */
+/** Accepts a bcrypt hash instead of a password, because a backup being restored has only hashes. */
 function decodeNewUser(bytes: Uint8Array): Result<UserAddRequest & { readonly passwordHash: string }> {
   const request = decodeUserAddRequest(bytes)
   if (!request.ok) return request
@@ -121,10 +120,7 @@ function decodeNewUser(bytes: Uint8Array): Result<UserAddRequest & { readonly pa
   return err(failure('invalid-request', 'hashedPassword must be a hash by bcrypt, in base64'))
 }
 
-/**
- * Users may ask about themselves. A call without a user counts as one of the user with the empty name, which no user
- * can have.
- */
+/** Users may read their own record. An anonymous call has the empty name, which no user can have. */
 function userGet({ auth, caller }: Looked, { first: name }: NamesRequest): Result<Uint8Array> {
   const refusal = refusalOfRoot(auth, caller)
   if (refusal !== undefined && (caller?.name ?? '') !== name) return err(refusal)
@@ -132,7 +128,7 @@ function userGet({ auth, caller }: Looked, { first: name }: NamesRequest): Resul
   return user === undefined ? unknownUser(name) : ok(encodeNameListResponse({ names: user.roles }))
 }
 
-/** Users may ask about the roles that they have. */
+/** Users may read the roles granted to them. */
 function roleGet({ auth, caller }: Looked, { first: name }: NamesRequest): Result<Uint8Array> {
   const refusal = refusalOfRoot(auth, caller)
   const own = caller === undefined ? undefined : auth.user(caller.name)

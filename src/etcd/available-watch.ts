@@ -1,4 +1,4 @@
-/** skein.v1.Available/Watch: tells a client what changes in an available space, as this server's copy has it. */
+/** skein.v1.Available/Watch: streams the changes of an available space from the local replica. */
 import type { Failure, Result } from '../base/index.ts'
 import { EMPTY, err, failure, ok } from '../base/index.ts'
 import type { Watching, WatchNews, WatchSpec } from '../causal/index.ts'
@@ -11,9 +11,9 @@ import { MAX_OWN, tooManyOwn } from './available.ts'
 import { toStatus } from './errors.ts'
 
 export interface AvailableWatches {
-  /** The caller's rights are checked by `users` before each answer, because they can change. */
+  /** Permissions can be revoked, so `users` rechecks them before each response. */
   handler(copy: AvailableCopy, users: Pick<ValueUsers, 'reading'>): StreamHandler
-  /** Ends all watches, because the server is stopping. */
+  /** Closes all watches at shutdown. */
   stop(): void
 }
 
@@ -35,7 +35,7 @@ export function createAvailableWatches(): AvailableWatches {
         if (close()) call.finish(toStatus(why))
       }
       open.add(end)
-      // The server learns who calls while the token is new. The client may send its message much later.
+      // Resolve the token now: it may expire before the client sends its request.
       users.reading(call)
       return {
         onMessage(message) {
@@ -52,7 +52,7 @@ export function createAvailableWatches(): AvailableWatches {
             end(refusal)
             return false
           }
-          // Otherwise the copy would tell the client's own earlier writes as news when it gets them.
+          // Wait for the client's own earlier writes, or the watch would report them as new when they replicate here.
           copy.waitFor(spec.value.own, call.deadlineMs, () => {
             if (isOver) return
             const opened = copy.watch(spec.value, { tell, end })
@@ -61,7 +61,7 @@ export function createAvailableWatches(): AvailableWatches {
           })
         },
         onHalfClose() {
-          // The client sends only one message, so it may close its side at once.
+          // The client sends a single request and may half-close at once.
         },
         onWritable: () => watching?.resume(),
         onCancel: () => void close(),
@@ -81,7 +81,7 @@ function specOf(message: Uint8Array): Result<WatchSpec & { readonly own: readonl
   const after = token.length === 0 ? undefined : decodeVector(token)
   if (after?.ok === false) return err(failure('invalid-request', 'the token is none that a watch has given'))
   const prefixes = prefixesOf(request.value)
-  // No value has such a name, and the server would keep it as long as the watch is open.
+  // An oversized prefix matches nothing, yet would stay in memory while the watch is open.
   const sizeBytes = Math.max(...prefixes.map(({ length }) => length))
   if (sizeBytes > MAX_CELL_BYTES)
     return err(failure('invalid-request', `the watched names have ${sizeBytes} bytes, the limit is ${MAX_CELL_BYTES}`))
@@ -113,7 +113,7 @@ function changeOf({ key, held }: Cell, nowMs: number): AvailableChange | undefin
   }
 }
 
-/** Returns how long the key still has a value, in milliseconds, or 0 if it has none or if one has no end. */
+/** Remaining TTL in milliseconds, or 0 if the key has no value or a value without expiry. */
 function leftOf(held: readonly Held[], nowMs: number): number {
   if (held.length === 0 || held.some(({ endsMs }) => endsMs === undefined)) return 0
   return Math.max(1, Math.ceil(Math.max(...held.map(({ endsMs = 0 }) => endsMs)) - nowMs))

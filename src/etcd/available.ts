@@ -1,4 +1,4 @@
-/** skein.v1.Available: reads and writes values of an available space at this server's copy. */
+/** skein.v1.Available: reads and writes the CRDTs of an available space on the local replica. */
 import type { Failure, Result } from '../base/index.ts'
 import { EMPTY, err, failure, ok } from '../base/index.ts'
 import type { CellType, Operation, ValueName } from '../causal/index.ts'
@@ -22,16 +22,13 @@ import {
 } from '../wire/index.ts'
 import { refuse } from './call.ts'
 
-/** The limit is the same as in a transaction of a strong space. */
+/** Same limit as for a transaction in a strong space. */
 const MAX_OPERATIONS = 128
-/** A client names one write for each start of a server that took some. */
+/** Read-your-writes: a client sends one dot for each server incarnation that accepted its writes. */
 export const MAX_OWN = 64
-/** This is some thousand years. Sums of times stay exact below it. */
+/** A few thousand years. Adding timestamps to it stays within safe integers. */
 const MAX_TTL_MS = 2 ** 47
-/**
- * What the elements of one answer may take in memory. These are up to 4,000, which a server reads within
- * some milliseconds.
- */
+/** Memory budget for one page of set elements: up to 4,000, read in a few milliseconds. */
 const PAGE_BYTES = 262_144
 
 export function availableHandlers(copy: AvailableCopy, wallMs: () => number): ReadonlyMap<string, UnaryHandler> {
@@ -68,7 +65,7 @@ export function availableHandlers(copy: AvailableCopy, wallMs: () => number): Re
     copy.distance((copies) => call.respond([encodeAvailableDistance({ copies })]))
   const describe: UnaryHandler = (_bytes, call) => {
     const { clusterId, memberId } = copy
-    // Sessions of a strong space begin at a position in its log. An available space has none, so the position is 0.
+    // An available space has no Raft log to start a session from, so `appliedIndex` is 0.
     const isHere = !call.metadata.has(PASSED_ON_METADATA)
     call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex: 0, isHere })])
   }
@@ -80,7 +77,7 @@ export function availableHandlers(copy: AvailableCopy, wallMs: () => number): Re
   ])
 }
 
-/** Goes on once the copy has what the client wrote elsewhere, or with those writes for which it has waited in vain. */
+/** Read-your-writes: waits until the replica has the client's writes, or passes on the dots still missing. */
 function afterOwn(
   copy: AvailableCopy,
   own: readonly Dot[] = [],

@@ -1,4 +1,4 @@
-/** Functions for every etcd call: they find its session, and write its answer with the header. */
+/** Helpers for all etcd handlers: session parsing, response headers and errors. */
 import type { Failure, Result } from '../base/index.ts'
 import { err, failure, ok, utf8 } from '../base/index.ts'
 import type { Call } from '../port/index.ts'
@@ -9,10 +9,7 @@ import { toStatus } from './errors.ts'
 
 const MAX_SESSION_ID_BYTES = 64
 
-/**
- * Returns the session and request number in `skein-session` (1 to 64 bytes) and `skein-seq` (a decimal number below
- * 2^53). The failure says why they cannot be used.
- */
+/** Parses the metadata `skein-session` (1 to 64 bytes) and `skein-seq` (decimal, below 2^53). */
 export function sessionOf(call: Call): Result<ClientSession | undefined> {
   const id = call.metadata.get('skein-session')
   const sequence = call.metadata.get('skein-seq')
@@ -37,7 +34,7 @@ export function sessionOf(call: Call): Result<ClientSession | undefined> {
 
 const NO_SESSION: Result<undefined> = { ok: true, value: undefined }
 
-/** Answers with the header and an encoded body, or with the failure in etcd's form. */
+/** Sends the header and an encoded body, or the error as etcd's gRPC status. */
 export function answer(
   requests: Requests,
   call: Call,
@@ -50,7 +47,7 @@ export function answer(
   call.respond([header(requests, result.value.revision), result.value.body])
 }
 
-/** Encodes field 1 of every response. The body follows it. */
+/** Encodes the ResponseHeader, field 1 of every response. */
 export function header(requests: Requests, revision: number): Uint8Array {
   return encodeHeaderField({
     clusterId: requests.clusterId,

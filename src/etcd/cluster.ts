@@ -1,6 +1,6 @@
 /**
- * etcdserverpb.Cluster: MemberList, MemberAdd, MemberRemove, MemberUpdate and MemberPromote. Any server can answer
- * them. Changes go to the leader, like writes.
+ * etcdserverpb.Cluster: MemberList, MemberAdd, MemberRemove, MemberUpdate and MemberPromote. Any member accepts them,
+ * and forwards changes to the leader.
  */
 import type { Result } from '../base/index.ts'
 import { err, failure, memberId, ok, utf8 } from '../base/index.ts'
@@ -20,7 +20,7 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
   const memberList: UnaryHandler = (bytes, call) => {
     const request = decodeMemberListRequest(bytes)
     if (!request.ok) return refuse(call, request.error)
-    // Clients of etcd 3.4 do not set `linearizable`. They get this server's own view, even if it knows no leader.
+    // etcd 3.4 clients do not set `linearizable`. They get the local member list, even without a leader.
     return requests.members(request.value.linearizable === true, call.deadlineMs, (result) => {
       if (!result.ok) return answer(requests, call, result)
       const { members } = result.value
@@ -78,7 +78,7 @@ function byId(type: 'remove' | 'promote', id: bigint): Result<MemberAsk> {
   return id === 0n ? err(NO_MEMBER_ZERO) : ok({ type, id: memberId(id) })
 }
 
-/** Checks URLs like etcd's `types.NewURLs`: http or https, a host and a port, and no path. Returns them sorted. */
+/** Validates and sorts URLs like etcd's `types.NewURLs`: http or https, host and port, no path. */
 function soundUrls(urls: readonly string[]): Result<readonly string[]> {
   const isSound = (url: string): boolean =>
     utf8(url).length <= MAX_MEMBER_URL_BYTES && /^https?:\/\/(?:\[[0-9a-fA-F:.]+\]|[^:[\]/?#@\s]+):\d{1,5}$/.test(url)

@@ -1,13 +1,11 @@
 /**
- * Estimates how much a write adds to the database, for the quota. As in etcd, this is the size of keys and values plus
- * an overhead for each pair. A transaction counts as the more expensive of its two branches. In contrast to etcd,
- * nested transactions count as well.
- * Source: etcd 3.4 `etcdserver/quota.go`.
+ * Estimates a write's size for the storage quota. As in etcd: keys and values plus a per-pair overhead, and the
+ * costlier branch of a transaction. Unlike in etcd, nested transactions count. Source: etcd 3.4 `etcdserver/quota.go`.
  */
 import type { PutRequest, RequestOp, TxnRequest } from '../messages/index.ts'
 
 const PAIR_OVERHEAD_BYTES = 256
-/** The estimate for a lease. */
+/** Quota cost of a lease. */
 export const LEASE_BYTES = 64
 
 export function costsNothing(): number {

@@ -1,6 +1,4 @@
-/**
- * skein.v1.Devices/Pull: tells a device what changes under the names that it may read, as this server's copy has it.
- */
+/** skein.v1.Devices/Pull: streams changes under an offline client's permitted prefixes from the local replica. */
 import type { Failure, Result } from '../base/index.ts'
 import { EMPTY, err, failure, ok, startsWith } from '../base/index.ts'
 import type { Watching, WatchNews, WatchSpec } from '../causal/index.ts'
@@ -14,13 +12,13 @@ import type { DeviceUsers } from './devices.ts'
 import { deviceOf, refusalOfPerson, refusalOfToken } from './devices.ts'
 import { toStatus } from './errors.ts'
 
-/** After so long without news, the device is told that the server is still there. */
+/** An idle stream gets a heartbeat at this interval. */
 const SILENCE_MS = 15_000
 const MAX_PREFIXES = 64
 
 export interface DevicePulls {
   handler(copy: AvailableCopy, users: DeviceUsers): StreamHandler
-  /** Ends all streams, because the server is stopping. */
+  /** Closes all streams at shutdown. */
   stop(): void
 }
 
@@ -69,7 +67,7 @@ export function createDevicePulls({ clock }: Pick<World, 'clock'>): DevicePulls 
           if (watching === undefined && !isOver) begin(message)
         },
         onHalfClose() {
-          // The device sends only one message, so it may close its side at once.
+          // The client sends a single request and may half-close at once.
         },
         onWritable: () => watching?.resume(),
         onCancel: () => void close(),
@@ -105,7 +103,7 @@ function specOf(message: Uint8Array, token: DeviceToken): Result<WatchSpec> {
   })
 }
 
-/** Returns what makes answers of a copy's news. They name only the runs of which the device has not heard yet. */
+/** Returns a builder of pull responses. Each carries only the version vector entries that changed since the last. */
 function createNews(
   { clusterId: life, memberId: server, devices }: AvailableCopy,
   after: WatchSpec['after'],

@@ -1,6 +1,6 @@
 /**
- * skein.v1.Devices: takes the writes of devices, and signs what they may read and write. A device shows its token in
- * `authorization`. It is no user, so the guard leaves these calls to this file.
+ * skein.v1.Devices: accepts writes from offline clients and signs their access tokens. The token in `authorization` is
+ * not a user's auth token, so these calls are authorized here and not in `guard.ts`.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import type { Failure, Result } from '../base/index.ts'
@@ -74,7 +74,7 @@ export function deviceHandlers(
   ])
 }
 
-/** Returns what the token of the call allows now. Failures: authentication-failed, permission-denied. */
+/** Verifies the call's offline-client token. Errors: authentication-failed, permission-denied. */
 export function deviceOf(
   copy: Pick<AvailableCopy, 'clusterId' | 'deviceTokens'>,
   users: Pick<DeviceUsers, 'refusalLater'>,
@@ -100,7 +100,7 @@ export function refusalOfToken(
   return users.refusalLater('read', caller) ?? (write.length > 0 ? users.refusalLater('write', caller) : undefined)
 }
 
-/** What somebody has written on a device is never sent in the name of the next person who uses it. */
+/** Keeps one person's queued offline writes from being pushed under the token of the device's next user. */
 export function refusalOfPerson({ person }: DeviceToken, asked: string): Failure | undefined {
   return asked === '' || asked === person
     ? undefined
@@ -142,7 +142,7 @@ function take(copy: AvailableCopy, token: DeviceToken, request: DevicePushReques
     ])
   if (life !== copy.clusterId) return tell({ outcome: PUSH_OUTCOME.otherLife })
   const isHere = server === copy.memberId
-  // Only the server that was asked can say that it has not taken the batch, as long as it has a copy.
+  // While the server first sent this batch still has a replica, only it can tell that it did not accept the batch.
   if (!isHere && server !== 0n && copy.isAt(memberId(server)))
     return refuse(call, failure('space-elsewhere', 'another server was asked to take this batch'))
   const operations = writes.map((write) => allowed(copy, token, write, nowMs))
@@ -157,10 +157,10 @@ function take(copy: AvailableCopy, token: DeviceToken, request: DevicePushReques
 
 const NOTHING: DeviceOperation['operation'] = { type: 'remove', cell: EMPTY }
 
-/** What a write means here. If it is refused, the other writes of the batch still count. */
+/** Validates and authorizes one write. A rejected write does not affect the rest of its batch. */
 function allowed(copy: AvailableCopy, token: DeviceToken, write: DeviceWrite, nowMs: number): DeviceOperation {
   const { name, map, seen, own, timeMs, action, value } = write
-  // A device's clock may be years ahead, and its values would be shown first for as long.
+  // Clamp the timestamp: a client clock years ahead would make its values sort first for years.
   const operation = operationOf({ ...write, ttlMs: 0 }, Math.min(timeMs, Math.max(0, Math.floor(nowMs))))
   if (!operation.ok) return { operation: NOTHING, seen: [], own: [], refusal: operation.error.message }
   const first = map.length > 0 ? map : name

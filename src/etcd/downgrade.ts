@@ -1,8 +1,7 @@
 /**
- * etcdserverpb.Maintenance/Downgrade: tells whether the cluster can go back to the version before this one. Only the
- * cluster's level decides that, and nothing has to be prepared. So `enable` only checks, like `validate`, and there is
- * never a running downgrade that could be cancelled.
- * Source: etcd 3.5 `server/etcdserver/v3_server.go`.
+ * etcdserverpb.Maintenance/Downgrade: reports whether the cluster can return to the previous version. That depends only
+ * on the feature level and needs no preparation, so `enable` acts like `validate` and `cancel` never finds a downgrade
+ * in progress. Source: etcd 3.5 `server/etcdserver/v3_server.go`.
  */
 import type { Failure, Result } from '../base/index.ts'
 import { describeLevel, err, failure, ok } from '../base/index.ts'
@@ -12,7 +11,7 @@ import { decodeDowngradeRequest, DOWNGRADE_ACTION, encodeDowngradeResponse } fro
 import { answer, refuse } from './call.ts'
 import { clusterVersion } from './version.ts'
 
-/** The etcd version whose API the version before this one speaks. */
+/** The etcd API version of the previous Skein release. */
 const BEFORE = '3.4'
 
 export function downgradeHandler(requests: Requests): UnaryHandler {
@@ -26,7 +25,7 @@ export function downgradeHandler(requests: Requests): UnaryHandler {
     const target = minorOf(version)
     if (!isCancel && target === undefined)
       return refuse(call, named('ErrWrongDowngradeVersionFormat', `${JSON.stringify(version)} is no version like 3.4`))
-    // The level is part of the membership. A leader confirms that this server has the newest membership.
+    // The feature level is stored in the membership, so read the membership linearizably.
     return requests.members(true, call.deadlineMs, (confirmed) => {
       if (!confirmed.ok) return refuse(call, confirmed.error)
       const judged = isCancel ? err(NO_DOWNGRADE) : judge(requests, target)
@@ -54,7 +53,7 @@ function named(etcd: string, message: string): Failure {
 
 const NO_DOWNGRADE = named('ErrNoInflightDowngrade', 'no downgrade is under way')
 
-/** Returns `3.4` for `3.4`, `3.4.1` and `3.4.0-rc.1`, and undefined for anything that is no version. */
+/** Returns `3.4` for `3.4`, `3.4.1` and `3.4.0-rc.1`, and undefined for an invalid version. */
 function minorOf(version: string): string | undefined {
   const match = /^(\d+)\.(\d+)(?:\.\d+(?:-[\dA-Za-z.-]+)?(?:\+[\dA-Za-z.-]+)?)?$/.exec(version)
   return match === null ? undefined : `${Number(match[1])}.${Number(match[2])}`

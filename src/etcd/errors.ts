@@ -1,6 +1,6 @@
 /**
- * Translates failures for etcd clients: to the gRPC code and, if etcd 3.5 has the same error, its exact text
- * (`api/v3rpc/rpctypes/error.go`). Skein's own code and message are sent in trailers, which etcd clients ignore.
+ * Maps Skein errors to gRPC codes and, where etcd 3.5 has the same error, to its exact text
+ * (`api/v3rpc/rpctypes/error.go`). Skein's code and message go in trailers, which etcd clients ignore.
  */
 import type { Failure, FailureCode } from '../base/index.ts'
 import type { GrpcStatus } from '../http/index.ts'
@@ -10,7 +10,7 @@ import { MOVED_METADATA } from '../wire/index.ts'
 
 type Text = { readonly code: number; readonly message: string }
 
-/** A code that is missing here has no counterpart in etcd, and clients get Skein's own message. */
+/** Errors with an etcd counterpart. All others keep Skein's message. */
 const TEXTS: Partial<Readonly<Record<FailureCode, Text>>> = {
   'no-leader': { code: GRPC_STATUS.unavailable, message: 'etcdserver: no leader' },
   'not-leader': { code: GRPC_STATUS.failedPrecondition, message: 'etcdserver: not leader' },
@@ -85,7 +85,7 @@ export function asGoPrints({ code, message }: GrpcStatus): string {
   return `rpc error: code = ${GO_CODES[code] ?? 'Unknown'} desc = ${message}`
 }
 
-/** Returns the gRPC status for a failure. If the exact cause is known, `details.etcd` names etcd's error for it. */
+/** Converts an error to a gRPC status. `details.etcd`, if set, names the exact etcd error. */
 export function toStatus(failure: Failure): GrpcStatus {
   const metadata = new Map([['skein-code', failure.code as string]])
   const moved = failure.details?.['moved']

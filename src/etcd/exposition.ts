@@ -1,7 +1,7 @@
 /** Writes metrics in Prometheus' text format 0.0.4. */
 import type { HistogramReader, Labels, Metric } from '../base/index.ts'
 
-/** Metrics with the same name must stand together in the list. */
+/** Metrics with the same name must be adjacent in the list. */
 export function exposition(metrics: readonly Metric[]): string {
   const lines: string[] = []
   let last = ''
@@ -16,7 +16,7 @@ export function exposition(metrics: readonly Metric[]): string {
   return `${lines.join('\n')}\n`
 }
 
-/** In this format each bucket includes those below it, and the last one has the bound +Inf. */
+/** Prometheus buckets are cumulative, and the last one has the bound +Inf. */
 function pushHistogram(lines: string[], name: string, labels: string, histogram: HistogramReader): void {
   const { bounds } = histogram
   const comma = labels === '' ? '' : ','

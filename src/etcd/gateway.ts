@@ -1,7 +1,7 @@
 /**
- * Maps the paths of etcd's JSON gateway, `/v3/...`, and those of devices, `/skein/SPACE/...`, to gRPC calls. Clients of
- * older versions write `/v3beta/` or `/v3alpha/`, which means the same.
- * Source: etcd 3.5 `rpc.proto`, `v3lock.proto`, `v3election.proto`.
+ * Maps the HTTP paths of etcd's JSON gateway (`/v3/...`, or `/v3beta/` and `/v3alpha/` from older clients) and of
+ * offline clients (`/skein/SPACE/...`) to gRPC methods. Source: etcd 3.5 `rpc.proto`, `v3lock.proto`,
+ * `v3election.proto`.
  */
 import { err, failure, utf8 } from '../base/index.ts'
 import type { GatewayRoute, HttpAnswer } from '../port/index.ts'
@@ -63,7 +63,7 @@ const ROUTES: Readonly<Record<string, string>> = {
   'election/resign': 'v3electionpb.Election/Resign ResignRequest HeaderOnly',
 }
 
-/** The methods that accept any number of messages, and those that answer with any number. */
+/** Client-streaming and server-streaming methods. */
 const TAKE_MANY: readonly string[] = ['watch', 'lease/keepalive']
 const ANSWER_MANY: readonly string[] = [...TAKE_MANY, 'maintenance/snapshot', 'election/observe']
 
@@ -86,9 +86,8 @@ function routeOf(path: string, line: string): GatewayRoute {
 }
 
 /**
- * The answer if calls need a user and the client's certificate has a common name. The client may expect to act as the
- * user with that name. etcd's gateway cannot pass the name on to its server, so it refuses the call. This server does
- * the same.
+ * Rejects a gateway call whose client certificate has a common name while auth is enabled. As in etcd, the gateway does
+ * not authenticate by CN, and the client may expect it to.
  */
 export const NO_COMMON_NAMES: HttpAnswer = {
   status: 400,
@@ -99,10 +98,7 @@ export const NO_COMMON_NAMES: HttpAnswer = {
 const PUSH = 'Devices/Push DevicePushRequest DevicePushResponse'
 const PULL = 'Devices/Pull DevicePullRequest DevicePullResponse'
 
-/**
- * The calls of devices have the space in their path, because a browser asks for each further header whether it may
- * send it.
- */
+/** Routes for offline clients. The space is in the path, because an extra header needs CORS preflight approval. */
 export function deviceRoute(path: string): GatewayRoute | undefined {
   const [, space, call] = /^\/skein\/([^/]+)\/(push|pull)$/.exec(path) ?? []
   if (space === undefined || !isSpaceName(space)) return undefined
@@ -113,7 +109,7 @@ export function deviceRoute(path: string): GatewayRoute | undefined {
 
 const NOT_JSON = failure('invalid-request', 'the body is no JSON, or is cut off')
 
-/** Tells whether the path belongs to the gateway, even if no call has it. */
+/** Whether the path is under a gateway prefix, even if no method matches. */
 export function isGatewayPath(path: string): boolean {
   return /^\/v3(?:alpha|beta)?\//.test(path)
 }

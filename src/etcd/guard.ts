@@ -1,6 +1,6 @@
 /**
- * Decides which user each call needs if authentication is enabled. A call that is missing in this table needs root, so
- * that a new one is never open to everybody by mistake.
+ * Authorization per RPC when auth is enabled. An RPC missing from the table requires root, so a new one is never open
+ * by accident.
  *
  * Source: etcd 3.5 `server/etcdserver/api/v3rpc`.
  */
@@ -26,14 +26,13 @@ import type { World } from '../world/index.ts'
 import { toStatus } from './errors.ts'
 
 /**
- * What a caller needs for a call:
- * - `anybody`: every client, even without a login.
- * - `keys`: the server checks the caller's rights to the keys in the request.
- * - `user`: every user who has logged in.
- * - `root`: the user root of the call's space.
- * - `cluster`: the user root of the space `default`, because the call concerns members or spaces.
- * - `server`: the same, because the call burdens servers that all spaces share. If `default` has no users, the call
- *   needs the user root of its space.
+ * The access that an RPC requires:
+ * - `anybody`: none, not even a token.
+ * - `keys`: permission for the keys in the request.
+ * - `user`: any authenticated user.
+ * - `root`: root of the call's space.
+ * - `cluster`: root of the space `default` (RPCs on members or spaces).
+ * - `server`: root of `default` (RPCs that load shared servers), or of the call's space if `default` has no users.
  */
 type Need = 'anybody' | 'keys' | 'user' | 'root' | 'cluster' | 'server'
 
@@ -47,7 +46,7 @@ const NEEDS: ReadonlyMap<string, Need> = new Map<string, Need>([
   ['/etcdserverpb.KV/Compact', 'root'],
   ['/etcdserverpb.Watch/Watch', 'keys'],
   ...each('/etcdserverpb.Lease/', 'keys', ['LeaseRevoke', 'LeaseKeepAlive']),
-  // The server also checks the keys of these leases, but a lease may have no keys.
+  // Attached keys are checked too, but a lease may have none, so these require a user.
   ...each('/etcdserverpb.Lease/', 'user', ['LeaseGrant', 'LeaseTimeToLive', 'LeaseLeases']),
   ['/etcdserverpb.Cluster/MemberList', 'user'],
   ...each('/etcdserverpb.Cluster/', 'cluster', ['MemberAdd', 'MemberRemove', 'MemberUpdate', 'MemberPromote']),
@@ -56,7 +55,8 @@ const NEEDS: ReadonlyMap<string, Need> = new Map<string, Need>([
   ['/etcdserverpb.Maintenance/Status', 'user'],
   ['/etcdserverpb.Maintenance/Downgrade', 'cluster'],
   ...each('/etcdserverpb.Maintenance/', 'server', ['Defragment', 'MoveLeader']),
-  // The handlers and the log decide about these calls: users may ask about themselves, and everybody may log in.
+  // Auth RPCs are authorized in their handlers or at apply time: anyone may authenticate, and users may read their own
+  // record.
   ...each('/etcdserverpb.Auth/', 'anybody', ['Authenticate', 'AuthEnable', 'AuthDisable', 'AuthStatus']),
   ...each('/etcdserverpb.Auth/User', 'anybody', ['Add', 'Get', 'List', 'Delete', 'ChangePassword']),
   ...each('/etcdserverpb.Auth/User', 'anybody', ['GrantRole', 'RevokeRole']),
@@ -78,7 +78,7 @@ function refusalOf(need: Need, { users, clusterUsers }: Requests, by: Credential
 
 const NOBODY: Credentials = { metadata: new Map() }
 
-/** Refuses a unary call whose caller may not make it. */
+/** Wraps a unary handler in its authorization check. */
 export function guarded(path: string, requests: Requests, handler: UnaryHandler): UnaryHandler {
   const need = NEEDS.get(path) ?? 'root'
   if (need === 'anybody' || need === 'keys') return handler
@@ -89,13 +89,13 @@ export function guarded(path: string, requests: Requests, handler: UnaryHandler)
   }
 }
 
-/** Every user may make these calls, because they concern only what belongs to the caller. */
+/** RPCs open to any authenticated user, because they touch only the caller's own resources. */
 const OWN: ReadonlySet<string> = new Set([
   FILES_PATHS.createKey,
   FILES_PATHS.deleteKey,
   FILES_PATHS.listKeys,
   FILES_PATHS.listBuckets,
-  // The space for files judges the right to the bucket.
+  // The object metadata space checks the bucket permission for these.
   FILES_PATHS.undelete,
   FILES_PATHS.list,
   FILES_PATHS.measure,
@@ -103,8 +103,8 @@ const OWN: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Guards calls that change the cluster's spaces. The log does not judge them, so this server first learns of everything
- * that was acknowledged: it may not have heard yet that somebody lost a right.
+ * Authorizes RPCs that change spaces. They are not checked at apply time, so a linearizable read first picks up any
+ * revoked permission.
  */
 export function guardedSpaces(
   requests: Requests,
@@ -134,7 +134,7 @@ export function guardedAll(
   return new Map(Array.from(handlers, ([path, handler]) => [path, guarded(path, requests, handler)]))
 }
 
-/** etcd does not translate its errors for these calls, so clients expect this form. */
+/** etcd returns raw auth errors (code `unknown`) for these RPCs, and clients expect that. */
 const UNTRANSLATED = /Maintenance\/(?:Defragment|Hash|HashKV|Snapshot)$/
 
 function statusFor(path: string, refusal: Failure): GrpcStatus {
@@ -151,7 +151,7 @@ function isQuestion(message: Uint8Array): boolean {
   return request.ok && request.value.action === ALARM_ACTION.get
 }
 
-/** The calls of an available space. One that is not in this table needs the right to write. */
+/** Permission required by each RPC of an available space. Unlisted RPCs require write permission. */
 const VALUE_ACCESS: ReadonlyMap<string, ValueAccess | 'anybody'> = new Map<string, ValueAccess | 'anybody'>([
   [AVAILABLE_PATHS.write, 'write'],
   [AVAILABLE_PATHS.read, 'read'],
@@ -159,7 +159,7 @@ const VALUE_ACCESS: ReadonlyMap<string, ValueAccess | 'anybody'> = new Map<strin
   [DESCRIBE_PATH, 'anybody'],
 ])
 
-/** Refuses calls for an available space whose callers may not make them. */
+/** Wraps the handlers of an available space in their authorization checks. */
 export function guardedValues(
   users: ValueUsers,
   handlers: Iterable<readonly [path: string, handler: UnaryHandler]>,
@@ -187,14 +187,14 @@ export function guardedStream(
   const need = NEEDS.get(path) ?? 'root'
   if (need === 'anybody' || need === 'keys') {
     return (call) => {
-      // The server learns who calls while the token is new. The client may send its first message much later.
+      // Resolve the token now: it may expire before the client sends its first message.
       requests.users.callerOf(call)
       return handler(call)
     }
   }
   return (call) => {
     const refusal = refusalOf(need, requests, call)
-    // A call must not end before this function has returned.
+    // A stream must not be finished before its handler returns.
     if (refusal !== undefined) {
       world.endOfTurn(() => call.finish(statusFor(path, refusal)))
       return IGNORES
@@ -203,10 +203,10 @@ export function guardedStream(
     return {
       ...handlers,
       onMessage(message) {
-        // The right may have been taken back since the stream was opened.
+        // The permission may have been revoked since the stream opened.
         const later = refusalOf(need, requests, call)
         if (later === undefined) return handlers.onMessage(message)
-        // What earlier messages have opened must not stay open.
+        // Release whatever earlier messages of this stream opened.
         handlers.onCancel()
         return call.finish(statusFor(path, later))
       },
@@ -214,10 +214,7 @@ export function guardedStream(
   }
 }
 
-/**
- * The calls of clients that have an answer also while the cluster follows an etcd: they are about the cluster, or let
- * somebody log in.
- */
+/** Cluster, maintenance, auth and health RPCs, which are served even while the cluster mirrors an etcd. */
 const ALWAYS_ANSWERED = /^\/(?:etcdserverpb\.(?:Maintenance|Cluster|Auth)|skein\.v1\.Server|grpc\.health\.v1\.Health)\//
 
 /** During a restore these would reveal the backup's users before authentication is enabled. */
@@ -246,7 +243,7 @@ export function streamUnlessFollowing(
   return (call) => {
     const refusal = requests.refusalOfClients()
     if (refusal === undefined) return handler(call)
-    // A call must not end before this function has returned.
+    // A stream must not be finished before its handler returns.
     world.endOfTurn(() => call.finish(toStatus(refusal)))
     return IGNORES
   }

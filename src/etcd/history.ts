@@ -1,4 +1,4 @@
-/** skein.v1.Store/History: changes of the past, with their times and users. */
+/** skein.v1.Store/History: past changes of keys, with timestamps and users. */
 import { validateRange } from '../mvcc/index.ts'
 import type { UnaryHandler } from '../port/index.ts'
 import type { Requests } from '../server/index.ts'

@@ -8,8 +8,8 @@ import { createProbes } from './probes.ts'
 import { clusterVersion, ETCD_VERSION } from './version.ts'
 
 /**
- * Probes are answered without a certificate. `/metrics` is not one of them, because it shows names of members and what
- * clients do, and programs that read it can use a certificate.
+ * Health probes need no client certificate. `/metrics` does: it exposes member names and client activity, and scrapers
+ * can present one.
  */
 export function isProbe(path: string): boolean {
   return /^\/(?:health|version|livez(?:\/\w+)?|readyz(?:\/\w+)?)$/.test(path)

@@ -1,13 +1,11 @@
 /**
- * The etcd v3 API on the port. It turns messages into requests to the server, and results into answers with etcd's
- * texts and codes.
- * Begin with `kv.ts`: the other services have its form.
+ * The etcd v3 API: decodes gRPC messages into server requests, and encodes results with etcd's codes and error texts.
+ * Start with `kv.ts`: the other services follow its pattern.
  *
- * Promises: (1) what etcd 3.5 refuses is refused here with the same code and text; (2) a client's bytes are validated
- * before anything is proposed, and are proposed unchanged; (3) Skein's own failure code is sent in the trailer
- * `skein-code`, which etcd clients ignore.
- * Never: uses a replica directly, or keeps any state except that of open streams.
- * Source: etcd 3.4 `etcdserver/api/v3rpc`, `api_grpc.md`.
+ * Guarantees: (1) a request that etcd 3.5 rejects is rejected with the same code and text; (2) a client's bytes are
+ * validated, then proposed unchanged; (3) Skein's own error code is sent in the trailer `skein-code`, which etcd
+ * clients ignore. Never: accesses a replica directly, or keeps state beyond open streams. Source: etcd 3.4
+ * `etcdserver/api/v3rpc`, `api_grpc.md`.
  */
 import type { Metric } from '../base/index.ts'
 import { failure } from '../base/index.ts'
@@ -50,20 +48,20 @@ export { partServices } from './part.ts'
 
 const NOBODY: Credentials = { metadata: new Map() }
 
-/** Returns everything that etcd clients and HTTP probes can ask of a server. */
+/** Builds the gRPC and HTTP handlers for etcd clients and health probes. */
 export function etcdServices(
   world: World,
   requests: Requests,
   options: {
     readonly version: string
-    /** Returns all metrics of the member. The default is those of the server alone. */
+    /** Supplies `/metrics`. Default: `requests.metrics()`. */
     readonly metrics?: () => readonly Metric[]
-    /** The same set for all spaces of the server, because they share its limit of backups. */
+    /** Shared by all spaces, because the limit on concurrent backups is per server. */
     readonly backups: OpenBackups
   } & WatchOptions,
 ): Omit<Services, 'peer' | 'streaming'> & {
   readonly streaming: NonNullable<Services['streaming']>
-  /** Ends the streams. Call it before the port is drained. */
+  /** Closes all streams. Call it before draining the listener. */
   readonly stop: () => void
 } {
   const etcd = [
@@ -89,7 +87,7 @@ export function etcdServices(
       '/etcdserverpb.Maintenance/Snapshot': snapshots.handler,
     }).map(([path, handler]) => [path, guardedStream(path, { world, requests }, handler)]),
   )
-  // As in etcd, the services for locks and elections use the other services.
+  // As in etcd, the Lock and Election services are built on KV, Lease and Watch.
   const inner = createInnerCalls(world, { unary, streaming })
   const waiting = createWaitingService()
   const streams = [
@@ -123,10 +121,7 @@ export function etcdServices(
   }
 }
 
-/**
- * If a call has the metadata `hasleader: true` (WithRequireLeader in etcd's clients) and this server knows no leader,
- * the call is refused at once.
- */
+/** Fails fast if the call has the metadata `hasleader: true` (etcd's WithRequireLeader) and no leader is known. */
 function whereWanted(requests: Requests, handler: UnaryHandler): UnaryHandler {
   return (message, call) => {
     if (call.metadata.get('hasleader') === 'true' && requests.status().leader === undefined)

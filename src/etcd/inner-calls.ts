@@ -1,6 +1,6 @@
 /**
- * Lets a service call other services of this server for its client. These calls have the metadata of the client's call,
- * so they are for the same space and user, and are checked as if the client had made them.
+ * In-process RPCs that one service makes to another on a client's behalf. They carry the client's metadata, so they use
+ * the same space and user and pass the same authorization.
  */
 import type { Result } from '../base/index.ts'
 import { concatBytes } from '../base/index.ts'
@@ -30,11 +30,11 @@ export type Handlers = {
   readonly streaming: ReadonlyMap<string, StreamHandler>
 }
 
-/** The client's call. After its client has gone, there may be something to clean up, with a deadline of its own. */
+/** The client's call, or a substitute with its own deadline for cleanup after the client disconnects. */
 export type Outer = Pick<StreamCall, 'metadata' | 'commonName' | 'deadlineMs' | 'cancelled'>
 
 export type InnerCalls = {
-  /** Makes a unary call. Either `done` gets the answer, or `fail` gets the status. */
+  /** Makes a unary call: `done` gets the response, or `fail` the status. */
   ask<T>(
     outer: Outer,
     method: string,
@@ -47,16 +47,13 @@ export type InnerCalls = {
   ): void
   range(outer: Outer, request: RangeRequest, done: (answer: RangeResponse) => void, fail: Fail): void
   txn(outer: Outer, request: TxnRequest, done: (answer: TxnResponse) => void, fail: Fail): void
-  /**
-   * Opens a stream. What the service says is heard in a later turn, because whoever hears it may cancel the stream,
-   * which must not happen while it sends.
-   */
+  /** Opens a stream. Responses are delivered asynchronously, so that a listener cannot cancel it in mid-send. */
   stream(
     outer: Outer,
     method: string,
     heard: { readonly onMessage: (message: Uint8Array) => void; readonly onEnd: (status: GrpcStatus) => void },
   ): { readonly send: (message: Uint8Array) => void; readonly cancel: () => void }
-  /** Watches one key or range from a revision on. Returns a function that ends the watch. */
+  /** Watches a key or range from a revision. Returns a cancel function. */
   watch(
     outer: Outer,
     range: {
@@ -66,7 +63,7 @@ export type InnerCalls = {
     },
     heard: {
       readonly onEvents: (events: readonly WatchedEvent[], header: ResponseHeader | undefined) => void
-      /** Called when the watch has ended. The code is `outOfRange` if its revision was compacted. */
+      /** Called when the watch closes, with the code `outOfRange` if its revision was compacted. */
       readonly onEnd: (status: GrpcStatus) => void
     },
   ): () => void
@@ -157,15 +154,15 @@ export function createInnerCalls(world: World, handlers: Handlers): InnerCalls {
   }
 }
 
-/** etcd's services for locks and elections keep the texts of its errors, but not their codes. */
+/** etcd's Lock and Election services keep an error's text but report the code `unknown`. */
 function asUnknown(status: GrpcStatus): GrpcStatus {
   return status.message.startsWith('etcdserver: ') ? { ...status, code: GRPC_STATUS.unknown } : status
 }
 
-/** How long the server may take to clean up after a client that has gone. */
+/** Deadline for cleanup after a client disconnects. */
 const AFTERWARDS_MS = 5_000
 
-/** Returns a substitute for the call of a client that has gone, so that what was done for it can be undone. */
+/** Returns a detached call context, for undoing the work of a client that has disconnected. */
 export function afterwards(world: World, { metadata, commonName }: Pick<Outer, 'metadata' | 'commonName'>): Outer {
   return { metadata, commonName, deadlineMs: world.clock.monotonicMs() + AFTERWARDS_MS, cancelled: false }
 }

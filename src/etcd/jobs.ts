@@ -1,4 +1,4 @@
-/** skein.v1.Store/AwaitJob: answers when it is worth asking for a job of a queue. It takes nothing. */
+/** skein.v1.Store/AwaitJob: long-polls until a queue may have a job. It does not claim the job. */
 import { concatBytes, EMPTY, failure, utf8 } from '../base/index.ts'
 import type { StreamHandler } from '../port/index.ts'
 import type { Requests } from '../server/index.ts'
@@ -18,7 +18,7 @@ export function jobStreams(requests: Requests, waiting: WaitingService): Readonl
       leaveLine()
       unheard()
     }
-    // This server may not hear of new jobs while it knows no leader, so the client has to wait elsewhere.
+    // Without a leader this server may miss new jobs, so the client must wait on another server.
     const unheard = requests.onLeaderless(() => {
       leave()
       fail(toStatus(failure('no-leader', 'this server knows no leader')))

@@ -21,8 +21,8 @@ import { answer, refuse, sessionOf } from './call.ts'
 import { costOfPut, costOfTxn, costsNothing } from './cost.ts'
 
 /**
- * A larger answer to a write waits until the client has read its earlier ones. If all waiting answers exceed the second
- * limit, they are sent at once.
+ * Backpressure: larger write responses wait until the client has read earlier ones, unless `MAX_HELD_BYTES` are already
+ * waiting.
  */
 const LARGE_ANSWER_BYTES = 4096
 const MAX_HELD_BYTES = 268_435_456
@@ -30,10 +30,7 @@ const MAX_HELD_BYTES = 268_435_456
 export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
   let heldBytes = 0
 
-  /**
-   * Sends the answer to a write. The write has taken effect, so a large answer must wait for room or be sent anyway. It
-   * must never be replaced by a refusal.
-   */
+  /** The write is already applied, so its response may be delayed by backpressure but never replaced by an error. */
   const answerWrite = (call: Call, result: Result<Answer>): void => {
     const sizeBytes = result.ok ? result.value.body.length : 0
     const mustLeave = sizeBytes <= LARGE_ANSWER_BYTES || heldBytes + sizeBytes > MAX_HELD_BYTES
@@ -49,7 +46,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
     <T>(
       kind: WriteKind,
       cost: (request: T) => number = costsNothing,
-      /** Delays the answer to an applied request until `answer` is called. */
+      /** Delays the response to an applied request until `answer` is called. */
       settle?: (request: T, answer: () => void) => void,
     ): Use<T> =>
     (request, bytes, call) => {
@@ -78,7 +75,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
     requests.write({ kind, by: call, bytes, session: session.value, costBytes, deadlineMs: call.deadlineMs }, done)
   }
 
-  /** Delays the answer to a physical compaction, as etcd does, until this server has removed the old versions. */
+  /** As in etcd, a physical compaction responds only after this server has removed the old versions. */
   const removed = ({ revision, physical }: CompactionRequest, answer: () => void): void => {
     if (physical) requests.whenOldVersionsRemoved(revision, answer)
     else answer()
@@ -127,7 +124,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   ])
 }
 
-/** Handles a request that has passed the checks. `bytes` is the request as it arrived. */
+/** Handles a validated request. `bytes` is its original encoding. */
 type Use<T> = (request: T, bytes: Uint8Array, call: Call) => void
 
 function checked<T>(

@@ -1,11 +1,10 @@
 /**
- * etcdserverpb.Lease: grant, revoke, keep alive, time to live and list.
+ * etcdserverpb.Lease: grant, revoke, keep-alive, time to live and list.
  *
- * Promises: (1) answers and refusals are those of etcd 3.4, with its texts, except that keys and ids are sorted; (2) a
- * keep-alive writes nothing to the log, and is answered only after the leader has confirmed that it still leads; (3)
- * keep-alives of one stream do not wait for each other, even if one of them has to wait until its lease is revoked; (4)
- * if MAX_OPEN_BEATS of them are unanswered, the server stops reading from the stream.
- * Source: etcd 3.4 `etcdserver/api/v3rpc/lease.go`, `etcdserver/v3_server.go`.
+ * Guarantees: (1) responses and errors match etcd 3.4, except that keys and ids are sorted; (2) a keep-alive writes no
+ * log entry, and is answered only after the leader has confirmed its leadership; (3) keep-alives on one stream do not
+ * block each other, even if one waits for a revocation; (4) the server stops reading a stream with `MAX_OPEN_BEATS`
+ * pending keep-alives. Source: etcd 3.4 `etcdserver/api/v3rpc/lease.go`, `etcdserver/v3_server.go`.
  */
 import type { Failure } from '../base/index.ts'
 import { concatBytes, failure } from '../base/index.ts'
@@ -29,9 +28,9 @@ import { answer, header, refuse, sessionOf } from './call.ts'
 import { toStatus } from './errors.ts'
 
 const MAX_OPEN_BEATS = 1_000
-/** The longest name of a client. Skein's client refuses longer ones by itself. */
+/** Maximum length of a lease holder's name. Skein's client enforces it too. */
 const LONGEST_NAME = 100
-/** Ids are random numbers of 63 bits, so it almost never happens that one is taken already. */
+/** Retries after a lease id collision, which is rare with 63 random bits. */
 const MAX_DRAWS = 3
 
 export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<string, UnaryHandler> {
@@ -56,7 +55,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
     const { name = '' } = asked
     if (name.length > LONGEST_NAME)
       return refuse(call, failure('invalid-request', `the name of a client has at most ${LONGEST_NAME} characters`))
-    // An older server would skip the name when it applies the command, and its state would differ.
+    // An older server would ignore the holder's name at apply time, and its state would diverge.
     const named = requests.keepsHolders() ? { name } : {}
     const least = BigInt(requests.minLeaseTtl)
     const ttl = asked.ttl < least ? least : asked.ttl
@@ -147,7 +146,7 @@ function questionOf(call: Call): {
 
 export interface KeepAliveService {
   readonly handler: StreamHandler
-  /** Ends all streams, because the server is stopping. Streams that begin later end at once. */
+  /** Closes all streams at shutdown, and rejects new ones. */
   stop(): void
 }
 
@@ -180,7 +179,7 @@ export function createKeepAliveService(world: World, requests: Requests): KeepAl
       ? requests.onLeaderless(() => end(failure('no-leader', 'this server has lost its leader')))
       : undefined
 
-    /** Stops reading while the client does not read its answers, or while too many keep-alives are unanswered. */
+    /** Backpressure: pauses reading while the client is not reading or too many keep-alives are pending. */
     const pace = (): void => {
       const mustWait = isBlocked || open >= MAX_OPEN_BEATS
       if (mustWait === isPaused) return
@@ -194,12 +193,12 @@ export function createKeepAliveService(world: World, requests: Requests): KeepAl
 
     const isAlone = wantsLeader && requests.status().leader === undefined
     const refusal = isStopped ? STOPPING : isAlone ? failure('no-leader', 'this server knows no leader') : undefined
-    // A call must not end before its handler has returned.
+    // A stream must not be finished before its handler returns.
     if (refusal !== undefined) world.endOfTurn(() => end(refusal))
 
     const beat = (id: bigint): void => {
-      // The revision is read before the lease is renewed. So an answer that says that the lease exists never has a
-      // revision from after its end.
+      // Read the revision before renewing, so that a successful keep-alive never carries a revision after the lease's
+      // revocation.
       const head = header(requests, requests.status().revision)
       open++
       pace()

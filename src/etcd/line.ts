@@ -1,7 +1,6 @@
 /**
- * The queue behind etcd's locks and elections. Each client that waits has a key with a lease under a common prefix. The
- * client with the oldest key holds the lock. The others wait until all older keys are gone.
- * Source: etcd 3.4 `clientv3/concurrency/key.go`.
+ * The wait queue behind etcd's locks and elections. Each waiter has a leased key under a common prefix. The oldest key
+ * holds the lock, and the others wait until all older keys are deleted. Source: etcd 3.4 `clientv3/concurrency/key.go`.
  */
 import { concatBytes, EMPTY, utf8 } from '../base/index.ts'
 import type { GrpcStatus } from '../http/index.ts'
@@ -18,26 +17,25 @@ import { firstPage, isPlace, lastBefore, nextPage } from '../wire/index.ts'
 import { GRPC_STATUS } from '../http/index.ts'
 import type { Fail, InnerCalls, Outer } from './inner-calls.ts'
 
-/** The duration of the lease for a client that has none. */
+/** TTL of the lease granted to a client that supplies none. */
 const LEASE_SECONDS = 60n
 
 export function keyOf(prefix: Uint8Array, lease: bigint): Uint8Array {
   return concatBytes([prefix, utf8(lease.toString(16))])
 }
 
-/** Returns the prefix of all keys under `name/`. */
 export function prefixOf(name: Uint8Array): Uint8Array {
   return concatBytes([name, utf8('/')])
 }
 
-/** Returns the first key after all those that begin with `prefix`, which ends with `/`. */
+/** The range end for `prefix`, which ends with `/`. */
 export function endOf(prefix: Uint8Array): Uint8Array {
   const end = prefix.slice()
   end[end.length - 1] = (end[end.length - 1] as number) + 1
   return end
 }
 
-/** Makes a request for the oldest key under a prefix. */
+/** A range request for the oldest key under a prefix. */
 export function oldest(prefix: Uint8Array): RangeRequest {
   return {
     ...RANGE_DEFAULTS,
@@ -49,7 +47,7 @@ export function oldest(prefix: Uint8Array): RangeRequest {
   }
 }
 
-/** Calls back with the lease in the request, or grants a new one. */
+/** Calls back with the request's lease, or grants one if its id is 0. */
 export function withLease(
   calls: InnerCalls,
   outer: Outer,
@@ -65,7 +63,7 @@ export function withLease(
   })
 }
 
-/** Reads the keys of all who stand in the line, without their values. Other keys may begin with the same prefix. */
+/** Reads the waiters' keys without values, skipping unrelated keys under the same prefix. */
 function readLine(
   calls: InnerCalls,
   outer: Outer,
@@ -91,7 +89,7 @@ function readLine(
   read(firstPage(prefix))
 }
 
-/** Reads the oldest key of the line. Mostly it is the oldest one of all that begin with the prefix. */
+/** Reads the oldest waiter's key. Fast path: it is usually the oldest key under the prefix. */
 export function readOldest(
   calls: InnerCalls,
   outer: Outer,
@@ -126,8 +124,8 @@ export function readOldest(
 }
 
 /**
- * Waits until all keys of the line that were created before `revision` are gone. It watches only the newest of
- * them, so that the end of one key wakes only one client. Returns a function that ends the waiting.
+ * Waits until all waiter keys created before `revision` are deleted. Watches only the predecessor, to avoid a
+ * thundering herd. Returns a cancel function.
  */
 export function awaitTurn(
   calls: InnerCalls,
@@ -168,7 +166,7 @@ export function awaitTurn(
           look()
         },
         onEnd(status: GrpcStatus) {
-          // If the revision was compacted, reading again shows whether the key still exists.
+          // The watch revision was compacted: reread to see whether the key still exists.
           if (status.code === GRPC_STATUS.outOfRange) return look()
           if (!isOver) fail(status)
           isOver = true

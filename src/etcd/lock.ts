@@ -1,7 +1,6 @@
 /**
- * v3lockpb.Lock: Lock and Unlock. The keys are the same as those of `etcdctl lock`, so that the clients of both wait in
- * one queue.
- * Source: etcd 3.4 `etcdserver/api/v3lock/lock.go`, `clientv3/concurrency/mutex.go`.
+ * v3lockpb.Lock: Lock and Unlock. Uses the same keys as `etcdctl lock`, so both share one wait queue. Source: etcd 3.4
+ * `etcdserver/api/v3lock/lock.go`, `clientv3/concurrency/mutex.go`.
  */
 import { EMPTY } from '../base/index.ts'
 import type { StreamHandler, UnaryHandler } from '../port/index.ts'
@@ -37,7 +36,7 @@ export function lockStreams(
     const give = (key: Uint8Array, header: ResponseHeader | undefined): void =>
       respond(LOCK_RESPONSE.encode({ ...(header && { header }), key }))
 
-    /** The lease may have ended while the client waited, and the key with it. Then somebody else may hold the lock. */
+    /** The lease may have expired during the wait and deleted the key, so another client may hold the lock. */
     const giveIfThere = (key: Uint8Array): void =>
       calls.range(
         call,
@@ -49,10 +48,7 @@ export function lockStreams(
         fail,
       )
 
-    /**
-     * Deletes the key of a client that has gone. Otherwise all others would wait for a client that does not know that
-     * it holds the lock.
-     */
+    /** Deletes a disconnected client's key, which would otherwise acquire the lock and block the other waiters. */
     const withdraw = (key: Uint8Array): void =>
       remove(
         calls,

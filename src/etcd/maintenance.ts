@@ -1,6 +1,6 @@
 /**
- * etcdserverpb.Maintenance: Status, Alarm, Defragment, Hash, HashKV, MoveLeader and Downgrade. `HashKV` is the
- * number that an etcd has for the same data. `Hash` covers the keys, and not a whole file as in etcd.
+ * etcdserverpb.Maintenance: Status, Alarm, Defragment, Hash, HashKV, MoveLeader and Downgrade. `HashKV` matches etcd's
+ * hash of the same data. `Hash` covers the keys, not the whole database file as in etcd.
  */
 import { failure, KNOWN_LEVEL, memberId, VERSION } from '../base/index.ts'
 import type { UnaryHandler } from '../port/index.ts'
@@ -24,10 +24,10 @@ import { answer, refuse, sessionOf } from './call.ts'
 import { downgradeHandler } from './downgrade.ts'
 import { ETCD_VERSION } from './version.ts'
 
-/** Most steps end sooner, and most errors pass in this time. */
+/** Threshold for reporting a background task as slow or failing. Most steps and transient errors are shorter. */
 const LONG_MS = 3_000
 
-/** Returns what people are told of tasks that take long or go on failing, and nothing of others. */
+/** Reports a background task only if it is slow or keeps failing. */
 function noteworthy({ name, runningMs = 0, failingMs = 0, lastFailure }: TaskStatus): readonly BackgroundTask[] {
   if (runningMs < LONG_MS && failingMs < LONG_MS) return []
   const problem =
@@ -51,7 +51,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
       version: ETCD_VERSION,
       dbSize: storage.sizeBytes,
       leader: now.leader ?? 0n,
-      // This is the index up to which this server's own log is durable. etcd reports its committed index here.
+      // The local durable log index. etcd reports its commit index here.
       raftIndex: now.durableIndex,
       raftTerm: now.term,
       raftAppliedIndex: now.appliedIndex,
@@ -86,7 +86,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     })
   }
 
-  /** Even a request for the list goes through the log, so that it contains every alarm that was raised before. */
+  /** Listing alarms also goes through the log, so that the list includes every earlier alarm. */
   const alarm: UnaryHandler = (bytes, call) => {
     const request = decodeAlarmRequest(bytes)
     if (!request.ok) return refuse(call, request.error)
@@ -102,12 +102,12 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     const request = decodeHashKvRequest(bytes)
     if (!request.ok) return refuse(call, request.error)
     const asked = request.value.revision
-    // Servers of an older version have only a number of their own, and all servers must have the same one.
+    // Older servers have only Skein's own hash, and all members must use the same algorithm.
     const kind = requests.lacks('snapshots') === undefined ? 'etcd' : 'own'
     requests.hashKeys(kind, Math.max(0, asked), (result) => {
       if (!result.ok) return refuse(call, result.error)
       const { hash, compactedRevision } = result.value
-      // Like etcd, this refuses the compacted revision itself as well.
+      // As in etcd, the compacted revision itself is rejected too.
       if (asked > 0 && asked <= compactedRevision)
         return refuse(call, failure('compacted', `revision ${asked} is compacted`, { etcd: 'ErrCompacted' }))
       const body = encodeHashKvResponse({ hash, compactRevision: compactedRevision })
@@ -147,7 +147,7 @@ function problemOf({ action, alarm }: { readonly action: number; readonly alarm:
   return undefined
 }
 
-/** Formats an alarm like etcd's `AlarmMember.String()`, with the space at its end. */
+/** Formats an alarm like etcd's `AlarmMember.String()`, including the trailing space. */
 function alarmText(alarm: AlarmMember): string {
   return `memberID:${alarm.memberId} alarm:${alarmName(alarm)} `
 }

@@ -1,7 +1,6 @@
 /**
- * v3electionpb.Election/Observe: tells who leads an election, each value that the leader proclaims, and then the next
- * leaders.
- * Source: etcd 3.4 `clientv3/concurrency/election.go`.
+ * v3electionpb.Election/Observe: streams the current leader, each value it proclaims, and its successors. Source: etcd
+ * 3.4 `clientv3/concurrency/election.go`.
  */
 import { EMPTY } from '../base/index.ts'
 import type { StreamHandler } from '../port/index.ts'
@@ -47,7 +46,7 @@ type Listener = {
   readonly onEnd: (status: GrpcStatus) => void
 }
 
-/** Follows an election. Returns a function that ends this. */
+/** Observes an election. Returns a cancel function. */
 function follow(calls: InnerCalls, outer: Outer, prefix: Uint8Array, { onLeader, onEnd }: Listener): () => void {
   let isOver = false
   let stopWatch = (): void => {}
@@ -78,7 +77,7 @@ function follow(calls: InnerCalls, outer: Outer, prefix: Uint8Array, { onLeader,
       onEnd: (status) => (status.code === GRPC_STATUS.outOfRange ? look() : onEnd(status)),
     })
   }
-  /** There is no leader. The first client that takes part in the election will lead. */
+  /** The election has no leader: wait for the first candidate. */
   const awaitFirst = (startRevision: number): void =>
     watch({ key: prefix, rangeEnd: endOf(prefix), startRevision }, (events) => {
       if (events.some(({ type }) => type === EVENT_TYPE.put)) look()

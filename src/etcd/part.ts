@@ -1,7 +1,6 @@
 /**
- * The services of one part of a wide space: those of a strong space that also make sense for a part alone. Leases,
- * locks and queues belong to a whole space, so they are missing here. A part has no users of its own: the catalogue
- * says what those of `default` may do, as in an available space.
+ * The etcd services of one shard of a sharded space. Leases, locks and queues are space-wide and so omitted. A shard
+ * has no users of its own: as in an available space, the catalogue grants permissions to users of `default`.
  */
 import type { Failure } from '../base/index.ts'
 import {
@@ -29,7 +28,7 @@ const WRITES: readonly Access[] = ['write']
 const BOTH: readonly Access[] = ['read', 'write']
 const WATCH = '/etcdserverpb.Watch/Watch'
 
-/** The right that the caller needs for each call. A write that returns the earlier value needs both rights. */
+/** Permissions required by each RPC. A write with `prevKv` needs both read and write. */
 const NEEDS: ReadonlyMap<string, (message: Uint8Array) => readonly Access[]> = new Map<
   string,
   (message: Uint8Array) => readonly Access[]
@@ -51,21 +50,21 @@ function needOf(request: ReturnType<typeof decodePutRequest | typeof decodeDelet
   return request.ok && request.value.prevKv ? BOTH : WRITES
 }
 
-/** A part answers these calls as `default` does, because it has the same users. */
+/** Auth RPCs that a shard delegates to `default`, whose users it shares. */
 const OF_USERS: readonly string[] = [AUTHENTICATE_PATH, '/etcdserverpb.Auth/AuthStatus']
 /**
- * Only root may make these calls. Without them a part would refuse writes for ever once its quota is full of history
- * that the servers are told to keep, or once one of its copies was found to differ.
+ * Root-only RPCs. Without them a shard could never recover from a quota full of retained history or from a CORRUPT
+ * alarm.
  */
 const OF_ROOT: readonly string[] = ['/etcdserverpb.KV/Compact', '/etcdserverpb.Maintenance/Alarm']
 
 export type PartAccess = {
   readonly users: ValueUsers
-  /** Says why the caller is not the user root of `default`. Returns undefined if nobody has to be. */
+  /** Returns an error unless the caller is root of `default` or auth is disabled. */
   readonly refusalOfRoot: (by: Credentials) => Failure | undefined
-  /** The calls of `default`. */
+  /** The unary handlers of the space `default`. */
   readonly home: PartServices['unary']
-  /** Calls back once this server knows all users and rights that were given before, or if no leader can be asked. */
+  /** Calls back once local users and permissions are up to date, or if no leader is reachable. */
   readonly refresh: (deadlineMs: number, done: () => void) => void
 }
 
@@ -105,8 +104,8 @@ export function partServices(services: PartServices, access: PartAccess): PartSe
 }
 
 /**
- * Somebody may have got a right a moment ago through another server. So a refusal counts only if this server has the
- * newest users and rights. Whoever may do what they ask for never waits for this.
+ * Authorizes a call. The permission may have just been granted through another server, so a denial is rechecked after a
+ * refresh. Permitted calls never wait.
  */
 function judgeSurely(
   { refresh }: Pick<PartAccess, 'refresh'>,
@@ -115,7 +114,7 @@ function judgeSurely(
   done: (refusal: Failure | undefined) => void,
 ): void {
   const refusal = judge()
-  // With the code `no-leader` this server has said already that it may not know the newest rights.
+  // `no-leader` already tells the client that the local permissions may be stale.
   if (refusal === undefined || refusal.code === 'no-leader') return done(refusal)
   return refresh(call.deadlineMs, () => {
     if (!call.cancelled) done(judge())
@@ -130,15 +129,15 @@ function refusalOf(users: ValueUsers, needed: readonly Access[], call: Call): Fa
   return undefined
 }
 
-/** Checks the right to read again before each message, because it can be taken away meanwhile. */
+/** Rechecks read permission before each watch response, because it can be revoked. */
 function guardedWatch(access: PartAccess, handler: StreamHandler): StreamHandler {
   const { users } = access
   return (call) => {
-    // The token is read now, while it is valid. The client may send its message much later.
+    // Resolve the token now: it may expire before the client sends its request.
     users.reading(call)
     let refusalNow: (() => Failure | undefined) | undefined
     let isOver = false
-    /** Messages that came before it was certain whether the caller may read. */
+    /** Messages buffered while authorization is pending. */
     let early: Uint8Array[] | undefined
     const end = (why: Failure): void => {
       if (isOver) return

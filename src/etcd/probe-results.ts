@@ -1,7 +1,6 @@
 /**
- * Counts how the checks of probes end, for /metrics, with etcd's names and labels. As in etcd, a check has no metrics
- * before it has run.
- * Source: etcd 3.5 `server/etcdserver/api/etcdhttp/health.go`.
+ * Health probe metrics, with etcd's names and labels. As in etcd, a check has no series until it has run. Source: etcd
+ * 3.5 `server/etcdserver/api/etcdhttp/health.go`.
  */
 import type { Metric } from '../base/index.ts'
 import { Metrics } from '../base/index.ts'
@@ -13,13 +12,13 @@ export class ProbeResults {
   #healthy = 0
   #unhealthy = 0
 
-  /** Must be called after each answer of `/health`. */
+  /** Records the result of one `/health` request. */
   countHealth(isHealthy: boolean): void {
     if (isHealthy) this.#healthy++
     else this.#unhealthy++
   }
 
-  /** Must be called after each check of a probe, which is `livez` or `readyz`. */
+  /** Records the result of one check. `probe` is `livez` or `readyz`. */
   count(probe: string, name: string, didPass: boolean): void {
     const id = `${probe}/${name}`
     const counted = this.#checks.get(id) ?? { probe, name, didPass, passed: 0, failed: 0 }

@@ -1,7 +1,6 @@
 /**
- * Answers probes over plain HTTP like etcd 3.5: `/health`, `/livez` and `/readyz`. Programs that restart servers should
- * use `/livez`, which passes even without a majority. Programs that choose servers for clients should use `/readyz`.
- * Source: etcd 3.5 `server/etcdserver/api/etcdhttp/health.go`.
+ * HTTP health probes as in etcd 3.5: `/health`, `/livez` (for supervisors; passes without a quorum) and `/readyz` (for
+ * load balancers). Source: etcd 3.5 `server/etcdserver/api/etcdhttp/health.go`.
  */
 import type { Metric } from '../base/index.ts'
 import { utf8 } from '../base/index.ts'
@@ -15,26 +14,24 @@ type Check = (requests: ProbedRequests) => string | undefined
 
 const CHECKS = {
   data_corruption: (requests) => (alarmsOf(requests).includes('CORRUPT') ? 'alarm activated: CORRUPT' : undefined),
-  // A server that answers can read what it has applied, because a failing storage engine ends the server.
+  // Always passes: a storage engine failure stops the server, so a responding server can read its state.
   serializable_read: () => undefined,
   linearizable_read: (requests) => requests.problem('data'),
-  // A permanent learner passes, because it answers all calls here.
+  // A permanent learner passes, because Skein's learners serve all RPCs.
   non_learner: (requests) => requests.problem('vote'),
 } as const satisfies Readonly<Record<string, Check>>
 type CheckName = keyof typeof CHECKS
-/** `why` says why the check failed. It is undefined if the check passed. */
+/** `why` is the reason for a failed check, and undefined for a passed one. */
 type Checked = { readonly name: CheckName; readonly why: string | undefined }
 
-/** The checks of `/livez` and of `/readyz`. */
 const PROBES: ReadonlyMap<string, readonly CheckName[]> = new Map([
   ['livez', ['serializable_read']],
   ['readyz', ['data_corruption', 'serializable_read', 'linearizable_read', 'non_learner']],
 ])
 
 export type Probes = {
-  /** Returns undefined if the path belongs to no probe. */
+  /** Returns undefined if the path is not a probe. */
   readonly answer: (path: string, query: string) => HttpAnswer | undefined
-  /** Returns how the checks have ended so far. */
   readonly metrics: () => readonly Metric[]
 }
 
@@ -63,8 +60,7 @@ export function createProbes(requests: ProbedRequests): Probes {
             probe,
             names.filter((name) => !left.includes(name)),
           )
-          // Without a query, `/readyz` answers in a shorter form that older versions had as well, because programs may
-          // compare it.
+          // Without a query, `/readyz` keeps the short body of older versions, which scripts may compare.
           return tell(requests, checked, isVerbose, probe === 'readyz' && query === '')
         }
         const only = names.filter((name) => path === `/${probe}/${name}`)
@@ -75,10 +71,7 @@ export function createProbes(requests: ProbedRequests): Probes {
   }
 }
 
-/**
- * `exclude=ALARM` ignores an alarm. `serializable=true` asks about this server alone, so a missing leader does not
- * count.
- */
+/** `exclude=ALARM` ignores an alarm. `serializable=true` checks only this server, so it passes without a leader. */
 function health(requests: ProbedRequests, parameters: URLSearchParams): HttpAnswer {
   const overlooked = parameters.getAll('exclude')
   const alarm = alarmsOf(requests).find((one) => !overlooked.includes(one))

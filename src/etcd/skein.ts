@@ -1,8 +1,7 @@
 /**
- * skein.v1.Server. By `Describe`, Skein's client learns that the server is not etcd, where its session begins, and what
- * time it is. By `ProveKey`, a server that wants to join checks that it has the right cluster key. `FinishUpgrade` lets
- * the cluster use what only the newest version knows. `Follow` lets it take the place of an etcd. `Restore`
- * loads a backup into a space.
+ * skein.v1.Server. `Describe` identifies the server as Skein and returns its session start index and clock. `ProveKey`
+ * lets a joining server verify its cluster key. `FinishUpgrade` raises the cluster feature level. `Follow` drives a
+ * live migration from etcd.
  */
 import { EMPTY, failure } from '../base/index.ts'
 import type { UnaryHandler } from '../port/index.ts'
@@ -29,7 +28,7 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
     const { clusterId, memberId } = requests
     const wallMs = Math.max(0, Math.floor(clockMs()))
     const { appliedIndex, leader, isLearner } = requests.status()
-    // Every server has a copy of `default`, so nobody asks where that is.
+    // Every server has a replica of `default`, so the location fields are omitted.
     if (!call.metadata.has(SPACE_METADATA))
       return call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex, wallMs })])
     const isHere = !call.metadata.has(PASSED_ON_METADATA) && leader !== undefined && !isLearner

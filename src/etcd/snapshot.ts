@@ -1,9 +1,8 @@
 /**
- * etcdserverpb.Maintenance.Snapshot: sends a backup as a stream of parts, in Skein's own format (wire/backup-file.ts)
- * or in etcd's. Parts are made as fast as the client reads them, a few in each turn. If the client reads nothing for a
- * while, the stream ends, because the snapshot keeps the engine from using its space again. `remaining_bytes` is an
- * estimate, but it is 0 exactly with the last part.
- * Source: etcd 3.4 `etcdserver/api/v3rpc/maintenance.go`.
+ * etcdserverpb.Maintenance/Snapshot: streams a backup in Skein's format (wire/backup-file.ts) or etcd's, at the
+ * client's pace. A stalled stream times out, because an open snapshot keeps the engine from reusing pages.
+ * `remaining_bytes` is an estimate, but is 0 exactly in the last message. Source: etcd 3.4
+ * `etcdserver/api/v3rpc/maintenance.go`.
  */
 import { type Failure, failure, workSlice } from '../base/index.ts'
 import type { StreamHandler } from '../port/index.ts'
@@ -16,12 +15,11 @@ import { FORMAT_METADATA } from '../wire/index.ts'
 import type { Timer, World } from '../world/index.ts'
 import { toStatus } from './errors.ts'
 
-/** How much of a backup one turn sends. */
+/** Time slice for sending a backup. */
 const SLICE = { maxMs: 4, maxSteps: 8 } as const
 const PATIENCE_MS = 30_000
 /**
- * Each backup holds one of the engine's four snapshots, which all spaces share. The others stay free for followers that
- * need one.
+ * Each backup holds one of the engine's four snapshots, shared by all spaces. The rest are kept for lagging followers.
  */
 const MAX_BACKUPS = 2
 const STOPPING = failure('stopping', 'this server is shutting down')
@@ -30,18 +28,18 @@ const TOO_MANY = failure(
   `${MAX_BACKUPS} backups are being taken from this server, of all spaces together, and it makes no more at once`,
 )
 
-/** The backups that are being taken from a server. All its spaces have the same set. */
+/** The backups in progress on a server, across all spaces. */
 export type OpenBackups = Set<() => void>
 
 export interface SnapshotService {
   readonly handler: StreamHandler
-  /** Ends all streams, because the server is stopping and will close the engine. */
+  /** Closes all streams at shutdown, before the engine closes. */
   stop(): void
 }
 
 /**
- * The request has no fields, so the metadata decides. gRPC's libraries always send `user-agent`, and Skein's clients
- * never do. Those of the first releases say nothing, and refuse any other format than Skein's.
+ * Picks the format from the metadata, as the request has no fields. gRPC libraries always send `user-agent`; Skein's
+ * clients never do, and the earliest ones name no format and accept only Skein's.
  */
 function formatFor(metadata: Metadata): BackupFormat {
   const wanted = metadata.get(FORMAT_METADATA)
@@ -92,10 +90,10 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
       wait()
       if (!workSlice(() => world.clock.monotonicMs(), SLICE, sendPart)) pump()
     }
-    /** Returns true if nothing more can be sent now, because the client does not read or the backup is complete. */
+    /** Returns true if the stream is blocked by flow control or the backup is complete. */
     const sendPart = (): boolean => {
       const part = backup?.next()
-      // A snapshot in etcd's format is measured first, and has no bytes meanwhile.
+      // A backup in etcd's format yields empty chunks during its sizing pass.
       if (part?.bytes.length === 0) return false
       if (part === undefined) {
         close()
@@ -120,7 +118,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
         open.add(giveUp)
         all.add(giveUp)
         requests.backup(lacks === undefined ? format : 'skein', (opened) => {
-          // The client may have gone while the server finished a long write.
+          // The client may have disconnected while the server finished a long write.
           if (isOver) return opened.ok ? opened.value.close() : undefined
           if (!opened.ok) return refuse(opened.error)
           backup = opened.value
@@ -128,7 +126,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
         })
       },
       onHalfClose() {
-        // The client has sent its only request, so it may close its side.
+        // The client sends a single request and may half-close at once.
       },
       onWritable() {
         isBlocked = false

@@ -24,7 +24,7 @@ import {
 } from '../wire/index.ts'
 import { refuse, sessionOf } from './call.ts'
 
-/** Decodes a request that changes something, and the client's session. */
+/** Decodes a mutating request and the client's session. */
 function withRequest<Request>(
   decode: (bytes: Uint8Array) => Result<Request>,
   run: (request: Request, session: ClientSession | undefined, call: Call) => void,

@@ -1,6 +1,6 @@
 /**
- * Calls with one request and one answer that may have to wait for other clients. They are served as streams, because
- * only streams are told when their client has gone.
+ * Blocking unary RPCs (lock, campaign, job polling). They are served as streams, because only stream handlers are
+ * notified of cancellation.
  */
 import type { Result } from '../base/index.ts'
 import { failure } from '../base/index.ts'
@@ -9,7 +9,7 @@ import { GRPC_STATUS } from '../http/index.ts'
 import type { GrpcStatus } from '../http/index.ts'
 import { toStatus } from './errors.ts'
 
-/** The most calls that can wait on a server at the same time. */
+/** Limit on concurrently blocked calls. */
 const MAX_WAITING = 65_536
 
 export type WaitingCall<T> = {
@@ -20,9 +20,9 @@ export type WaitingCall<T> = {
 }
 
 export type WaitingService = {
-  /** `begin` handles the request. It returns a function that is called if the client goes before it is answered. */
+  /** `begin` handles the request and returns a cleanup function, called if the client cancels before the response. */
   handler<T>(decode: (bytes: Uint8Array) => Result<T>, begin: (waiting: WaitingCall<T>) => () => void): StreamHandler
-  /** Ends all calls, because the server is stopping. */
+  /** Fails all blocked calls at shutdown. */
   stop(): void
 }
 

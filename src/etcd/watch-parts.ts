@@ -1,17 +1,16 @@
 /**
- * Cuts the events of one revision into several responses. Together they may be as large as the store, so each event is
- * encoded when its turn comes, and what was encoded is forgotten once it is sent.
- * Source: etcd 3.4 `etcdserver/api/v3rpc/watch.go` (sendFragments).
+ * Splits one revision's events into watch fragments. They may be as large as the store, so events are encoded lazily
+ * and released once sent. Source: etcd 3.4 `etcdserver/api/v3rpc/watch.go` (sendFragments).
  */
 import { concatBytes } from '../base/index.ts'
 import type { WatchEvent } from '../mvcc/index.ts'
 
-/** If fragments are allowed, responses stay below this size, which is etcd's `--max-request-bytes` plus an overhead. */
+/** Fragment size limit: etcd's `--max-request-bytes` plus overhead. */
 export const FRAGMENT_BYTES: number = 2 * 1024 * 1024
 
 export type Part = { readonly bytes: Uint8Array; readonly isLast: boolean }
 
-/** Tells whether the encoded events fit into the given number of bytes. It stops encoding as soon as they do not. */
+/** Whether the encoded events fit in the given size. Stops encoding at the first overflow. */
 export function isWithin(events: readonly WatchEvent[], prevKv: boolean, mostBytes: number): boolean {
   let sizeBytes = 0
   for (const [at, event] of events.entries()) {
@@ -24,8 +23,8 @@ export function isWithin(events: readonly WatchEvent[], prevKv: boolean, mostByt
 }
 
 /**
- * Returns a function that makes the next part. Like etcd, it cuts only between events, and each part has at least one.
- * `emptyBytes` is the size of a response without events.
+ * Returns a generator of fragments. As in etcd, each holds at least one whole event. `emptyBytes` is the size of a
+ * response without events.
  */
 export function partsOf(events: readonly WatchEvent[], prevKv: boolean, emptyBytes: number): () => Part {
   let from = 0

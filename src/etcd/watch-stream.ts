@@ -1,7 +1,4 @@
-/**
- * The watches that one call has opened, and what waits there until the client takes it. `watch.ts` says what
- * they promise.
- */
+/** The state of one watch stream: its watches and unsent events. `watch.ts` lists the guarantees. */
 import type { Failure } from '../base/index.ts'
 import { failure } from '../base/index.ts'
 import type { WatchCreateRequest } from '../messages/index.ts'
@@ -14,9 +11,9 @@ import { asGoPrints, toStatus } from './errors.ts'
 import type { Part } from './watch-parts.ts'
 import { FRAGMENT_BYTES, isWithin, partsOf } from './watch-parts.ts'
 
-/** The id in answers that belong to no single watch. */
+/** The watch id of responses that apply to the whole stream. */
 const NO_WATCH = -1
-/** etcd 3.5 answers with this text if a watch is to begin at a negative revision. */
+/** etcd 3.5's cancel reason for a negative start revision. */
 const COMPACTED = toStatus(failure('compacted', '')).message
 /** The smallest key, as in etcd. */
 const FIRST_KEY = new Uint8Array(1)
@@ -30,41 +27,40 @@ export type OpenWatches = {
   readonly headers: Headers
   readonly bodies: Bodies
   readonly watches: Map<number, Watch>
-  /** Finds the events of all these watches in the store. */
+  /** The store's event source for this stream's watches. */
   readonly source: WatchStream
-  /** Undefined if the client does not mind that there is no leader. */
+  /** Unsubscribes from leader loss. Undefined unless the client set `hasleader`. */
   readonly stopListening: (() => void) | undefined
   readonly onOver: () => void
-  /** The client takes nothing more at the moment, so nothing is read from it either. */
+  /** Flow control: the client is not reading, so the server stops reading too. */
   isBlocked: boolean
   unsent: Unsent | undefined
   isOver: boolean
 }
 
-/** The options of one watch. */
 type Watch = {
   readonly key: Uint8Array
   readonly rangeEnd: Uint8Array
   readonly prevKv: boolean
   readonly fragment: boolean
   readonly progressNotify: boolean
-  /** The encoded beginning of each response with events. */
+  /** Pre-encoded prefix of this watch's event responses. */
   readonly head: Uint8Array
-  /** It has reported nothing since the last round of progress notifications, so the next round includes it. */
+  /** No events since the last progress round, so the next round notifies this watch. */
   isDue: boolean
 }
 
-/** Events of one watch that are sent in parts, as the client takes them. */
+/** Events of one watch that are being sent in fragments. */
 type Unsent = {
   readonly watchId: number
   readonly head: Uint8Array
   readonly revision: number
   readonly next: () => Part
-  /** The client has cancelled the watch. It hears so after the last part, because it may want to go on from there. */
+  /** The client cancelled the watch. Confirmed after the last fragment, so that it can resume from that revision. */
   isCancelled: boolean
 }
 
-/** Begins without a watch: the client asks for each in a message. */
+/** Opens a watch stream with no watches yet. */
 export function openWatches(
   requests: Requests,
   headers: Headers,
@@ -92,7 +88,7 @@ export function openWatches(
       onCompaction: () => tellPositions(open),
       onCompacted(watchId, compactRevision) {
         open.watches.delete(watchId)
-        // Like etcd, this sends neither a revision nor a reason.
+        // As in etcd, a compaction cancel has no header revision and no reason.
         tell(open, 0, { watchId, canceled: true, compactRevision })
       },
       onSynced: (revision) => tell(open, revision, { watchId: NO_WATCH }),
@@ -138,7 +134,7 @@ export function handlersOf(open: OpenWatches): StreamHandlers {
       }
     },
     onHalfClose() {
-      // The watches go on, because the client only sends no more requests.
+      // Watches stay open after the client half-closes.
     },
     onWritable() {
       if (!open.isBlocked) return
@@ -165,7 +161,7 @@ export function endWatches(open: OpenWatches, why: Failure): void {
   open.call.finish(toStatus(why))
 }
 
-/** Tells watches that have heard nothing for a while how far they are. */
+/** Sends progress notifications to idle watches. */
 export function notifyProgress(open: OpenWatches): void {
   for (const [watchId, watch] of open.watches) {
     if (!watch.progressNotify) continue
@@ -174,7 +170,7 @@ export function notifyProgress(open: OpenWatches): void {
   }
 }
 
-/** Tells all watches that asked for progress how far they are. */
+/** Sends a progress notification to every watch with `progressNotify`. */
 export function tellPositions(open: OpenWatches): void {
   for (const [watchId, { progressNotify }] of open.watches) if (progressNotify) tellPosition(open, watchId)
 }
@@ -202,7 +198,7 @@ function create(open: OpenWatches, request: WatchCreateRequest): void {
     noPut: filters.includes(WATCH_FILTER.noPut),
     noDelete: filters.includes(WATCH_FILTER.noDelete),
   })
-  // This part of a wide space is not open yet. The client asks again on another stream.
+  // This shard is not serving yet. The client retries on a new stream.
   if (!created.ok && created.error.code === 'transfer-in-progress') return endWatches(open, created.error)
   if (!created.ok) return refuse(reasonOf(created.error))
   const watchId = created.value
@@ -216,13 +212,13 @@ function cancel(open: OpenWatches, watchId: number): void {
     open.unsent.isCancelled = true
     return
   }
-  // etcd does not answer if it does not know the watch.
+  // As in etcd, cancelling an unknown watch gets no response.
   if (!open.source.cancel(watchId)) return
   open.watches.delete(watchId)
   tell(open, revisionOf(open), { watchId, canceled: true })
 }
 
-/** Ends the watches of keys that the user may not read any more. */
+/** Cancels watches whose read permission was revoked. */
 function endForbidden(open: OpenWatches, refusal: (watch: Watch) => Failure | undefined): void {
   for (const [watchId, watch] of Array.from(open.watches)) {
     const why = refusal(watch)
@@ -234,10 +230,7 @@ function endForbidden(open: OpenWatches, refusal: (watch: Watch) => Failure | un
   }
 }
 
-/**
- * Refusals that concern the caller's rights have the form in which Go prints the error of a call, because etcd's server
- * sends them like this.
- */
+/** Auth errors are formatted as Go prints a gRPC error, because etcd sends them that way. */
 function reasonOf(why: Failure): string {
   const { code, message } = why
   if (code === 'permission-denied' || code === 'authentication-failed') return asGoPrints(toStatus(why))
@@ -277,7 +270,7 @@ function sendEvents(
   return tell(open, revision, { watchId, canceled: true, cancelReason })
 }
 
-/** Sends the next part, and further ones until the client must take them first. */
+/** Sends pending fragments until flow control blocks the stream. */
 function sendRest(open: OpenWatches): void {
   while (open.unsent !== undefined && !open.isBlocked) {
     const { watchId, head, revision, next, isCancelled } = open.unsent

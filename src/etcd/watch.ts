@@ -1,16 +1,14 @@
 /**
- * etcdserverpb.Watch: any number of watches on one stream, which report what this server has applied.
+ * etcdserverpb.Watch: multiplexes watches on one stream, served from the locally applied state.
  *
- * Promises: (1) a watch reports every event of its range from its first revision on, once and in order, and all events
- * of one revision in one response unless the client allows fragments; (2) the answers to `create`, `cancel` and
- * `progress` and their texts are those of etcd 3.5, except that a requested progress notification waits until all
- * watches of the stream have reported everything up to its revision; (3) if a client does not read, the server stops
- * reading from it and keeps only one batch of events, whose values stay in the store until the client takes them. The
- * rest is read from history later; (4) a stream with the metadata `hasleader` ends when there is no leader; (5) watches
- * that asked for progress hear how far they are after each compaction, and before the server stops, so that those
- * without events can go on at another server. Limit: a response without fragments has at most MAX_RESPONSE_BYTES. A
- * watch that would need more is cancelled.
- * Source: etcd 3.4 `etcdserver/api/v3rpc/watch.go`, `interceptor.go`.
+ * Guarantees: (1) a watch delivers every event in its range from its start revision, once and in order, with one
+ * revision's events in one response unless the client allows fragments; (2) responses to `create`, `cancel` and
+ * `progress` match etcd 3.5, except that a requested progress notification waits until all watches of the stream have
+ * caught up; (3) for a slow client the server stops reading, buffers one batch of events (values stay in the store) and
+ * later catches up from history; (4) a stream with the metadata `hasleader` closes when the leader is lost; (5) watches
+ * with `progressNotify` are notified after each compaction and before shutdown, so idle ones can resume on another
+ * server. Limit: a watch whose unfragmented response would exceed `MAX_RESPONSE_BYTES` is cancelled. Source: etcd 3.4
+ * `etcdserver/api/v3rpc/watch.go`, `interceptor.go`.
  */
 import type { Failure } from '../base/index.ts'
 import { concatBytes, failure } from '../base/index.ts'
@@ -22,10 +20,7 @@ import { header } from './call.ts'
 import type { Bodies, Headers, OpenWatches } from './watch-stream.ts'
 import { endWatches, handlersOf, notifyProgress, openWatches, tellPositions, wantsLeader } from './watch-stream.ts'
 
-/**
- * The default of etcd's `--experimental-watch-progress-notify-interval`. Up to a tenth is added at random, so that not
- * all notifications are sent at the same time.
- */
+/** The default of etcd's `--experimental-watch-progress-notify-interval`, plus up to 10 % jitter. */
 const PROGRESS_INTERVAL_MS = 600_000
 const PROGRESS_JITTER = 0.1
 
@@ -33,7 +28,7 @@ const STOPPING = failure('stopping', 'this server is shutting down')
 
 export interface WatchService {
   readonly handler: StreamHandler
-  /** Ends all streams, because the server is stopping. Streams that begin later end at once. */
+  /** Closes all streams at shutdown, and rejects new ones. */
   stop(): void
 }
 
@@ -61,7 +56,7 @@ export function createWatchService(world: World, requests: Requests, options: Wa
       const refusal = isStopped ? STOPPING : refusalOf(call, requests)
       const stream = openWatches(requests, headers, bodies, call, () => streams.delete(stream))
       streams.add(stream)
-      // A call must not end before its handler has returned.
+      // A stream must not be finished before its handler returns.
       if (refusal !== undefined) world.endOfTurn(() => endWatches(stream, refusal))
       schedule()
       return handlersOf(stream)
@@ -82,7 +77,7 @@ function refusalOf(call: StreamCall, requests: Requests): Failure | undefined {
   return isAlone ? failure('no-leader', 'this server knows no leader') : undefined
 }
 
-/** Makes the header of responses once in each turn for all that have the same revision. */
+/** Caches the encoded response header per revision until the end of the turn. */
 function createHeaders(world: World, requests: Requests): Headers {
   let known: { readonly revision: number; readonly bytes: Uint8Array } | undefined
   return (revision) => {
@@ -93,7 +88,7 @@ function createHeaders(world: World, requests: Requests): Headers {
   }
 }
 
-/** Joins the events of a response once in each turn for all watches that report the same events. */
+/** Caches the encoded events until the end of the turn, for watches that deliver the same ones. */
 function createBodies(world: World): Bodies {
   let known:
     | { readonly events: readonly WatchEvent[]; readonly prevKv: boolean; readonly bytes: Uint8Array }

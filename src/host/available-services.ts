@@ -1,4 +1,4 @@
-/** What clients and devices can ask of a copy of an available space. */
+/** The RPC handlers of an available space's replica, for regular and offline clients. */
 import {
   availableHandlers,
   createAvailableWatches,
@@ -14,13 +14,13 @@ import { AVAILABLE_PATHS, DEVICE_PATHS } from '../wire/index.ts'
 import type { World } from '../world/index.ts'
 
 export interface AvailableServices {
-  /** `login` is the call that logs users of `default` in, because an available space has no users of its own. */
+  /** `login` is the Authenticate handler of `default`: an available space has no users of its own. */
   servicesOf(
     server: Pick<Server, 'requests'>,
     copy: AvailableCopy,
     login: UnaryHandler | undefined,
   ): Pick<Services, 'unary'> & { readonly streaming: ReadonlyMap<string, StreamHandler> }
-  /** Ends all streams, because the server is stopping. */
+  /** Closes all streams at shutdown. */
   stop(): void
 }
 

@@ -1,6 +1,6 @@
 /**
- * Serves the console on the port: the built files with the rules for browsers, and the decision who may use it. The
- * page gets its data by calls, like any other client.
+ * Serves the web console's static files with security headers, and decides who may use it. The page fetches its data by
+ * RPC like any other client.
  */
 import { crc32, EMPTY, text, utf8 } from '../base/index.ts'
 import type { ConsolePage, HttpAnswer } from '../port/index.ts'
@@ -11,7 +11,7 @@ import type { Address } from '../world/index.ts'
 import { isLoopback } from '../world/index.ts'
 import { memberAddresses } from './known-hosts.ts'
 
-/** The files of the page by name, without folders. */
+/** A page's static files, by base name. */
 export type PageFiles = ReadonlyMap<string, Uint8Array>
 
 const FOLDER = '/console/'
@@ -29,10 +29,7 @@ const TYPES: Readonly<Record<string, string>> = {
 const OPEN_TO_ALL =
   'The console is off, because other machines reach this server and it lets everybody in. Create users and turn them on (skein user add root, then skein auth enable), demand certificates of clients (--client-cert-auth), or start the server with --console if its network is trusted.'
 
-/**
- * Returns the console. `files` are left out if this installation has no page. Pages of other servers can connect here
- * nevertheless.
- */
+/** Creates the console handler. Without `files`, consoles loaded from other servers can still connect. */
 export function consoleOf(
   options: ServerOptions,
   requests: Pick<Requests, 'members' | 'users'>,
@@ -47,9 +44,9 @@ export function consoleOf(
   return {
     answer(method, path, fields) {
       if (files.size === 0 || (method !== 'GET' && method !== 'HEAD')) return undefined
-      // Browsers are led to the console. Programs that ask for `/` get the same answer as without a console.
+      // Redirect only browsers: other clients get the same response for `/` as without a console.
       if (path === '/' && fields.get('accept')?.includes('text/html') !== true) return undefined
-      // The address is relative, so that it also leads there if a proxy serves this server under another path.
+      // A relative redirect also works behind a proxy with a path prefix.
       if (!path.startsWith(FOLDER))
         return { status: 303, contentType: TEXT, body: EMPTY, fields: [['location', 'console/']] }
       const why = refusal()
@@ -62,7 +59,7 @@ export function consoleOf(
   }
 }
 
-/** Returns a file of a page with its headers, or undefined if there is none. The empty name is the page itself. */
+/** Returns a static file with its headers, or undefined. The empty name means `index.html`. */
 export function pageFile(
   files: PageFiles,
   name: string,
@@ -73,36 +70,26 @@ export function pageFile(
   const found = files.get(file)
   const contentType = TYPES[file.replace(/^.*\./, '')]
   if (found === undefined || contentType === undefined) return undefined
-  // A user who may change members chooses these addresses. A semicolon would end the policy, and a quote the attribute,
-  // so only plain addresses are let through.
+  // Member addresses are user input. Allow only plain ones: `;` would inject into the CSP, and `"` into the HTML.
   const plain = servers.filter((one) => /^(?:\[[\da-f:.]+\]|[\w.-]+):\d+$/i.test(one))
   const body = file === 'index.html' ? naming(plain, found) : found
   const fields = headersFor(plain, scheme)
   return { status: 200, contentType, body, fields: [...fields, ['etag', tagOf(body, fields)]] }
 }
 
-/**
- * Names the members in the page, which must go on at another server also if this one is lost before it has answered
- * a call.
- */
+/** Embeds the member addresses in the HTML, so the console can fail over even before its first RPC succeeds. */
 function naming(servers: readonly Address[], page: Uint8Array): Uint8Array {
   return utf8(
     text(page).replace('<meta name="servers" content=""', `<meta name="servers" content="${servers.join(' ')}"`),
   )
 }
 
-/**
- * A browser may keep a file as long as this tag is the same. The headers count too, because it keeps them with
- * the file.
- */
+/** The ETag covers the headers too, because browsers cache them with the body. */
 function tagOf(body: Uint8Array, fields: NonNullable<HttpAnswer['fields']>): string {
   return `"${[crc32(body), body.length, crc32(utf8(fields.join()))].map((number) => number.toString(36)).join('-')}"`
 }
 
-/**
- * Returns headers that restrict what the page can do in a browser. It runs only its own script, never turns text into
- * elements, connects only to these servers, and cannot be shown in a frame of another page.
- */
+/** Security headers: own scripts only, Trusted Types, connections only to these servers, no framing. */
 function headersFor(servers: readonly Address[], scheme: 'ws' | 'wss'): NonNullable<HttpAnswer['fields']> {
   const policy = [
     "default-src 'none'",
@@ -120,7 +107,7 @@ function headersFor(servers: readonly Address[], scheme: 'ws' | 'wss'): NonNulla
     ['content-security-policy', policy.join('; ')],
     NO_SNIFFING,
     ['referrer-policy', 'no-referrer'],
-    // Browsers ask each time whether their copy is still the right one, because an upgraded server has a new page.
+    // Always revalidate, because an upgrade changes the page.
     ['cache-control', 'no-cache'],
   ]
 }

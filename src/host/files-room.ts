@@ -1,18 +1,18 @@
-/** How much of this server's disk files may still take. They leave the rest to the log and the database. */
+/** Measures the disk space available to objects, keeping a reserve for the WAL and the database. */
 import type { EndStep, Tasks } from '../tasks/index.ts'
 import type { World } from '../world/index.ts'
 
 /**
- * Files leave so much of the disk to the log and the database, or this part of a small disk. On a full disk nothing
- * could be written in any space, and no file could be deleted.
+ * The reserve: this size, or this fraction of a small disk. A full disk would block all writes, including object
+ * deletes.
  */
 const RESERVED_BYTES = 2_147_483_648
 const RESERVED_PART = 0.05
 const LOOK_MS = 5_000
 
 /**
- * Returns a function that says how many bytes files may still take. Without an answer of the system there is no limit.
- * The log says when files have no room any more, and when they have some again, if there are any (`isUsed`).
+ * Returns a getter for the bytes available to objects (Infinity if unknown). While `isUsed`, logs when the space runs
+ * out or recovers.
  */
 export function measureRoom(
   { diskSpace, diagnostics }: World,

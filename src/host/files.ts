@@ -1,4 +1,4 @@
-/** What one server does for files: S3's API on its port, and the blobs of large objects on its disk. */
+/** Assembles one server's object storage: the S3 API and the local blob store. */
 import type { Result } from '../base/index.ts'
 import { memberId, ok } from '../base/index.ts'
 import { createChunkStore, SIZES } from '../chunks/index.ts'
@@ -22,23 +22,23 @@ import { savingStreams } from './saving-streams.ts'
 import type { SpaceServices } from './space-lookup.ts'
 import { createStore } from '../files/index.ts'
 
-/** The pause before a leader is asked again what this server has missed. */
+/** Pause between attempts to refresh users from the leader. */
 const PAUSE_MS = 100
-/** After this time the next request makes this server ask whether it still knows all users. */
+/** Age of the user data after which the next request triggers a background refresh. */
 const RENEWED_MS = 30_000
-/** A server that has heard no leader for this long lets no user in. A login that nobody uses ends after the same time. */
+/** Without a refresh from the leader for this long, all users are rejected. Equals an auth token's idle timeout. */
 const VALID_MS = 300_000
 
-/** These are told from the start, so that monitoring sees the first one. */
+/** These counters start at 0, so that monitoring sees their first increment. */
 const REFUSALS = ['InsufficientStorage', 'ServiceUnavailable', 'SlowDown'] as const
 
-/** `refused` counts uploads by the code of the answer. */
+/** `refused` counts rejected uploads by S3 error code. */
 export type FilesFigures = ShardsFigures & {
   readonly refused: ReadonlyMap<string, number>
   readonly requests: RequestFigures
-  /** What the disk still takes for files. Infinity if the system does not say it. */
+  /** Disk space available to objects. Infinity if unknown. */
   readonly roomBytes: number
-  /** When the last backup of everything was made, since 1970-01-01 UTC. Undefined if there was none. */
+  /** Unix time of the last full backup, if any. */
   readonly lastBackupMs: number | undefined
 }
 
@@ -47,9 +47,9 @@ export type HostedFiles = Files &
   Pick<MetadataReplicas, 'resize'> & { readonly figures: () => FilesFigures }
 
 export type FilesRoutes = {
-  /** They reach every space, wherever its copies are. */
+  /** Handlers that route a call to any space, local or remote. */
   readonly routes: Pick<SpaceServices, 'unary' | 'streaming'>
-  /** Says whether every server understands checksums in a stream. */
+  /** Whether every server supports checksummed streams. */
   readonly knowsSums: () => boolean
 }
 
@@ -62,12 +62,11 @@ export function hostFiles(
   const { spaces } = server
   const { inlineBytes, scrubMs, dayMs, pageRecords, ...sizes } = options.tuning?.files ?? {}
   const calls = createInnerCalls(world, routes)
-  // One server with a wrong clock neither ends uploads nor keeps them, refuses no signature, and gives no object a
-  // wrong date.
+  // Use the cluster's clock, so one skewed server cannot affect upload expiry, signature checks or object dates.
   const timed: World = { ...world, clock: server.clock }
   const token = spaces.serverToken
   const store = createStore({ world, calls, token })
-  // These connections carry nothing else, so that files never delay other calls.
+  // A dedicated connection pool, so that blob transfers never delay other calls.
   const pool = createPool(world, peerTlsOf(options), knowsSums)
   const leads = (): boolean => {
     const place = spaces.locate(FILES_SPACE)
@@ -138,7 +137,7 @@ export function hostFiles(
 
 type Knowledge = 'nameCopies' | 'missingNameCopies' | 'refresh' | 'secretOf' | 'prepare' | 'users'
 
-/** What this server knows of the cluster. */
+/** The cluster state that the S3 API needs. */
 const knowledgeOf = (
   world: World,
   options: ServerOptions,
@@ -158,7 +157,7 @@ const knowledgeOf = (
 
 type EndingContext = Parameters<Files['applyRules']>[0] & { readonly store: Parameters<typeof endOldUploads>[2] }
 
-/** Ends old uploads, and what the rules of buckets end. */
+/** Starts the tasks that expire stale uploads and apply lifecycle rules. */
 const beginEnding = (files: Files, timed: World, by: EndingContext): readonly { readonly end: () => void }[] => [
   endOldUploads(timed, by.tasks, by.store, by.leads),
   files.applyRules(by),
@@ -189,9 +188,8 @@ function fileUsers(world: World, { requests, spaces }: Server): FileUsers {
 }
 
 /**
- * One answer of a leader is enough at first: from then on this server hears of each change as it is made. But it can be
- * cut off from that leader and still reach the files, and would then serve users for ever whose keys were revoked. So
- * it asks again now and then, and refuses everybody once the last answer is too old.
+ * Bounds the staleness of user data. A server partitioned from the leader may still reach objects, and would accept
+ * revoked keys for ever. So it refreshes periodically, and rejects all users once the last refresh is too old.
  */
 function learning(
   { clock }: Pick<World, 'clock'>,
@@ -213,7 +211,7 @@ function learning(
       isAsking = true
       ask(clock.monotonicMs() + RENEWED_MS, () => (isAsking = false))
     }
-    // Without users there is nobody whose rights could have ended.
+    // With auth disabled there are no permissions to go stale.
     if (ageMs < VALID_MS || (ageMs < Number.POSITIVE_INFINITY && !areNeeded())) return done(ok())
     return ask(untilMs, (fresh) => {
       const isLate = clock.monotonicMs() + PAUSE_MS >= untilMs

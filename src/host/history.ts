@@ -1,9 +1,8 @@
 /**
- * Answers `GET /history`: what this server remembers, for `skein status --since` and the console.
+ * Serves `GET /history`, the server's event and metrics history, for `skein status --since` and the console.
  *
- * It is answered over HTTP/2 only, also inside the console's WebSocket, and without the fields that let pages of other
- * origins read it. Browsers speak HTTP/2 only with TLS, so no page can read it through a name that somebody has pointed
- * to this server. A long answer is made in slices, so that other clients do not wait for it.
+ * HTTP/2 only (also inside the console's WebSocket) and without CORS headers. Browsers use HTTP/2 only over TLS, which
+ * rules out DNS rebinding. Long responses are built in time slices.
  */
 import type { Result } from '../base/index.ts'
 import { err, failure, ok, utf8, workSlice } from '../base/index.ts'
@@ -16,7 +15,7 @@ import type { World } from '../world/index.ts'
 const SLICE = { maxMs: 1, maxSteps: 20 } as const
 const JSON_TYPE = 'application/json'
 
-/** `tell` returns the text of the answer in pieces. */
+/** `tell` yields the response body in chunks. */
 export function historyService(
   world: Pick<World, 'clock' | 'endOfTurn'>,
   tell: (asked: AskedHistory) => Iterator<string, void>,

@@ -1,7 +1,4 @@
-/**
- * A complete running member: the server, its port, and the APIs on it. The command, applications that embed a server,
- * and the simulator all start it here.
- */
+/** Starts a complete server: member, listener and APIs. Used by the CLI, embedding applications and the simulator. */
 import type { Failure, Result } from '../base/index.ts'
 import { err, LEVELS, Metrics, ok, VERSION } from '../base/index.ts'
 import {
@@ -37,10 +34,9 @@ import { closeAll, drainAll, openSpacePorts } from './space-ports.ts'
 import { routeSpaces } from './space-routes.ts'
 
 /**
- * Opens a member and serves it. `done` is called once clients can connect, even if an election is still going on.
- * Failures: those of opening the server, of joining a cluster, and of listening (address-in-use, permission-denied). A
- * server that its cluster removes stops by itself, and the event `removed` follows after that. `page` are the files of
- * the console.
+ * Starts a server. `done` is called once clients can connect, possibly before a leader is elected. Errors: those of
+ * opening storage, joining and listening (address-in-use, permission-denied). A server removed from its cluster stops
+ * itself, then emits `removed`. `page` holds the console's static files.
  */
 export function startServer(
   world: World,
@@ -68,7 +64,7 @@ export function startServer(
     let port: Port | undefined
     let lookNow = (): void => undefined
     const vitals = (): Vitals | undefined => world.vitals?.(options.dataDirectory)
-    // The first call starts the measurements.
+    // The first call starts sampling the process metrics.
     vitals()
     const { watchProgressMs } = options.tuning ?? {}
     const progress = watchProgressMs === undefined ? {} : { progressIntervalMs: watchProgressMs }
@@ -104,7 +100,7 @@ export function startServer(
     })
     const http = withHttpRules(home, options, server.requests)
     const available = createAvailableServices(world)
-    // Calls that change nothing never raise the level, so this waits until the cluster has it.
+    // Read-only calls never raise the feature level, so checksums stay off until the cluster has reached it.
     const knowsSums = (): boolean => server.requests.status().level >= LEVELS.sums
     const passOn = createPassOn(createPool(world, peerTlsOf(options), knowsSums))
     const services = routeSpaces({
@@ -210,7 +206,7 @@ function withHttpRules<Home extends Pick<Services, 'gateway'>>(
 
 const isCutOff = ({ requests }: Server): boolean => requests.status().leader === undefined
 
-/** A part of a wide space has the users of `default`, as an available space does. */
+/** Like an available space, a shard uses the users of `default`. */
 function servicesOfPart(
   services: Parameters<typeof partServices>[0],
   home: Services['unary'],
@@ -227,9 +223,9 @@ function servicesOfPart(
 }
 
 type ServicesEnd = {
-  /** Ends all streams. */
+  /** Closes all streams. */
   readonly stop: () => void
-  /** Closes the connections over which calls are passed on. */
+  /** Closes the connections used to forward calls. */
   readonly close: () => void
 }
 

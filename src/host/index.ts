@@ -1,11 +1,9 @@
 /**
- * One complete member as it runs. Only this room joins server, port and the client APIs.
- * Begin with `host.ts`, which joins the rooms to one member.
+ * Assembles a running server from the member, the listener and the client APIs. Start with `host.ts`.
  *
- * Promises: (1) the same code runs in a process of its own, inside an application and in the simulator; (2) a failed
- * start leaves nothing open; (3) `stop` may be called more than once.
- * Never: uses the operating system directly, or ends its process.
- * Source: ARCHITECTURE.md, law 5.
+ * Guarantees: (1) the same code runs standalone, embedded and in the simulator; (2) a failed start leaks no resources;
+ * (3) `stop` is idempotent. Never: calls the operating system directly, or exits the process. Source: ARCHITECTURE.md,
+ * architecture rule 5.
  */
 export type { PageFiles } from './console.ts'
 export { pageFile } from './console.ts'

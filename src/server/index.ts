@@ -1,20 +1,18 @@
 /**
- * server: one member. Hosts replicas, keeps its identity, its disk and its links, and routes a request to the replica
- * that can answer.
- * Begin with `member.ts`, which is what a server has once, and `requests.ts`, which is what the APIs can ask.
+ * One cluster member: owns its identity, storage and peer connections, hosts replicas, and routes requests to them.
+ * Start with `member.ts` (per-member state) and `requests.ts` (the interface for the APIs).
  *
- * Promises: (1) nothing is answered before the server's identity, log and engine are recovered and agree; (2) a peer's
- * instance id is durable here before its first message counts; (3) every limit is in limits.ts; (4) a graceful stop
- * hands leadership over and leaves everything durable; (5) who the members are is what the cluster has agreed on; a
- * server that it has removed says so, notes it on its disk and never takes part again.
- * Never: knows a client protocol; listens (the port does); ends its process.
- * Source: ARCHITECTURE.md, "What belongs to the member, and what to a group?".
+ * Guarantees: (1) no request is served until identity, WAL and engine are recovered and consistent; (2) a peer's
+ * instance id is durable before its first message is processed; (3) every limit is in `limits.ts`; (4) a graceful
+ * shutdown transfers leadership and leaves all state durable; (5) membership is decided by consensus; a removed member
+ * reports and persists its removal, and never rejoins. Never: speaks a client protocol, listens on a socket, or exits
+ * the process. Source: ARCHITECTURE.md, "What belongs to the member, and what to a group?".
  */
 export { LIMITS } from './limits.ts'
 export { advertisedBy, clientTlsOf, peerTlsOf } from './options.ts'
 export type { Caller, Credentials, Looked, Users } from './users/users.ts'
 export { isRootToken, rootToken, issueToken } from './users/tokens.ts'
-// The replica room decides what a user may do, and how it is refused.
+// Permission checks and their errors belong to the replica module.
 export { refusalOfRoot, unknownRole, unknownUser } from '../replica/index.ts'
 export type { MemberAsk, Requests, Watching, WriteKind } from './requests.ts'
 export type { Answer, Backup } from '../replica/index.ts'
