@@ -1,31 +1,27 @@
 /**
- * The leases under which this server writes blobs. The records of unfinished blobs end with them if the server does, so
- * that the others remove what it has left behind. Uploads share a lease, because each lease costs entries of the log,
- * and keep the one that they have got.
+ * Leases for blob uploads. Records of unfinished blobs expire with the lease if this server dies, so that their data is
+ * garbage-collected. Uploads share a lease, because each lease costs Raft log entries.
  */
 import type { World } from '../world/index.ts'
 import type { FilesSpace } from './files-space.ts'
 
 const LEASE_MS = 60_000
 const RENEW_MS = 15_000
-/**
- * New uploads get another lease after this time. A record can be left behind although its server lives, and goes when
- * the last upload under its lease has ended.
- */
+/** New uploads get a new lease after this time, so that records leaked by a live server expire eventually. */
 const SHARED_MS = 600_000
 
 export type TakenLease = {
   readonly id: bigint
-  /** Says that the lease is not needed any more. Further calls do nothing. */
+  /** Drops this reference to the lease. Idempotent. */
   readonly release: () => void
-  /** Takes the same lease for somebody else, who releases it by itself. */
+  /** Returns another reference to the lease, to be released separately. */
   readonly share: () => TakenLease
-  /** Whether something new may begin under the lease. */
+  /** Whether a new upload may start under the lease. */
   readonly isFresh: () => boolean
 }
 
 export interface BlobLeases {
-  /** Calls back with a lease that lasts until it is released, or with nothing if there is none now. */
+  /** Calls back with a lease that is kept alive until released, or undefined if none could be granted. */
   take(untilMs: number, done: (lease: TakenLease | undefined) => void): void
 }
 
@@ -35,7 +31,7 @@ export function createBlobLeases(
   { clock }: Pick<World, 'clock'>,
   files: Pick<FilesSpace, 'grantLease' | 'leases'>,
 ): BlobLeases {
-  /** New uploads get this one. */
+  /** The lease for new uploads. */
   let newest: Lease | undefined
   let waiting: ((lease: TakenLease | undefined) => void)[] = []
 
@@ -49,7 +45,7 @@ export function createBlobLeases(
       dueMs: renewedMs + RENEW_MS,
       askedMs: undefined,
       isKept: true,
-      // Whoever writes under the lease learns it at the end.
+      // Uploads under a lost lease fail when they commit.
       lose: () => void (lease.renewedMs = Number.NEGATIVE_INFINITY),
       onKept: (askedMs) => void (lease.renewedMs = askedMs),
     })
@@ -69,7 +65,7 @@ export function createBlobLeases(
     }
   }
 
-  /** Whether a new upload can begin under the lease. One that was not renewed for a while may end soon. */
+  /** A lease that has missed its keep-alives may expire soon, so it takes no new uploads. */
   const isFresh = ({ grantedMs, renewedMs }: Lease): boolean => {
     const nowMs = clock.monotonicMs()
     return nowMs - renewedMs < RENEW_MS * 2 && nowMs - grantedMs < SHARED_MS

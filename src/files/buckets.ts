@@ -1,4 +1,4 @@
-/** Finds the record of a bucket, which has another key once the bucket has kept versions (`versions.ts`). */
+/** Bucket records. A bucket's key changes when versioning is first enabled (`versions.ts`). */
 import { fromLatin1, latin1 } from '../base/index.ts'
 import type { Compare, MessageCodec, RangeRequest, RangeResponse } from '../messages/index.ts'
 import { message, uint64Field } from '../messages/index.ts'
@@ -7,7 +7,7 @@ import { exists, range, unchanged } from './transactions.ts'
 
 export type BucketRecord = {
   readonly createdMs: number
-  /** 0 if the bucket never kept versions, 1 if it does, and 2 if it does not any more. */
+  /** Versioning state: 0 never enabled, 1 enabled, 2 suspended. */
   readonly versions: number
 }
 
@@ -21,7 +21,7 @@ export const encodeBucket: MessageCodec<BucketRecord>['encode'] = BUCKET.encode
 
 export const KEEPING = { never: 0, on: 1, off: 2 } as const
 
-/** The key of a bucket that keeps versions, or did. It stands right behind the one that the bucket had before. */
+/** The key of a versioned bucket. It sorts directly after the unversioned key. */
 export const keptBucketKey = (bucket: string): Uint8Array => fromLatin1(`${BUCKETS}${bucket}\0`)
 const behindBoth = (bucket: string): Uint8Array => fromLatin1(`${BUCKETS}${bucket}\0\0`)
 
@@ -34,17 +34,17 @@ export const bucketIsMissing = (bucket: string): Compare => ({
   ...unchanged(bucketKey(bucket), 0),
   rangeEnd: behindBoth(bucket),
 })
-/** Makes a condition that holds if the bucket has never kept versions. */
+/** A txn compare that holds if versioning was never enabled on the bucket. */
 export const neverKept = (bucket: string): Compare => unchanged(keptBucketKey(bucket), 0)
 
 export const bucketIn = (stored: Uint8Array): string => latin1(stored).slice(BUCKETS.length).replace('\0', '')
 
-/** How a bucket keeps versions. `revision` is that of its record. */
+/** A bucket's versioning state. `revision` is the mod revision of the bucket record. */
 export type Keeping = { readonly isOn: boolean; readonly revision: number; readonly createdMs: number }
 
-/** Reads it from the answer to `bucketRange`. Returns undefined if the bucket has never kept versions. */
+/** Parses the response to `bucketRange`. Returns undefined if versioning was never enabled. */
 export function keepingIn(bucket: RangeResponse | undefined): Keeping | undefined {
-  // A late request of an older server can have made the bucket once more under its first key.
+  // A delayed request from an older server may have recreated the bucket under its unversioned key.
   const stored = bucket?.kvs.at(-1)
   if (stored === undefined || stored.key.at(-1) !== 0) return undefined
   const record = decodeBucket(stored.value)
@@ -52,7 +52,7 @@ export function keepingIn(bucket: RangeResponse | undefined): Keeping | undefine
   return { isOn: versions !== KEEPING.off, revision: stored.modRevision, createdMs }
 }
 
-/** A bucket that is being restored has the same records as others, but for the first byte of its key (`s3/saving/closed-bucket.ts`). */
+/** A bucket under restore has the usual record, under a key starting with `e` (`s3/saving/closed-bucket.ts`). */
 export function closedKey(key: Uint8Array): Uint8Array {
   const own = key.slice()
   own.set(fromLatin1('e'))

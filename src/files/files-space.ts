@@ -1,6 +1,6 @@
 /**
- * What servers ask of the space for files. They follow changes and keep leases by the streams of the client, which go
- * on at another server if one is lost.
+ * A server's client for the object metadata space. Watches and lease keep-alives reuse the client's streams, which fail
+ * over to another server.
  */
 import { failure } from '../base/index.ts'
 import type { LeaseStream, StreamServers } from '../client/index.ts'
@@ -16,18 +16,15 @@ import type { FilesStore } from './store.ts'
 import { under } from './transactions.ts'
 
 export type FilesSpace = Pick<FilesStore, 'read' | 'commit'> & {
-  /** Whether this server knows of the space. */
+  /** Whether this server knows that the space exists. */
   readonly exists: () => boolean
-  /**
-   * Reads what is under a prefix. `header` has the revision of that moment. The answer is undefined if nobody
-   * gives one.
-   */
+  /** Reads a prefix. `header` holds the revision of the read. The response is undefined on failure. */
   readonly range: FollowingContext['read']
-  /** Reads what is under a prefix, and hears of every later change. Returns a function that ends this. */
+  /** Lists a prefix, then watches it. Returns a function that cancels the watch. */
   readonly follow: (follower: Follower) => () => void
-  /** Returns the id of a new lease, or nothing. */
+  /** Calls back with the id of a new lease, or undefined on failure. */
   readonly grantLease: (seconds: number, untilMs: number, done: (id: bigint | undefined) => void) => void
-  /** Renews leases. */
+  /** The lease keep-alive stream. */
   readonly leases: Pick<LeaseStream, 'add' | 'remove'>
   readonly close: () => void
 }
@@ -78,7 +75,7 @@ export function createFilesSpace(context: FilesSpaceContext): FilesSpace {
   }
 }
 
-/** The services of this server lead the streams to the space, wherever its copies are. */
+/** Opens streams through this server's own services, which route them to a replica of the space. */
 const streamsOver = (world: World, calls: InnerCalls, metadata: () => Metadata): StreamServers => ({
   world,
   connections: [
@@ -96,7 +93,7 @@ const streamsOver = (world: World, calls: InnerCalls, metadata: () => Metadata):
     },
   ],
   choose: () => 0,
-  // A copy that has lost its leader would hear of nothing, so it ends streams that demand one.
+  // `hasleader` makes a leaderless replica close the stream instead of silently going stale.
   authorize: (done) => done(new Map([...metadata(), ['hasleader', 'true']])),
   renew: () => false,
 })

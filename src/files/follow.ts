@@ -1,4 +1,4 @@
-/** Follows what is stored under a prefix: reads it, and then hears of every change. */
+/** List-then-watch on a key prefix of the object metadata space. */
 import { err, failure, fromLatin1, ok } from '../base/index.ts'
 import type { Watcher, WatchStreams } from '../client/index.ts'
 import type { KeyValue, RangeResponse } from '../messages/index.ts'
@@ -10,26 +10,24 @@ import { behind } from './records.ts'
 const PATIENCE_MS = 10_000
 const PAUSES = { firstMs: 500, longestMs: 2_000 } as const
 
-/**
- * `stored` has no value if the key was deleted. `before` is what it was until then, unless that is forgotten already.
- */
+/** A watch event. `stored` has no value after a delete. `before` is the previous value, unless compacted. */
 export type Change = { readonly stored: KeyValue; readonly isDeleted: boolean; readonly before: KeyValue | undefined }
 
 export type Follower = {
   readonly prefix: string
-  /** The most records that `onRead` gets. It gets all if this is left out. */
+  /** The maximum number of records passed to `onRead`. Default: unlimited. */
   readonly most?: number
-  /** Called with what there is at first, and again if changes may have been missed. */
+  /** Called with the initial listing, and again whenever events may have been missed. */
   readonly onRead: (stored: readonly KeyValue[]) => void
   readonly onChange: (change: Change) => void
-  /** Says whether changes come at the moment. Those that are late come in the end. */
+  /** Reports whether the watch is connected. Events missed while disconnected are delivered later. */
   readonly onHearing?: (isHearing: boolean) => void
 }
 
 export type FollowingContext = {
   readonly world: Pick<World, 'clock'>
   readonly tasks: Tasks
-  /** They create a watch again at another server if one is lost, and ask for what was missed meanwhile. */
+  /** Watch streams that resume on another server from the last revision seen. */
   readonly watches: Pick<WatchStreams, 'add'>
   readonly exists: () => boolean
   readonly read: (
@@ -42,7 +40,7 @@ export type FollowingContext = {
 
 const DELETED = 1
 
-/** Returns a function that ends it. */
+/** Returns a function that cancels the watch. */
 export function follow({ world, tasks, watches, exists, read }: FollowingContext, follower: Follower): () => void {
   const { prefix, most, onRead, onChange, onHearing = () => {} } = follower
   const range = { key: fromLatin1(prefix), rangeEnd: fromLatin1(behind(prefix)) }
@@ -69,7 +67,7 @@ export function follow({ world, tasks, watches, exists, read }: FollowingContext
       }
     },
     onLost: () => onHearing(false),
-    /** What it needs next is compacted, or the space is another one now. */
+    /** The next revision was compacted, or the space was recreated: list again. */
     onRefused() {
       onHearing(false)
       world.clock.setTimer(PAUSES.firstMs, reading.wake)

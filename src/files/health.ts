@@ -1,16 +1,16 @@
-/** What the servers have of large files. */
+/** Types for reporting the replication health of blobs. */
 import type { FilesServer } from '../wire/index.ts'
 
 export type FilesHealth = {
   readonly servers: readonly FilesServer[]
-  /** The members that do not answer. */
+  /** Unreachable members. */
   readonly away: ReadonlySet<bigint>
-  /** The shards of which no whole copy would be left. */
+  /** Placement groups that would have no complete replica left. */
   readonly endangered: ReadonlySet<number>
   readonly missing: number
 }
 
-/** Says how it would be without some servers. Calls back with nothing if nobody can say it now. */
+/** Reports blob health as if the servers in `without` were lost. Calls back with undefined if it is unknown. */
 export type InspectFiles = (
   without: readonly bigint[],
   untilMs: number,

@@ -1,10 +1,9 @@
 /**
- * files: what the space for files stores, and how servers read and write it, wherever its copies are. Begin with `records.ts`, which says
- * what is stored.
+ * The object metadata space: its schema, and how any server reads and writes it. Start with `records.ts`.
  *
- * Promises: (1) a read sees everything that was answered before it began; (2) a transaction takes effect at most once, although it is
- * repeated while servers fail; (3) fields of records keep their numbers, so that servers of every version can read them.
- * Never: knows what programs ask for, or which servers have the bytes of large files.
+ * Guarantees: (1) reads are linearizable; (2) a transaction takes effect at most once despite retries; (3) field
+ * numbers are stable, so servers of every version can decode the records. Never: knows the S3 API, or which servers
+ * store blobs.
  */
 export type { FilesHealth, InspectFiles } from './health.ts'
 export type { Change, Follower } from './follow.ts'

@@ -1,7 +1,7 @@
 /**
- * Joins reads of the space for files. While one is under way, the others wait, and then become one transaction.
- * Otherwise a server would ask 256 times for its shards, and far from the leader each answer takes up to a third of
- * a second.
+ * Batches reads of the object metadata space: those that arrive while one is in flight share the next transaction.
+ * Otherwise a server would make one round trip for each of 256 placement groups, each up to a third of a second far
+ * from the leader.
  */
 import { ok } from '../base/index.ts'
 import type { RangeRequest } from '../messages/index.ts'

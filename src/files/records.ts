@@ -1,30 +1,29 @@
 /**
- * Defines what the space for files stores. An object has two keys, because otherwise a listing would read the content
- * of every object:
+ * The schema of the object metadata space. An object's head and content have separate keys, so that listings do not
+ * read content.
  *
- * - `b/BUCKET` is a bucket, and `k/ID` an access key. Both have the time of their creation. `buckets.ts` finds a bucket.
- * - `e/BUCKET` is a bucket that is being restored and cannot be used yet (`s3/saving/closed-bucket.ts`).
- * - `a/BUCKET/RIGHT/USER` lets the user with this number `read` or `write` the bucket.
- * - `o/BUCKET/KEY` is the head of an object. Its content is the value of `d/BUCKET/KEY`, or in the blobs that `l/BUCKET/KEY` lists.
- *   Buckets that keep versions have more records, and other places for content (`versions.ts`).
- * - `s/SHARD` says which servers have copies of a shard.
- * - `c/SHARD/BLOB` says that the chunks of this blob must exist, and `g/BLOB` lists the blobs of an object that is gone.
- * - `r/BUCKET` has the rules that end objects, `q/BUCKET` says when they were applied last, and `n/BUCKET` what the bucket had then
- *   (`s3/rules/`).
- * - `h/ID` keeps all blobs that are listed under `g/` after it (`s3/saving/holds.ts`).
- * - `t/backup` says when the last backup of everything was made (`s3/saving/last-backup.ts`).
- * - `t/replicas` exists if the operator has set this space's replication factor (`host/metadata-replicas.ts`).
- * - `m/SHARD/BLOB` says that bytes of this blob are missing on all servers. It goes when they have come back, or with `c/SHARD/BLOB`.
+ * - `b/BUCKET`: a bucket (`buckets.ts`). `k/ID`: an access key. Both hold their creation time.
+ * - `e/BUCKET`: a bucket under restore, not yet usable (`s3/saving/closed-bucket.ts`).
+ * - `a/BUCKET/PERMISSION/USER`: grants `read` or `write` to a user number.
+ * - `o/BUCKET/KEY`: an object's head. Its content is inline in `d/BUCKET/KEY`, or in the blobs listed in
+ *   `l/BUCKET/KEY`.
+ *   Versioned buckets have more records (`versions.ts`).
+ * - `s/GROUP`: the replica set of a placement group.
+ * - `c/GROUP/BLOB`: a blob that must exist. `g/BLOB`: the blobs of a deleted object, awaiting garbage collection.
+ * - `r/BUCKET`: lifecycle rules. `q/BUCKET`: when they last ran. `n/BUCKET`: the bucket's usage then (`s3/rules/`).
+ * - `h/ID`: pins all blobs listed under `g/` after it (`s3/saving/holds.ts`).
+ * - `t/backup`: the time of the last full backup (`s3/saving/last-backup.ts`).
+ * - `t/replicas`: exists if the operator has set this space's replication factor (`host/metadata-replicas.ts`).
+ * - `m/GROUP/BLOB`: the blob has bytes missing on all servers. Deleted on recovery, or with `c/GROUP/BLOB`.
  *
- * The numbers of fields never change, and new fields may be added. Keys of objects are texts with one character for
- * each byte.
+ * Field numbers never change; new fields may be added. Object keys are Latin-1 strings, one character per byte.
  */
 import { fromLatin1 } from '../base/index.ts'
 import type { BlobName } from '../chunks/index.ts'
 import type { MessageCodec } from '../messages/index.ts'
 import { BIG_UINT64, boolField, message, repeatedField, STRING, stringField, uint64Field } from '../messages/index.ts'
 
-/** A header field that is stored with an object, with one character for each byte of its value. */
+/** An HTTP header stored with an object. The value is Latin-1, one character per byte. */
 export type StoredField = { readonly name: string; readonly value: string }
 
 export type PlainHead = {
@@ -33,25 +32,21 @@ export type PlainHead = {
   readonly etag: string
   readonly modifiedMs: number
   readonly fields: readonly StoredField[]
-  /**
-   * The name that the client gives to the request that wrote this object, if it gives one. A repetition of the request
-   * has the same name.
-   */
+  /** The client's id for the request that wrote the object, if any. Retries carry the same id. */
   readonly invocation: string
 }
 export type ObjectHead = PlainHead & VersionFields
 
-/** What the head says of a version. An object that was written before its bucket kept versions has nothing of this. */
+/** Versioning metadata. Objects written before versioning was enabled have none. */
 export type VersionFields = {
-  /** The id of the version. */
   readonly version: string
-  /** Whether S3 calls it `null`, because it was written while the bucket kept no versions. */
+  /** Whether this is S3's `null` version, written while versioning was not enabled. */
   readonly isNull: boolean
-  /** When the next version came. 0 for the current one. */
+  /** When the version became noncurrent. 0 for the current version. */
   readonly replacedMs: number
-  /** Whether this is a delete marker. */
+  /** Whether this version is a delete marker. */
   readonly isMarker: boolean
-  /** Whether a rule of the bucket has made the marker, and not a client. */
+  /** Whether a lifecycle rule, rather than a client, created the delete marker. */
   readonly isByRule: boolean
 }
 
@@ -90,11 +85,10 @@ const OBJECT_HEAD: MessageCodec<ObjectHead> = message<ObjectHead>(
 )
 
 export const decodeObjectHead: MessageCodec<ObjectHead>['decode'] = OBJECT_HEAD.decode
-/** What is left out of the version is as in a bucket without versions. */
+/** Omitted version fields default to those of an unversioned object. */
 export const encodeObjectHead = (head: PlainHead & Partial<VersionFields>): Uint8Array =>
   OBJECT_HEAD.encode({ ...NO_VERSION, ...head })
 
-/** A blob of an object, in the order of its bytes. */
 export type StoredBlob = BlobName & { readonly sizeBytes: number }
 
 export const STORED_BLOB: MessageCodec<StoredBlob> = message<StoredBlob>(
@@ -103,10 +97,10 @@ export const STORED_BLOB: MessageCodec<StoredBlob> = message<StoredBlob>(
   { shard: uint64Field(1), id: stringField(2), sizeBytes: uint64Field(3) },
 )
 
-/** The blobs of an object that has any, or of one that is gone. */
+/** The blobs of a live or deleted object, in content order. */
 export type BlobList = {
   readonly blobs: readonly StoredBlob[]
-  /** What the first checksum of the object's head is for each part of its upload. There are none if the client gave none. */
+  /** Per-part checksums, in the algorithm of the object's first checksum. Empty if the client sent none. */
   readonly checksums: readonly string[]
 }
 
@@ -119,7 +113,7 @@ export const decodeBlobList: MessageCodec<BlobList>['decode'] = BLOB_LIST.decode
 export const encodeBlobList = ({ blobs, checksums = [] }: Pick<BlobList, 'blobs'> & Partial<BlobList>): Uint8Array =>
   BLOB_LIST.encode({ blobs, checksums })
 
-/** What must exist of a blob. The size is 0 while the blob is being written. */
+/** Declares that a blob must exist. The size is 0 while the blob is being written. */
 export type BlobRecord = { readonly sizeBytes: number }
 
 const BLOB_RECORD: MessageCodec<BlobRecord> = message<BlobRecord>('BlobRecord', () => ({ sizeBytes: 0 }), {
@@ -129,10 +123,10 @@ const BLOB_RECORD: MessageCodec<BlobRecord> = message<BlobRecord>('BlobRecord', 
 export const decodeBlobRecord: MessageCodec<BlobRecord>['decode'] = BLOB_RECORD.decode
 export const encodeBlobRecord: MessageCodec<BlobRecord>['encode'] = BLOB_RECORD.encode
 
-/** A blob of which bytes are lost. */
+/** A blob with bytes that no replica has. */
 export type LostBlob = {
   readonly lostBytes: number
-  /** The servers that have all of it again. The record goes once they are enough. */
+  /** Servers that have a complete replica again. The record is deleted once there are enough. */
   readonly wholeOn: readonly bigint[]
 }
 
@@ -144,7 +138,7 @@ const LOST_BLOB: MessageCodec<LostBlob> = message<LostBlob>('LostBlob', () => ({
 export const decodeLostBlob: MessageCodec<LostBlob>['decode'] = LOST_BLOB.decode
 export const encodeLostBlob: MessageCodec<LostBlob>['encode'] = LOST_BLOB.encode
 
-/** An access key, a right to a bucket, or a backup. */
+/** The record of an access key, a bucket grant or a backup: only a creation time. */
 export type Creation = { readonly createdMs: number }
 
 const CREATION: MessageCodec<Creation> = message<Creation>('Creation', () => ({ createdMs: 0 }), {
@@ -189,7 +183,7 @@ export const holdKey = (id: string): Uint8Array => fromLatin1(`${HOLDS}${id}`)
 export const LAST_BACKUP_KEY: Uint8Array = fromLatin1('t/backup')
 export const REPLICAS_PINNED_KEY: Uint8Array = fromLatin1('t/replicas')
 
-/** Returns the first text after all texts that begin with this one. It is empty if there is none. */
+/** Returns the exclusive range end for a prefix, or the empty string if there is none. */
 export function behind(prefix: string): string {
   let length = prefix.length
   while (length > 0 && prefix.charCodeAt(length - 1) === 0xff) length--

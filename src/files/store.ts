@@ -1,9 +1,8 @@
 /**
- * Reads from and writes to the space for files, wherever its copies are.
+ * Reads and writes the object metadata space from any server, with retries.
  *
- * Promises: (1) a read sees everything that was answered before it began; (2) a transaction takes effect at most once,
- * although it is repeated while servers fail: it is sent under a session, by which the space recognises a repetition;
- * (3) every request is answered by its deadline.
+ * Guarantees: (1) reads are linearizable; (2) a transaction takes effect at most once, because retries are deduplicated
+ * by session; (3) every request completes by its deadline.
  */
 import type { Done, Err, Result } from '../base/index.ts'
 import { EMPTY, err, ok } from '../base/index.ts'
@@ -18,10 +17,10 @@ import { decodeDescribeResponse, DESCRIBE_PATH, FILES_SPACE, FREES_METADATA, SPA
 import type { World } from '../world/index.ts'
 import { reading } from './transactions.ts'
 
-/** The pause before the space is asked again. An election takes about ten times as long. */
+/** The delay between retries. An election takes about ten times as long. */
 const PAUSE_MS = 100
 
-/** Clients of S3's API get these codes and messages as they are. */
+/** S3 clients receive these codes and messages unchanged. */
 export type StoreProblem = {
   readonly code: 'InsufficientStorage' | 'InternalError' | 'InvalidAccessKeyId' | 'ServiceUnavailable' | 'SlowDown'
   readonly message: string
@@ -30,51 +29,46 @@ export type StoreProblem = {
 }
 
 /**
- * True if a transaction makes room, or if files are not safe without it. `later` if it only lets something else make room
- * another time, which needs some as well.
+ * Exempts a write from the quota: true if it frees capacity or is needed for durability, `later` if it only prepares a
+ * later deletion.
  */
 export type Frees = boolean | 'later'
 
-/** How long a caller waits for an answer. */
 export type Patience = {
   readonly untilMs: number
-  /**
-   * Returns whether the caller has stopped waiting. Then a failed transaction is not repeated, because the client may
-   * have written something newer meanwhile.
-   */
+  /** Whether the caller has disconnected. Retries then stop, because they could overwrite the client's newer write. */
   readonly isGone?: () => boolean
-  /** Whether the transaction succeeds at a full quota as well, although it also writes something. */
+  /** Lets the transaction succeed at a full quota even though it contains puts. */
   readonly frees?: Frees
 }
 
 export type SpaceStore<Trouble = StoreProblem> = {
-  /** Reads all ranges at one moment. */
+  /** Reads all ranges at one revision. */
   readonly read: (
     ranges: readonly RangeRequest[],
     untilMs: number,
     done: Done<readonly RangeResponse[], Trouble>,
   ) => void
-  /** Carries out a transaction that writes. */
   readonly commit: (request: TxnRequest, patience: Patience, done: Done<TxnResponse, Trouble>) => void
-  /** Returns the newest revision that this server has heard of. Every later change gets a higher one. */
+  /** Returns the highest revision that this server has seen. Every later write gets a higher one. */
   readonly revision: () => number
 }
 
 export type FilesStore = SpaceStore & {
-  /** Names the life of the space. One that is made again has another. */
+  /** Calls back with the space's generation id, which changes if the space is recreated. */
   readonly life: (untilMs: number, done: Done<bigint, StoreProblem>) => void
 }
 
 export type StoreContext = {
   readonly world: World
   readonly calls: InnerCalls
-  /** Returns a token that shows other servers that a server of the cluster is asking. */
+  /** Returns the auth token that identifies this server as a cluster member. */
   readonly token: () => string
 }
 
 export function createStore({ world, calls, token }: StoreContext): FilesStore {
   const sessions = createSessions(world)
-  /** The life of the space and a position in its log, from which the ids of sessions are made. */
+  /** The space's generation and a log position, from which session ids are derived. */
   let server: DescribeResponse | undefined
   let newest = 0
 
@@ -89,7 +83,7 @@ export function createStore({ world, calls, token }: StoreContext): FilesStore {
     cancelled: false,
   })
 
-  /** Repeats `attempt` after temporary failures, as long as the caller waits. */
+  /** Retries `attempt` after transient failures until the deadline, or until the caller disconnects. */
   const persist = <T>(
     patience: Patience,
     done: Done<T, StoreProblem>,
@@ -139,8 +133,7 @@ export function createStore({ world, calls, token }: StoreContext): FilesStore {
     const ended: Done<TxnResponse, StoreProblem> = (result) => {
       sessions.settle(slot)
       if (result.ok) hear(result.value)
-      // If the space refuses the session at the first attempt, nothing was written under it, so another session can be
-      // used.
+      // A session rejected on the first attempt has written nothing, so retrying under a new one is safe.
       if (isStale && attempts === 1 && world.clock.monotonicMs() < patience.untilMs)
         store.commit(request, patience, done)
       else done(!result.ok && mayHaveEffect ? err({ ...result.error, mayHaveEffect }) : result)
@@ -192,7 +185,7 @@ export function rangesOf({ responses }: TxnResponse): readonly RangeResponse[] {
 
 const codeOf = (status: GrpcStatus): string | undefined => status.metadata?.get('skein-code')
 
-/** These failures pass once another server leads, or once the servers have heard of the space. */
+/** Transient errors: they clear after an election, or once the servers learn of the space. */
 const PASSING: ReadonlySet<string | undefined> = new Set([
   'no-leader',
   'not-leader',

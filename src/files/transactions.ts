@@ -1,4 +1,4 @@
-/** Makes the operations and conditions of etcd that the space for files needs. */
+/** Builders for etcd transaction operations and compares. */
 import { EMPTY, fromLatin1 } from '../base/index.ts'
 import type { Compare, RangeRequest, RequestOp } from '../messages/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, RANGE_DEFAULTS } from '../messages/index.ts'
@@ -6,7 +6,7 @@ import { behind } from './records.ts'
 
 const NO_LEASE = 0n
 
-/** Makes a read of one key, or of a range if `rangeEnd` is given. */
+/** A range request for one key, or for a range if `rangeEnd` is given. */
 export function range(key: Uint8Array, rangeEnd: Uint8Array = EMPTY, limit: number = 0): RangeRequest {
   return { ...RANGE_DEFAULTS, key, rangeEnd, limit, withoutCount: true }
 }
@@ -15,7 +15,7 @@ export function under(prefix: string, limit: number = 0): RangeRequest {
   return range(fromLatin1(prefix), fromLatin1(behind(prefix)), limit)
 }
 
-/** Makes a read of what there was at a revision. Any copy that has it can answer this alone. */
+/** A serializable read at a revision, which any replica that has the revision can serve locally. */
 export function readAt(request: RangeRequest, revision: number): RangeRequest {
   return { ...request, revision, serializable: true }
 }
@@ -43,30 +43,30 @@ export function exists(key: Uint8Array): Compare {
   return { result: COMPARE_RESULT.greater, key, rangeEnd: EMPTY, target: COMPARE_TARGET.version, operand }
 }
 
-/** Whether the key exists and was written once. */
+/** A compare that holds if the key's version is 1: created and never updated. */
 export function isFirst(key: Uint8Array): Compare {
   const operand = { type: 'version', revision: 1 } as const
   return { result: COMPARE_RESULT.equal, key, rangeEnd: EMPTY, target: COMPARE_TARGET.version, operand }
 }
 
-/** Whether nothing has changed the key since this revision, which is 0 if there was no such key. */
+/** A compare that holds if the key has this mod revision (0 for a missing key). */
 export function unchanged(key: Uint8Array, modRevision: number): Compare {
   const operand = { type: 'mod', revision: modRevision } as const
   return { result: COMPARE_RESULT.equal, key, rangeEnd: EMPTY, target: COMPARE_TARGET.mod, operand }
 }
 
-/** Makes a condition that holds if nobody has changed the key after this revision. */
+/** A compare that holds if the key was not modified after `revision`. */
 export function notSince(key: Uint8Array, revision: number): Compare {
   const operand = { type: 'mod', revision: revision + 1 } as const
   return { result: COMPARE_RESULT.less, key, rangeEnd: EMPTY, target: COMPARE_TARGET.mod, operand }
 }
 
-/** Makes the same condition for all keys that begin with this text. Keys that were deleted do not count. */
+/** Like `notSince`, for all keys under a prefix. Deletions are not detected. */
 export function notSinceUnder(prefix: string, revision: number): Compare {
   return { ...notSince(fromLatin1(prefix), revision), rangeEnd: fromLatin1(behind(prefix)) }
 }
 
-/** Makes a condition that holds if no key begins with this text. */
+/** A compare that holds if no key has this prefix. */
 export function isEmpty(prefix: string): Compare {
   const operand = { type: 'version', revision: 0 } as const
   const rangeEnd = fromLatin1(behind(prefix))

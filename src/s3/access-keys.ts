@@ -1,13 +1,12 @@
 /**
- * Makes and checks access keys. A secret is computed from the id and the cluster key, so it is in no log, snapshot or
- * backup. The id says to whom a key belongs:
+ * Creates, lists and revokes access keys. A secret is derived from the id and the cluster key, so it appears in no log,
+ * snapshot or backup. The id encodes the owner:
  *
- * - `SKEINA…` was made while the cluster had no users. At that time anybody could make a key, so it must not be valid
- *   any more once users have passwords.
- * - `SKEINR…` belongs to root, and may do everything.
- * - `SKEINU…` belongs to the user whose number follows.
- * - `SKEIND` and the rest of such an id stands in an address that a server has signed for a user, to download one file. Nobody gets its secret,
- *   so there is no record of it that could be revoked, and the address ends after a minute.
+ * - `SKEINA…`: created while auth was disabled, when anyone could. Invalid once auth is enabled.
+ * - `SKEINR…`: root, with all permissions.
+ * - `SKEINU…`: the user whose number follows.
+ * - `SKEIND` plus the rest of such an id: used in a download URL that a server presigns for a user. Its secret is
+ *   never disclosed, it has no record to revoke, and the URL expires after a minute.
  */
 import type { Done } from '../base/index.ts'
 import { latin1, ok } from '../base/index.ts'
@@ -15,7 +14,7 @@ import type { Problem } from './problem.ts'
 import type { Context } from './service-types.ts'
 import { ACCESS_KEYS, accessKeyKey, decodeCreation, encodeCreation, deleting, putting, under } from '../files/index.ts'
 
-/** The beginnings of the ids. With them an id has 20 characters like those of AWS, which some programs check. */
+/** Access key id prefixes. Ids have 20 characters like AWS's, which some clients check. */
 const KINDS = { open: 'SKEINA', root: 'SKEINR', user: 'SKEINU' } as const
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'
 const ID_CHARACTERS = 20
@@ -23,7 +22,7 @@ const NUMBER_CHARACTERS = 5
 export const ID_RANDOM_BYTES = 14
 
 export type AccessKey = { readonly id: string; readonly createdMs: number }
-/** The owner of an access key: nobody yet, root, or the user with this number. */
+/** An access key's owner: `open` (created while auth was disabled), root, or a user number. */
 export type KeyOwner = 'open' | 'root' | number
 
 export function accessKeyId(owner: KeyOwner, random: Uint8Array): string {
@@ -34,13 +33,13 @@ export function accessKeyId(owner: KeyOwner, random: Uint8Array): string {
 const PLAIN = 'SKEIN'
 const OF_ADDRESS = `${PLAIN}D`
 
-/** Returns an id for an address that a server signs for this owner. */
+/** Returns an access key id for a download URL that a server presigns for this owner. */
 export const addressId = (owner: KeyOwner, random: Uint8Array): string =>
   (OF_ADDRESS + accessKeyId(owner, random).slice(PLAIN.length)).slice(0, ID_CHARACTERS)
 
 export const isOfAddress = (id: string): boolean => id.startsWith(OF_ADDRESS)
 
-/** Returns whether a key with this id can have been made by a cluster like this one. */
+/** Whether the id has the format of a Skein access key id. */
 export const isKeyId = (id: string): boolean => /^SKEIN[ARU][A-Z2-7]{14}$/.test(id)
 
 function digitsOf(user: number): string {
@@ -67,7 +66,7 @@ export function addKey(
   store.commit(request, { untilMs }, (result) => done(result.ok ? ok(key) : result))
 }
 
-/** Deletes a key. From then on it gives no access, because every request for files reads its record. */
+/** Deletes an access key. This takes effect at once, because every S3 request reads the key's record. */
 export function revokeKey(
   { store }: Pick<Context, 'store'>,
   id: string,

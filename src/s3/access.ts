@@ -1,6 +1,6 @@
 /**
- * Decides what an access key may do, by the users as this server knows them. Rights to single buckets are judged by the
- * space for files itself (`guard.ts`).
+ * Authorizes access keys against this server's view of the users. Per-bucket permissions are checked inside metadata
+ * transactions (`guard.ts`).
  */
 import type { Result } from '../base/index.ts'
 import { ok } from '../base/index.ts'
@@ -10,26 +10,26 @@ import type { Problem } from './problem.ts'
 import { problem } from './problem.ts'
 import type { Store } from './store.ts'
 
-/** The users of the cluster. Records name them by numbers, because a later user may have the same name. */
+/** The cluster's users. Records refer to them by number, because a name can be reused. */
 export type FileUsers = {
   /**
-   * Calls back once this server knows what was decided about users before it started. After it was down it may still
-   * take a deleted user for a present one, or think that nobody has to log in.
+   * Waits until this server has applied all user changes made before it started. Until then it may accept a deleted
+   * user, or believe that auth is disabled.
    */
   readonly learn: (untilMs: number, done: (known: Result<void>) => void) => void
-  /** Returns whether users have to log in. */
+  /** Whether auth is enabled. */
   readonly areNeeded: () => boolean
-  /** Returns who makes a call, or undefined if users do not have to log in. */
+  /** Returns the authenticated caller, or undefined if auth is disabled. */
   readonly callerOf: (call: Call) => { readonly name: string; readonly isRoot: boolean } | undefined
-  /** `root` may do everything, `gone` was deleted, and of a `later` one this server has not heard yet. */
+  /** `root` has all permissions, `gone` was deleted, and `later` is not yet known to this server. */
   readonly standingOf: (number: number) => 'root' | 'user' | 'gone' | 'later'
   readonly nameOf: (number: number) => string | undefined
   readonly numberOf: (name: string) => number | undefined
-  /** Calls back with the user's number. Whoever has none gets one. */
+  /** Calls back with the user's number, assigning one if needed. */
   readonly number: (name: string, deadlineMs: number, done: (result: Result<number>) => void) => void
 }
 
-/** Returns the user whose rights to buckets count, or undefined if the key may do everything. */
+/** Returns the user whose bucket permissions apply, or undefined if the access key is unrestricted. */
 export function userOf(users: FileUsers, accessKey: string): Result<number | undefined, Problem> {
   const owner = ownerOf(accessKey)
   if (owner === 'root') return ok(undefined)
@@ -46,10 +46,7 @@ const LATER = problem('ServiceUnavailable', 'This server has not heard of the us
 const UNHEARD = problem('ServiceUnavailable', 'This server has not heard of the newest users yet: try again.')
 const CHANGED = problem('ServiceUnavailable', 'The rights of this access key have changed just now: try again.')
 
-/**
- * Returns the store for one request. It looks at the user again whenever the request reads or writes, because a body
- * may take hours.
- */
+/** Wraps the store for one request, to reauthorize the user on every read and write: an upload may take hours. */
 export function storeFor(store: Store, users: FileUsers, accessKey: string, user: number | undefined): Store {
   const refusal = (): Result<never, Problem> | undefined => {
     const now = userOf(users, accessKey)

@@ -1,4 +1,4 @@
-/** Writes the parts that all answers of S3's API have in common, the errors, and the stored header fields. */
+/** Builds S3 responses: XML bodies, errors, and the headers stored with an object. */
 import type { Result } from '../base/index.ts'
 import { EMPTY } from '../base/index.ts'
 import type { BlobReading } from '../chunks/index.ts'
@@ -13,9 +13,9 @@ import { xmlOf } from './xml.ts'
 import type { ObjectHead, StoredField } from '../files/index.ts'
 
 export type Fields = NonNullable<HttpReply['fields']>
-/** `content` follows the head if there is too much of it for `body`. `lengthBytes` says how much. */
+/** A response. Content too large for `body` is streamed from `content`, with its length in `lengthBytes`. */
 export type Answer = HttpReply & { readonly content?: BlobReading }
-/** Answers a request once. */
+/** Sends the response. Call it once. */
 export type Reply = (answer: Result<Answer, Problem>) => void
 
 export function xmlAnswer(root: string, tree: Tree): HttpReply {
@@ -36,17 +36,17 @@ export function errorAnswer({ code, message, fields = [] }: Problem, path: strin
   return { status: STATUS_OF[code], contentType: 'application/xml', body: xmlOf('Error', tree), fields }
 }
 
-/** Header fields that are stored with an object and come back with it. */
+/** Headers that are stored with an object and returned on reads. */
 const KEPT = /^(?:cache-control|content-(?:disposition|encoding|language|type)|expires|x-amz-meta-.+)$/
 const MAX_METADATA_BYTES = 8192
 
-/** Returns the fields that are stored with an object, or undefined if they are too large. */
+/** Returns the headers to store with an object, or undefined if they are too large. */
 export function storedFields({ fields }: Pick<Ask, 'fields'>): readonly StoredField[] | undefined {
   const kept: StoredField[] = []
   let sizeBytes = 0
   for (const [name, given] of fields) {
     if (!KEPT.test(name)) continue
-    // `aws-chunked` is a framing of the request's body, which was removed. It does not belong to the object.
+    // `aws-chunked` describes the request body, not the object, and has already been decoded.
     const value = name === 'content-encoding' ? withoutFraming(given) : given
     if (value !== '' || name.startsWith('x-amz-meta-')) kept.push({ name, value })
     sizeBytes += name.length + value.length
@@ -62,7 +62,7 @@ function withoutFraming(encodings: string): string {
     .join(', ')
 }
 
-/** Returns the fields that describe an object in an answer to GET and HEAD. */
+/** Returns the object's response headers for GET and HEAD. */
 export function objectFields(head: ObjectHead, { fields, parameters }: Ask): Fields {
   const wantsChecksums = fields.get('x-amz-checksum-mode')?.toUpperCase() === 'ENABLED' && !fields.has('range')
   const own = [

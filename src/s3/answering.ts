@@ -1,4 +1,4 @@
-/** Answers one request: with what all answers have in common, and with content as fast as the client reads it. */
+/** Sends an S3 response: adds the common headers, and streams content with backpressure. */
 import { toHex } from '../base/index.ts'
 import type { HttpExchange, HttpReply, HttpRequest } from '../http/index.ts'
 import type { HttpOutput } from '../port/index.ts'
@@ -13,10 +13,8 @@ import { httpDate } from './times.ts'
 export type Answering = Sending & { readonly reply: Reply }
 
 /**
- * If a browser opened a stored page by a presigned URL, it would treat it as a page of this server, like the
- * console, and its scripts could do whatever the visitor may. This header puts the page into a sandbox, where it
- * belongs to no server. Its scripts, forms, links, downloads, questions and its printing work there. What it opens
- * is in a sandbox too.
+ * Prevents stored XSS: HTML opened through a presigned URL would share the console's origin. The CSP sandbox gives it
+ * an opaque origin. Scripts, forms, popups (also sandboxed), dialogs, printing and downloads still work.
  */
 const APART = [
   'content-security-policy',
@@ -24,14 +22,12 @@ const APART = [
 ] as const
 
 /**
- * Browsers show no PDF in a sandbox, but scripts in a PDF cannot reach the server, so PDF files are exempt. An answer
- * that nothing has changed may be about a PDF. The browser would add the policy to its copy, which has its own already
- * if it needs one.
+ * PDFs are exempt: browsers do not render them in a sandbox, and their scripts cannot reach the server. So is a 304,
+ * which would add the policy to a cached PDF. Other cached responses already have it.
  */
 const isApart = ({ status, contentType }: Pick<Answer, 'status' | 'contentType'>): boolean =>
   status !== 304 && contentType !== 'application/pdf'
 
-/** Adds to every answer what all of them have. */
 export function replying(world: World, { method, path }: HttpRequest, out: HttpOutput): Answering {
   const requestId = toHex(world.random.bytes(8)).toUpperCase()
   let sending: Sending | undefined
@@ -42,13 +38,13 @@ export function replying(world: World, { method, path }: HttpRequest, out: HttpO
       const own = [
         ...(reply.fields ?? []),
         ...(isApart(reply) ? [APART] : []),
-        // AWS' SDKs correct their clocks by this.
+        // AWS SDKs use this header to correct clock skew.
         ['date', httpDate(world.clock.wallMs())],
         ['x-amz-request-id', requestId],
       ] as const
       const fields = method === 'OPTIONS' ? own : [...own, ...forPages(own)]
       if (reply.content !== undefined) {
-        // If the client has gone before its answer, the content would be read for nobody.
+        // The client disconnected before the response: do not read the content.
         if (isStopped) return reply.content.close()
         out.begin({ ...reply, fields })
         sending = sendContent(world, reply.content, out)
@@ -70,7 +66,7 @@ export function replying(world: World, { method, path }: HttpRequest, out: HttpO
 
 const lengthOf = ({ lengthBytes, body }: HttpReply): number => lengthBytes ?? body.length
 
-/** Sends an answer that is known before the body has come. It must not be sent before the request was accepted. */
+/** Responds without reading the request body. The response is deferred until the request has been accepted. */
 export function answered(world: World, reply: Reply, answer: Parameters<Reply>[0]): HttpExchange {
   let isGone = false
   world.endOfTurn(() => {

@@ -1,7 +1,4 @@
-/**
- * Reads what a request for S3 asks for, after its signature was checked: the bucket, the key, the parameters and the
- * caller.
- */
+/** Parses an authenticated S3 request into bucket, key, parameters and caller. */
 import type { Result } from '../base/index.ts'
 import { fromLatin1, latin1, ok, strictText, text } from '../base/index.ts'
 import type { HttpRequest } from '../http/index.ts'
@@ -14,33 +11,33 @@ import type { BucketRight } from '../files/index.ts'
 
 export type Ask = {
   readonly method: string
-  /** The name of the bucket. Empty for a request about all buckets. */
+  /** Empty for service-level requests such as ListBuckets. */
   readonly bucket: string
-  /** The object's key, with one character for each byte. Empty for a request about the whole bucket. */
+  /** The object key in Latin-1, one character per byte. Empty for bucket-level requests. */
   readonly key: string
-  /** The host may begin with a bucket that is not known here, and the path may be that of an object in it. */
+  /** The Host is unrecognized, so the request may be virtual-hosted-style and the path an object key. */
   readonly isHostUnclear?: boolean
-  /** The address that the client asks, such as `http://127.0.0.1:7701`, and the path as it was written. */
+  /** The request's origin, such as `http://127.0.0.1:7701`, and its raw path. */
   readonly origin: string
   readonly path: string
   readonly parameters: ReadonlyMap<string, string>
-  /** The header fields, with those that a presigned URL has in its query. */
+  /** Request headers, including those that a presigned URL carries in its query. */
   readonly fields: ReadonlyMap<string, string>
   readonly accessKey: string
-  /** The number of the user whose rights to the bucket count. Undefined if the access key may do everything. */
+  /** The user whose bucket permissions apply. Undefined if the access key is unrestricted. */
   readonly user: number | undefined
-  /** What the request does to the bucket. */
+  /** The bucket permission that the request needs. */
   readonly right: BucketRight
-  /** The deadline of the answer, by the monotonic clock. */
+  /** The deadline, on the monotonic clock. */
   readonly untilMs: number
-  /** Returns whether the client has gone, so that nobody waits for the answer. */
+  /** Whether the client has disconnected. */
   readonly isGone?: () => boolean
 }
 
-/** Stands in the place of an access key if a server acts by itself. No request can come with it, because nobody gets a secret for it. */
+/** A placeholder access key for server-initiated requests. No client can use it: its secret is never issued. */
 export const BY_SERVER = '\0'
 
-/** Makes a request of a server about one object, or for a user who has no access key. */
+/** Builds a server-initiated request, optionally on behalf of a user without an access key. */
 export const serverAsk = (about: Pick<Ask, 'bucket' | 'key' | 'user' | 'untilMs'>): Ask => ({
   ...about,
   method: 'POST',
@@ -52,10 +49,10 @@ export const serverAsk = (about: Pick<Ask, 'bucket' | 'key' | 'user' | 'untilMs'
   right: 'write',
 })
 
-/** How long an operation may take. Clients wait much longer, and an election takes a few seconds. */
+/** The timeout of one operation: longer than an election, and much shorter than client timeouts. */
 export const PATIENCE_MS = 15_000
 
-/** The time for the operation counts from now on, because content has taken some. */
+/** Restarts the request's timeout, so that time spent transferring content does not count. */
 export function renewed({ clock }: { readonly clock: Pick<Clock, 'monotonicMs'> }, ask: Ask): Ask {
   return { ...ask, untilMs: clock.monotonicMs() + PATIENCE_MS }
 }
@@ -64,17 +61,16 @@ const BAD_FIELD = problem('InvalidArgument', 'A parameter has characters that no
 /** Source: RFC 9110 section 5.6.2. */
 const FIELD_NAME = /^[!#$%&'*+.^_`|~0-9a-z-]+$/
 /**
- * Matches what a query says about its own signature, and the checksum of the later body. Who signs a URL cannot know
- * that yet, and some programs put the checksum of an empty body there.
+ * Query parameters not treated as headers: the SigV4 ones, and checksums. A presigner cannot know the body, and some
+ * SDKs put the checksum of an empty one there.
  */
 const NO_FIELD =
   /^x-amz-(?:algorithm|content-sha256|credential|date|expires|security-token|signature|signedheaders|checksum-(?!(?:algorithm|mode|type)$).*)$/
-/** The longest name of an object, as in S3. */
+/** The maximum object key length, as in S3. */
 export const MAX_KEY_BYTES = 1024
-/** The store needs two bytes for each zero byte of a key, and limits the length of the result. */
+/** Zero bytes in an object key are escaped as two bytes, and the store limits the escaped length. */
 const MAX_ZEROS = 700
 
-/** `hasTls` says whether the client has asked over TLS. */
 export function askOf(
   request: HttpRequest,
   target: Target,
@@ -89,11 +85,11 @@ export function askOf(
     const own = latin1(name)
     if (request.method === 'DELETE' && (parameters.get(own) ?? text(value)) !== text(value))
       return problem('InvalidArgument', `The parameter ${own} has two different values.`)
-    // These parameters become header fields of the answer.
+    // `response-*` parameters override response headers.
     const isField = own.startsWith('response-')
     if (isField && /[^\t -~\u0080-\u00ff]/.test(latin1(value))) return BAD_FIELD
     parameters.set(own, isField ? latin1(value) : text(value))
-    // Programs that sign URLs in advance put header fields of the later request into the query.
+    // Presigners move `x-amz-*` headers into the query.
     const field = own.toLowerCase()
     if (!field.startsWith('x-amz-') || NO_FIELD.test(field)) continue
     if (!FIELD_NAME.test(field)) return BAD_FIELD
@@ -107,19 +103,19 @@ export function askOf(
   return ok({ method, ...place.value, origin, path, parameters, fields, accessKey, user, right, untilMs })
 }
 
-/** A proxy that ends TLS in front of this server says so in a field of its own. */
+/** A TLS-terminating proxy reports the scheme in `x-forwarded-proto`. */
 function originOf(fields: Ask['fields'], hasTls: boolean): string {
   const [, proxied] = /^\s*(https?)\b/i.exec(fields.get('x-forwarded-proto') ?? '') ?? []
   return `${proxied?.toLowerCase() ?? (hasTls ? 'https' : 'http')}://${fields.get('host') ?? ''}`
 }
 
-/** Returns the same request for a bucket that its host names. The whole path is the object's key then. */
+/** Reinterprets the request as virtual-hosted-style: the whole path is the object key. */
 export function withBucket(ask: Ask, bucket: string): Result<Ask, Problem> {
   const key = keyOf(ask.path.slice(1))
   return key.ok ? ok({ ...ask, bucket, key: key.value }) : key
 }
 
-/** Reads `/BUCKET/KEY`. Everything behind the second slash belongs to the key, unchanged. */
+/** Parses `/BUCKET/KEY`. The object key is not normalized. */
 export function placeOf(path: string): Result<Pick<Ask, 'bucket' | 'key'>, Problem> {
   const [, name = '', encoded = ''] = /^\/*([^/]*)\/?([^]*)$/.exec(path) ?? []
   const key = keyOf(encoded)
@@ -135,10 +131,10 @@ function keyOf(encoded: string): Result<string, Problem> {
   return ok(key)
 }
 
-/** Returns the key as readable text. */
+/** Decodes a Latin-1 object key as UTF-8. */
 export const nameOf = (key: string): string => text(fromLatin1(key))
 
-/** Returns whether S3 allows the name, so that the bucket could also be moved there, and be part of a host name. */
+/** Applies S3's bucket naming rules, so that the name is portable to AWS and valid in a host name. */
 export function isBucketName(name: string): boolean {
   const parts = name.split('.')
   const isRight = parts.every((part) => /^[a-z0-9](?:[a-z0-9-]*[a-z0-9])?$/.test(part))

@@ -1,4 +1,4 @@
-/** GetObjectAttributes: says of an object what the program asks for, and lists the parts in which it was uploaded. */
+/** GetObjectAttributes: returns the requested attributes of an object, including its multipart layout. */
 import type { Result } from '../base/index.ts'
 import { ok } from '../base/index.ts'
 import { xmlAnswer } from './answer.ts'
@@ -57,7 +57,7 @@ function pageOf({ fields }: Ask): Result<PartsPage, Problem> {
   return ok({ most: Math.min(MOST_LISTED, Number(most)), after: Number(after) })
 }
 
-/** An object that was sent whole has no parts. */
+/** Returns undefined unless the object came from a multipart upload. */
 function partsTree(head: ObjectHead, seen: SeenObject, { most, after }: PartsPage): Tree | undefined {
   const pieces = piecesOf(head, seen)
   if (pieces === undefined) return undefined

@@ -1,4 +1,4 @@
-/** The calls about whole buckets. */
+/** Bucket-level S3 operations. */
 import type { Done, Result } from '../base/index.ts'
 import { EMPTY, fromBase64, fromLatin1, latin1, ok, toBase64 } from '../base/index.ts'
 import { emptyAnswer, xmlAnswer } from './answer.ts'
@@ -43,7 +43,7 @@ import {
 
 export type Bucket = { readonly name: string; readonly createdMs: number }
 
-/** Calls back with all buckets. `accessKey` is left out if the caller does not need one. */
+/** Calls back with all buckets. If `accessKey` is given, it must exist. */
 export function readBuckets(
   store: Store,
   { accessKey, untilMs }: { readonly accessKey?: string; readonly untilMs: number },
@@ -56,7 +56,7 @@ export function readBuckets(
     if (accessKey !== undefined && key?.kvs.length !== 1) return done(NO_KEY)
     return done(
       ok(
-        // A late request of an older server can have made a bucket once more that keeps versions.
+        // Deduplicate: a delayed request from an older server may have recreated a versioned bucket under its old key.
         Array.from(
           new Map((buckets?.kvs ?? []).map((stored) => [bucketIn(stored.key), stored.value])),
           ([name, value]) => {
@@ -69,7 +69,7 @@ export function readBuckets(
   })
 }
 
-/** Creates a bucket. This also succeeds if the bucket exists, because then the caller has what it wants. */
+/** Creates a bucket. Idempotent. */
 export function makeBucket(
   { store, clock }: Pick<Context, 'store' | 'clock'>,
   { bucket, accessKey, untilMs }: Pick<Ask, 'bucket' | 'untilMs'> & { readonly accessKey?: string },
@@ -82,7 +82,7 @@ export function makeBucket(
   }
   const guards = accessKey === undefined ? [] : [exists(accessKeyKey(accessKey))]
   const request = {
-    // One that is being restored is there already.
+    // A bucket under restore counts as existing.
     compare: [...guards, bucketIsMissing(bucket), closedBucketIsMissing(bucket)],
     success: [putting(bucketKey(bucket), encodeBucket({ createdMs: Math.floor(clock.wallMs()), versions: 0 }))],
     failure: [],
@@ -96,17 +96,16 @@ export function makeBucket(
   })
 }
 
-/** Deletes a bucket that has no objects and no old versions of any. Its uploads and all rights to it end. */
+/** Deletes a bucket that has no objects or versions, aborts its multipart uploads and removes its grants. */
 export function removeBucket(
   { store }: Pick<Context, 'store'>,
   { bucket, untilMs }: Pick<Ask, 'bucket' | 'untilMs'>,
   done: Done<void, Problem>,
 ): void {
-  // With a slash it would name the keys of another bucket that begin so, and end its uploads or the rights to it.
+  // A name with a slash would match another bucket's key prefix, and delete its uploads or grants.
   if (bucket.includes('/')) return done(NO_BUCKET)
   const prefixes = [headPrefix(bucket), markerPrefix(bucket), oldPrefix(bucket)]
-  // The transaction reads all keys that its condition is about, which may be many. So it is tried only if it will
-  // probably succeed.
+  // Check for emptiness first: the transaction's range compares would scan every key of a non-empty bucket.
   const first = prefixes.map((prefix) => under(prefix, 1))
   store.read(first, untilMs, (answers) => {
     if (!answers.ok) return done(answers)
@@ -139,7 +138,7 @@ const hasVersions = (bucket: string): Result<never, Problem> =>
     `The bucket has old versions or delete markers: delete them first, for example with rclone purge REMOTE:${bucket}`,
   )
 
-/** So many buckets are listed at once if the program asks for pages without saying how large they are. */
+/** The default and maximum page size of a paginated ListBuckets. */
 const MOST_LISTED = 10_000
 
 export const listBuckets: Operation = ({ store }, { accessKey, user, untilMs, parameters }, reply) => {
@@ -180,18 +179,18 @@ export const listBuckets: Operation = ({ store }, { accessKey, user, untilMs, pa
 
 const ONLY_ROOT = problem('AccessDenied', 'Only root may create and delete buckets.')
 
-/** A request for an object or a listing whose bucket is neither in its path nor in a host name that is known here. */
+/** The error for a request whose bucket is neither in the path nor in a recognized host name. */
 export const NO_BUCKET_NAMED: Result<never, Problem> = problem(
   'NoSuchBucket',
   'The request names no bucket that exists. If your program puts the bucket into the host name, set it to path style, or start the servers with --http-host and the name behind the bucket.',
 )
 
-/** Matches fields that requests for objects have, and those for buckets never. */
+/** Matches headers that only object requests have. */
 const OF_OBJECTS = /^x-amz-(?:checksum-|copy-source$|meta-)/
 
 /**
- * Returns whether a request is really for a new bucket. Its body only names a region, and there are no regions here. But it can be the content
- * of an object, if the program has put the bucket into the host name.
+ * Distinguishes CreateBucket from a virtual-hosted-style PutObject to an unrecognized host. The body of a real
+ * CreateBucket only names a region, which is ignored.
  */
 function isForBucket({ fields, isHostUnclear }: Ask, body: Uint8Array): boolean {
   if (isHostUnclear !== true) return true
@@ -205,13 +204,13 @@ export const createBucket: BodyOperation = (context, ask, { bytes }, reply) => {
   const answer = (made: Result<unknown, Problem>): void =>
     reply(made.ok ? ok(emptyAnswer(200, [['location', `/${ask.bucket}`]])) : made)
   if (ask.user === undefined) return makeBucket(context, ask, answer)
-  // Many programs create their bucket before each use, and go on if it is there.
+  // Many clients call CreateBucket before each use, so it succeeds for non-root users if the bucket exists.
   return headBucket(context, { ...ask, right: 'read' }, (known) =>
     answer(!known.ok && known.error.code === 'NoSuchBucket' ? ONLY_ROOT : known),
   )
 }
 
-/** Returns an operation that gives `answer` if the bucket exists and the access key is valid. */
+/** Returns an operation with a fixed response, which checks only the bucket and the caller's access. */
 function inBucket(answer: Parameters<Parameters<Operation>[2]>[0]): Operation {
   return ({ store }, ask, reply) =>
     store.read(guardRanges(ask), ask.untilMs, (answers) => {
@@ -228,10 +227,10 @@ export const deleteBucket: Operation = (context, ask, reply) =>
     return removeBucket(context, ask, (removed) => reply(removed.ok ? ok(emptyAnswer(204)) : removed))
   })
 
-/** An empty location stands for the region us-east-1, with which every program can sign. */
+/** An empty location means us-east-1, a region for which every client can sign. */
 export const bucketLocation: Operation = inBucket(ok(xmlAnswer('LocationConstraint', [])))
 
-/** Programs ask for these settings before they use a bucket, and take the code for the answer that there is nothing. */
+/** Clients probe these settings before using a bucket, and read the error code as "not configured". */
 export const noReplication: Operation = inBucket(
   problem('ReplicationConfigurationNotFoundError', 'The bucket is not copied to another one.'),
 )
@@ -251,7 +250,7 @@ const ACL: Readonly<Tree> = [
       [
         'Grant',
         [
-          // s3cmd ends with an error if the type is missing.
+          // s3cmd fails if `xsi:type` is missing.
           ['Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser"', OWNER],
           ['Permission', 'FULL_CONTROL'],
         ],

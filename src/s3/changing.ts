@@ -1,6 +1,6 @@
 /**
- * Changes one object, in the way that its bucket demands. One without versions needs no question before most writes (`writing.ts`), and one with
- * them tells so by refusing such a write (`versions/writing.ts`).
+ * Routes an object write to the unversioned (`writing.ts`) or versioned path (`versions/writing.ts`). The unversioned
+ * write is tried optimistically, and fails on a versioned bucket.
  */
 import type { Done } from '../base/index.ts'
 import { renewed } from './ask.ts'
@@ -11,8 +11,8 @@ import type { Change, Written } from './writing.ts'
 import { changePlain, KEPT, OUTDATED } from './writing.ts'
 
 /**
- * Makes the change. If others change the object meanwhile, the conditions are judged again. If the shard of a new blob has moved, the blob
- * is made safe first, so that its client need not send it again.
+ * Applies the write, re-evaluating preconditions after a conflict. If the new blob's placement group has moved,
+ * re-replicates the blob first, so that the client need not upload it again.
  */
 export function changeObject(context: Context, change: Change, done: Done<Written, Problem>): void {
   const { ask, content } = change
@@ -27,7 +27,7 @@ export function changeObject(context: Context, change: Change, done: Done<Writte
     }
     return blobs.secure(content.written, (written) => {
       if (written === undefined) return done(result)
-      // The client may have written something newer elsewhere.
+      // Do not retry for a disconnected client: it may have written something newer through another server.
       if (!isGone())
         return changeObject(context, { ...change, ask: renewed({ clock }, ask), content: { written } }, done)
       blobs.giveUp(written)

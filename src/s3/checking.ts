@@ -1,4 +1,4 @@
-/** Finds the files that cannot be read whole, or that could not be if some servers were lost. */
+/** Finds objects that have lost data, or would if the given servers were lost. */
 import type { Done, Result } from '../base/index.ts'
 import { EMPTY, fromLatin1, latin1, ok } from '../base/index.ts'
 import { toStatus } from '../etcd/index.ts'
@@ -27,18 +27,18 @@ export type CheckingContext = Pick<Context, 'pageRecords'> & {
   readonly world: Pick<World, 'clock'>
   readonly store: Pick<Store, 'read'>
   readonly inspect: InspectFiles
-  /** The members that have the names of all files, and the small files. */
+  /** The members with a replica of the object metadata space, which includes inline objects. */
   readonly nameCopies: () => readonly bigint[]
-  /** How many more members are to have them. */
+  /** How many replicas the object metadata space is missing. */
   readonly missingNameCopies: () => number
-  /** Calls back once this server knows everything about spaces that others knew before. */
+  /** Calls back once this server's view of the catalogue is up to date. */
   readonly refresh: (untilMs: number, done: (fresh: Result<void>) => void) => void
 }
 
 const PATIENCE_MS = 10_000
 const PAGE = 100
 const LOST_PAGE = 1_000
-/** An answer has no more files than fill so many pages, and takes no longer. The caller asks for the rest. */
+/** Limits on the size and duration of one response. The caller paginates. */
 const MOST_PAGES = 10
 const LONGEST_MS = 2_000
 
@@ -54,7 +54,7 @@ export const checkHandler =
         else call.fail(toStatus(failureOf(checked.error)))
       })
     if (context.nameCopies().length > 0) return check()
-    // A server that has just started may not have heard of the first bucket.
+    // A server that has just started may not know the object metadata space yet.
     return context.refresh(untilMs, (fresh) => (fresh.ok ? check() : call.fail(toStatus(fresh.error))))
   }
 
@@ -65,16 +65,16 @@ function checkFiles(
   done: Done<CheckFilesResponse, Problem>,
 ): void {
   const names = context.nameCopies()
-  // Nobody has made a bucket yet.
+  // No bucket has been created yet.
   if (names.length === 0)
     return done(ok({ files: [], next: EMPTY, servers: [], nameCopies: 0, nameCopiesLeft: 0, missing: 0 }))
   return context.inspect(without, untilMs, (health) => {
     if (health === undefined) return done(UNREACHED)
     const { endangered, away } = health
-    // A member that does not answer may never come back, so nobody can count on its copy.
+    // An unreachable member may never return, so its replica does not count.
     const left = names.filter((id) => !without.includes(id) && !away.has(id))
     const named = { nameCopies: names.length, nameCopiesLeft: left.length }
-    // The names and the small files are one copy of their own.
+    // Missing metadata replicas count in addition to missing blob replicas.
     const counts = { ...named, missing: health.missing + context.missingNameCopies() }
     const servers = [...health.servers, ...awayWithNames(names, health)]
     return readLost(context, untilMs, (lost) => {
@@ -88,7 +88,7 @@ function checkFiles(
   })
 }
 
-/** Small files have a copy less as well while one of these is away. */
+/** Unreachable members that hold only metadata. They are reported too: inline objects are under-replicated. */
 const awayWithNames = (names: readonly bigint[], { servers, away }: FilesHealth): readonly FilesServer[] =>
   names
     .filter((id) => away.has(id) && servers.every(({ memberId }) => memberId !== id))
@@ -96,7 +96,7 @@ const awayWithNames = (names: readonly bigint[], { servers, away }: FilesHealth)
 
 const UNREACHED = problem('ServiceUnavailable', 'Object metadata (.files) could not be read: try again.')
 
-/** The lost bytes of each blob that has any. */
+/** Reads the number of lost bytes of each damaged blob, by blob id. */
 function readLost({ store }: CheckingContext, untilMs: number, done: Done<ReadonlyMap<string, number>, Problem>): void {
   const lost = new Map<string, number>()
   const page = (from: string): void =>
@@ -121,10 +121,10 @@ type Search = {
   readonly untilMs: number
 }
 
-/** The lists of the null versions, and those of all others. */
+/** The key prefixes of blob lists: for null versions, and for all other versions. */
 const ALL_LISTS = [LISTS, NAMED_LISTS] as const
 
-/** Reads the lists of blobs of all objects, because only they say to which object a blob belongs. */
+/** Scans the blob lists of all objects, because there is no index from blob to object. */
 function findFiles(
   { world: { clock }, store, pageRecords = PAGE }: CheckingContext,
   { lost, endangered, bucket: within, after, untilMs }: Search,
@@ -157,7 +157,7 @@ function findFiles(
         return done(ok({ files, next: fromLatin1(next) }))
       return page(following, next)
     })
-  // What the caller sends back is only taken if it lies within the lists.
+  // The caller's cursor is used only if it points into the blob lists.
   const [first = LISTS] = prefixes
   const begun = prefixes.find((prefix) => after.startsWith(prefix))
   page(begun ?? first, begun === undefined ? first : after)

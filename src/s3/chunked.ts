@@ -1,8 +1,7 @@
 /**
- * Removes `aws-chunked`, a framing inside the body that AWS' programs use if they do not know the hash of the body in
- * advance. Each chunk may be signed, and fields such as a checksum may follow the last one. The framing must never be
- * stored. It is recognised by `x-amz-content-sha256` and not by `content-encoding`, which some programs leave out.
- * Source: AWS, "Signature Calculations: Transferring Payload in Multiple Chunks" and "… with Trailing Headers".
+ * Decodes `aws-chunked` bodies, with optional chunk signatures and trailers. The encoding is detected by
+ * `x-amz-content-sha256`, because some clients omit `content-encoding`. Source: AWS, "Signature Calculations:
+ * Transferring Payload in Multiple Chunks" and "… with Trailing Headers".
  */
 import type { Result } from '../base/index.ts'
 import { latin1, ok, toHex, utf8 } from '../base/index.ts'
@@ -14,7 +13,7 @@ import { equalText, sign, signingKey } from './signature.ts'
 
 type Framing = { readonly isSigned: boolean; readonly hasTrailer: boolean }
 
-/** The kinds of `x-amz-content-sha256` that announce the framing, and what each of them has. */
+/** The values of `x-amz-content-sha256` that select `aws-chunked`. */
 const KINDS: ReadonlyMap<string, Framing> = new Map([
   ['STREAMING-AWS4-HMAC-SHA256-PAYLOAD', { isSigned: true, hasTrailer: false }],
   ['STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER', { isSigned: true, hasTrailer: true }],
@@ -27,30 +26,27 @@ const TRAILER_SIGNATURE = 'x-amz-trailer-signature'
 const LF = 10
 const LONGEST_LINE = 1024
 const MOST_TRAILERS = 16
-/**
- * MinIO's client for Go ends a checksum with an empty line of its own, and only then sends its signature or the
- * last line.
- */
+/** minio-go sends an extra empty line after the checksum trailer, before the signature or the final line. */
 const MOST_EMPTY_LINES = 2
 
 export function isFramed(payload: string): boolean {
   return payload.startsWith('STREAMING-')
 }
 
-/** The content of a chunk is handed over before its signature is known to fit, so it counts only after `end`. */
+/** A chunk's data is emitted before its signature is verified: do not commit it until `end` succeeds. */
 export interface Unframing {
   push(bytes: Uint8Array): Result<void, Problem>
-  /** Returns the fields behind the last chunk. */
+  /** Returns the trailers. */
   end(): Result<ReadonlyMap<string, string>, Problem>
 }
 
-/** Refuses a body that is framed in a way which is not known here. */
+/** Rejects unsupported `STREAMING-*` payload types. */
 export function checkFraming(payload: string): Result<void, Problem> {
   if (!isFramed(payload) || KINDS.has(payload)) return ok()
   return problem('NotImplemented', `Bodies of the kind ${payload} are not served here.`)
 }
 
-/** The signature must have passed `checkFraming`. `sha256` begins a digest. */
+/** The signature must have passed `checkFraming`. `sha256` creates a hasher. */
 export function unframe(
   signature: Signature,
   secret: string,
@@ -66,13 +62,11 @@ class Unframer implements Unframing {
   readonly #chain: Chain
   readonly #sha256: () => Hasher
   readonly #onContent: (bytes: Uint8Array) => void
-  /**
-   * What comes next: the size of a chunk, its bytes, the end of their line, a field behind the last chunk, or nothing.
-   */
+  /** The parser state: the token expected next. */
   #next: 'size' | 'bytes' | 'line end' | 'trailer' | 'nothing' = 'size'
   #line = ''
   #left = 0
-  /** The signature that the chunk says it has, and the digest of its bytes so far. */
+  /** The current chunk's claimed signature, and the running hash of its data. */
   #signed = ''
   #hash: Hasher | undefined
   readonly #trailers = new Map<string, string>()
@@ -115,7 +109,7 @@ class Unframer implements Unframing {
   }
 
   end(): Result<ReadonlyMap<string, string>, Problem> {
-    // Some programs leave out the empty line at the end, and most send only one.
+    // Some clients omit the final empty line, and most send only one.
     if (this.#next === 'trailer' && this.#line === '') this.#next = 'nothing'
     if (this.#next === 'trailer') return malformed('the fields after the last chunk are malformed')
     if (this.#next !== 'nothing') return problem('IncompleteBody', 'The body ends before its last chunk.')
@@ -125,7 +119,7 @@ class Unframer implements Unframing {
       const text = Array.from(this.#trailers, ([name, value]) => `${name}:${value}\n`).join('')
       if (!this.#chain.isNext(SIGNED_TRAILER, [this.#hashOf(text)], signed ?? '')) return forged()
     }
-    // Without a signature of their own, such fields could have been added by anybody.
+    // Unannounced trailers are unsigned, so an attacker could have appended them.
     if (!this.#kind.hasTrailer && this.#trailers.size > 0) return malformed('fields follow the last chunk')
     return ok(this.#trailers)
   }
@@ -143,8 +137,7 @@ class Unframer implements Unframing {
       else this.#trailers.set(line.slice(0, at).trim().toLowerCase(), line.slice(at + 1).trim())
       return ok()
     }
-    // A single chunk can have the whole body, which may be larger than 4 GiB. More digits than these could not be
-    // counted exactly.
+    // One chunk may exceed 4 GiB. 13 hex digits is the most that a number holds exactly.
     const [, size, , signed = ''] = /^([0-9a-f]{1,13})(;chunk-signature=([0-9a-f]{64}))?$/i.exec(line) ?? []
     if (size === undefined) return malformed('a chunk does not begin with its size')
     this.#left = Number.parseInt(size, 16)
@@ -174,10 +167,7 @@ function forged(): Result<never, Problem> {
   return problem('SignatureDoesNotMatch', 'The signature of a chunk does not fit its bytes.')
 }
 
-/**
- * Checks the signatures of the chunks. Each of them covers the one before it, so that no chunk can be left out or
- * moved.
- */
+/** Verifies chunk signatures. Each covers the previous one, so chunks cannot be dropped or reordered. */
 class Chain {
   readonly #signature: Signature
   readonly #key: Uint8Array

@@ -1,7 +1,6 @@
 /**
- * Judges the conditions of a request, such as `if-match`, by the head of an object. For a write this only saves work:
- * the transaction that carries it out checks the conditions again. Source: RFC 9110 section 13.2.2, and section 14 for
- * ranges.
+ * Evaluates HTTP preconditions (`if-match` etc.) and ranges against an object's head. For writes this is only an early
+ * check: the transaction repeats it. Source: RFC 9110 sections 13.2.2 and 14.
  */
 import type { Result } from '../base/index.ts'
 import { ok } from '../base/index.ts'
@@ -13,19 +12,16 @@ import type { ObjectHead } from '../files/index.ts'
 
 const FAILED = problem('PreconditionFailed', 'At least one of the conditions of the request does not hold.')
 
-/** Returns whether a list such as `"a", W/"b"`, or `*`, matches the object. */
+/** Whether an ETag list such as `"a", W/"b"`, or `*`, matches the object. */
 export function names(list: string, etag: string | undefined): boolean {
   const tags = list.split(',').map((tag) => tag.trim().replace(/^W\//, '').replaceAll('"', ''))
   return etag !== undefined && (tags.includes('*') || tags.includes(etag))
 }
 
-/** Rounds a time down to whole seconds, because times in headers have no fractions. */
+/** HTTP dates have a resolution of one second. */
 const seconds = (ms: number): number => Math.floor(ms / 1000)
 
-/**
- * Judges the conditions of a read. `copying` is the beginning of the fields' names if they are about the source of a
- * copy.
- */
+/** Evaluates a read's preconditions. `copying` is the header prefix for conditions on a copy source. */
 export function judgeRead(
   { fields }: Pick<Ask, 'fields'>,
   { etag, modifiedMs }: ObjectHead,
@@ -42,7 +38,7 @@ export function judgeRead(
   return ok(isSame ? 'not changed' : 'changed')
 }
 
-/** Judges the conditions of a write. `current` is the object that it would replace. */
+/** Evaluates a write's preconditions against `current`, the object that it would replace. */
 export function judgeWrite({ fields }: Pick<Ask, 'fields'>, current: ObjectHead | undefined): Result<void, Problem> {
   const [match, noneMatch] = [fields.get('if-match'), fields.get('if-none-match')]
   if (match !== undefined && current === undefined) return problem('NoSuchKey', 'The object does not exist.')
@@ -54,23 +50,20 @@ export function judgeWrite({ fields }: Pick<Ask, 'fields'>, current: ObjectHead 
 export const isConditional = ({ fields }: Pick<Ask, 'fields'>): boolean =>
   fields.has('if-match') || fields.has('if-none-match')
 
-/**
- * Returns whether the client wants only a range of the object. A program that already has a part asks for the rest with
- * the condition that the object has not changed, and otherwise for the whole.
- */
+/** Evaluates `If-Range`: returns false if the object has changed, so that it must be sent in full. */
 export function wantsRange({ fields }: Pick<Ask, 'fields'>, { etag, modifiedMs }: ObjectHead): boolean {
   const validator = fields.get('if-range')?.trim()
   if (validator === undefined) return true
   const date = parseHttpDate(validator)
-  // A weak tag only promises that two contents mean the same, and not that their bytes are equal.
+  // `If-Range` needs a strong comparison: a weak ETag does not imply identical bytes.
   return date === undefined ? validator.replace(/^"(.*)"$/, '$1') === etag : seconds(date) === seconds(modifiedMs)
 }
 
 export type Slice = { readonly from: number; readonly to: number }
 
 /**
- * Returns the bytes that `range` asks for, or undefined for the whole object. A header that does not name a single
- * range is ignored, and so is a request for the last bytes of an empty object.
+ * Parses a `Range` header. Returns undefined (the whole object) for anything but a single range, and for a suffix range
+ * on an empty object.
  */
 export function sliceOf(range: string | undefined, sizeBytes: number): Result<Slice | undefined, Problem> {
   const [, first = '', last = ''] = /^bytes=(\d{0,15})-(\d{0,15})$/.exec(range ?? '') ?? []

@@ -1,6 +1,6 @@
 /**
- * Takes the content out of a body while it comes, and compares it with every length, digest and signature that came
- * with it. The content counts only if `end` says so.
+ * Decodes a request body as it streams in, and verifies its length, digests and signatures. The content is valid only
+ * if `end` succeeds.
  */
 import type { Result } from '../base/index.ts'
 import { equalBytes, fromBase64, ok, toBase64, toHex } from '../base/index.ts'
@@ -22,7 +22,7 @@ const HASH = /^[0-9a-f]{64}$/i
 export type ContentSummary = {
   readonly sizeBytes: number
   readonly etag: string
-  /** The checksums that the client has sent, and the one that the upload needs. They are stored with the object. */
+  /** The checksums to store with the object: those the client sent, and the one its multipart upload requires. */
   readonly checksums: readonly StoredField[]
 }
 
@@ -33,19 +33,19 @@ export type Comparison = {
   end(): Result<ContentSummary, Problem>
 }
 
-/** Returns a request whose checksums are about something else than its body. */
+/** Strips the checksum headers, for requests in which they do not describe the body. */
 export function withoutChecksums({ fields }: Pick<Ask, 'fields'>): Pick<Ask, 'fields'> {
   return { fields: new Map(Array.from(fields).filter(([name]) => !name.startsWith(PREFIX))) }
 }
 
-/** Refuses a body if `x-amz-content-sha256` says nothing with which it could be compared. */
+/** Rejects an invalid or unsupported `x-amz-content-sha256`. */
 export function checkPayload({ payload }: Pick<Signature, 'payload'>): Result<void, Problem> {
   if (isFramed(payload)) return checkFraming(payload)
   if (payload === UNSIGNED || HASH.test(payload)) return ok()
   return problem('InvalidArgument', `x-amz-content-sha256 must be a SHA-256 in hex, or ${UNSIGNED}.`)
 }
 
-/** What is done with the content. `needed` is a checksum that is computed although the client may not send it. */
+/** `needed` is a checksum to compute even if the client sends none. `onContent` receives the decoded body. */
 export type Wishes = { readonly needed: ChecksumName | undefined; readonly onContent: (bytes: Uint8Array) => void }
 
 export function comparing(

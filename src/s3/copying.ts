@@ -1,6 +1,4 @@
-/**
- * CopyObject, and what UploadPartCopy shares with it: reading the source under its conditions, and copying its content.
- */
+/** CopyObject, and the source lookup that it shares with UploadPartCopy. */
 import type { Result } from '../base/index.ts'
 import { ok, toBase64, toHex } from '../base/index.ts'
 import type { Answer, Fields } from './answer.ts'
@@ -27,14 +25,13 @@ import type { Change, Written } from './writing.ts'
 import { CHANGED, invocationOf, isOwn } from './writing.ts'
 import type { ObjectHead, StoredField } from '../files/index.ts'
 
-/** The object that is to be copied. */
 export type Source = FoundObject & {
   readonly from: Pick<Ask, 'bucket' | 'key'>
-  /** Whether the request names a version. */
+  /** Whether `x-amz-copy-source` has a `versionId`. */
   readonly isNamed: boolean
 }
 
-/** Reads the object that `x-amz-copy-source` names, if it meets the conditions. */
+/** Reads the object named by `x-amz-copy-source`, and checks the source preconditions. */
 export function readSource(
   { store }: Pick<Context, 'store'>,
   ask: Ask,
@@ -62,7 +59,6 @@ export function readSource(
 
 const NO_SOURCE = problem('NoSuchKey', 'The source of the copy does not exist.')
 
-/** Says which version was copied. */
 export const sourceFields = ({ version }: Pick<Source, 'version'>): Fields =>
   version === undefined ? [] : [['x-amz-copy-source-version-id', version]]
 
@@ -78,13 +74,13 @@ export const copyObject: Operation = (context, ask, reply) =>
     if (!declared.ok) return reply(declared)
     const algorithm = CHECKSUMS.find((name) => name === declared.value.algorithm)
     const isSelf = from.bucket === ask.bucket && from.key === ask.key
-    // People put an old version back by copying it onto the object.
+    // A self-copy with a version id is allowed: that is how S3 users restore a noncurrent version.
     if (isSelf && !replaces && !isNamed && algorithm === undefined)
       return reply(problem('InvalidRequest', 'A copy of an object onto itself must replace its metadata or checksum.'))
     const own = storedFields(ask)
     if (own === undefined) return reply(problem('MetadataTooLarge', 'The metadata of an object has at most 8 KiB.'))
     const metadata = replaces ? own : old.fields.filter(({ name }) => !name.startsWith(PREFIX))
-    // Two versions never share their content, because each is deleted by itself.
+    // Versions never share content, because each can be deleted independently.
     const keepsContent = isSelf && version === undefined && algorithm === undefined
     const copying = keepsContent ? describedAs(old) : describing(context.digests, old, algorithm)
     // A copy of the current version onto itself is atomic: it must not undo a concurrent write or deletion.
@@ -107,10 +103,10 @@ export const copyObject: Operation = (context, ask, reply) =>
           ...context.rules.fieldsFor(ask, { ...head, ...written }),
         ],
       })
-      // A large content may have taken long.
+      // Copying large content may have used up the timeout.
       const now = renewed(context, ask)
       return changeObject(context, { ask: now, head, isDone: isOwn(head), ...basis, ...copied.value }, (done) => {
-        // Once its client has gone, a copy must not replace what others have written since then.
+        // Do not retry after the client has disconnected: the copy could overwrite a newer write.
         if (done === CHANGED && ask.isGone?.() !== true) copyObject(context, now, reply)
         else reply(done.ok ? ok(answerFor(done.value)) : done)
       })
@@ -129,7 +125,7 @@ export const copyObject: Operation = (context, ask, reply) =>
   })
 
 type CopyChecksums = { readonly etag: string; readonly checksums: readonly StoredField[] }
-/** Gets the content while it is copied, and says at the end what describes the copy. */
+/** Hashes content while it is copied, to produce the copy's ETag and checksums. */
 type CopyHasher = { readonly update: (bytes: Uint8Array) => void; readonly end: () => CopyChecksums }
 
 const describedAs = ({ etag, fields }: ObjectHead): CopyHasher => ({

@@ -1,7 +1,6 @@
 /**
- * Lets pages of every origin use S3's API in a browser. Browsers add no credentials to these requests by themselves. So
- * a valid signature shows that the page was given an access key or a presigned URL, and its origin does not matter.
- * Source: WHATWG, "Fetch", section 3.2.
+ * CORS for the S3 API. Every origin is allowed: browsers attach no ambient credentials to these requests, so a valid
+ * signature proves that the page was given an access key or a presigned URL. Source: WHATWG, "Fetch", section 3.2.
  */
 import type { HttpReply, HttpRequest } from '../http/index.ts'
 import type { Fields } from './answer.ts'
@@ -12,10 +11,7 @@ const ASKED = 'access-control-request-headers'
 const ANYBODY = ['access-control-allow-origin', '*'] as const
 const A_DAY_S = 86_400
 
-/**
- * Returns whether this is the question of a browser whether a page may send a signed request. The question itself is
- * never signed.
- */
+/** Whether this is a CORS preflight for an S3 request. The preflight itself is not authenticated. */
 export function isPreflight(request: HttpRequest): boolean {
   const { method, fields } = request
   if (method !== 'OPTIONS' || !fields.has('access-control-request-method')) return false
@@ -31,10 +27,7 @@ export function answerPreflight({ fields }: HttpRequest): HttpReply {
   ])
 }
 
-/**
- * Adds the fields without which a page could not read the answer, or only its body. All answers have them, because
- * caches may give an answer to other pages.
- */
+/** Returns the CORS headers. Every response has them, because a cache may serve it to another origin. */
 export function forPages(own: Fields): Fields {
   return [ANYBODY, ['access-control-expose-headers', own.map(([name]) => name).join(', ')]]
 }

@@ -1,12 +1,11 @@
 /**
- * Joins the CRCs of parts to the CRC of all their bytes, without these bytes. The CRC of A followed by B is that of A,
- * moved by the length of B, plus that of B. Moving is a multiplication of polynomials. All values are reflected: the
- * highest bit belongs to the lowest power.
+ * Combines the CRCs of parts into the CRC of their concatenation, without the data: crc(AB) is crc(A) shifted by the
+ * length of B (a polynomial multiplication), XOR crc(B). All values are bit-reflected.
  */
 import { readU32, writeU32 } from '../base/index.ts'
 import type { Halves } from './crc.ts'
 
-/** `bits` is the length of the CRC. CRCs of 32 bits are in the lower half. */
+/** `bits` is the CRC's width. 32-bit CRCs use the low half. */
 type Polynomial = { readonly bits: 32 | 64 } & Halves
 
 export type CrcName = 'crc32' | 'crc32c' | 'crc64nvme'
@@ -23,7 +22,7 @@ export const isCrc = (name: string): name is CrcName => name in POLYNOMIALS
 
 export function joinCrcs(name: CrcName, parts: readonly PartCrc[]): Uint8Array {
   const polynomial = POLYNOMIALS[name]
-  // Nearly all parts of an upload have the same length.
+  // Cache the shift by size: nearly all parts of an upload have the same length.
   const known = new Map<number, Halves>()
   let sum: Halves = { high: 0, low: 0 }
   for (const { crc, sizeBytes } of parts) {
@@ -43,11 +42,11 @@ function halvesOf(crc: Uint8Array, { bits }: Polynomial): Halves {
   return { high: bits === 64 ? readU32(crc, 0) : 0, low: readU32(crc, crc.length - 4) }
 }
 
-/** Returns the power of x that moves a CRC by this many bytes. */
+/** Returns x^(8 * sizeBytes) modulo the polynomial. */
 function shiftBy(sizeBytes: number, polynomial: Polynomial): Halves {
   let result = powerOf(0, polynomial)
   let square = powerOf(8, polynomial)
-  // The length may have more than 32 bits.
+  // No bit shifts here: the length may exceed 32 bits.
   for (let left = sizeBytes; left > 0; left = Math.floor(left / 2)) {
     if (left % 2 === 1) result = multiply(result, square, polynomial)
     square = multiply(square, square, polynomial)
@@ -55,7 +54,7 @@ function shiftBy(sizeBytes: number, polynomial: Polynomial): Halves {
   return result
 }
 
-/** Returns a power of x that is so low that it needs no division. */
+/** Returns x^power, for powers small enough to need no reduction. */
 function powerOf(power: number, { bits }: Polynomial): Halves {
   const bit = 2 ** (31 - power)
   return bits === 64 ? { high: bit, low: 0 } : { high: 0, low: bit }

@@ -1,14 +1,14 @@
 /**
- * Computes two checksums that only S3 needs: CRC-32C (Castagnoli) and CRC-64/NVME. Both are reflected. Computing with
- * `bigint` would be slow, so the 64 bits are kept in two halves.
+ * Hashers for CRC-32C (Castagnoli) and CRC-64/NVME, both reflected. `bigint` is slow, so 64-bit values are two 32-bit
+ * halves.
  */
 import { crc32c as crcOf, writeU32 } from '../base/index.ts'
 import type { Hasher } from '../world/index.ts'
 
-/** A number of 64 bits. */
+/** A 64-bit integer as two 32-bit halves. */
 export type Halves = { readonly high: number; readonly low: number }
 
-/** Returns the tables of both halves. CRC-32C needs only the lower one. */
+/** Builds the CRC lookup table, split into high and low halves. */
 function tablesOf(polynomial: Halves): { readonly high: Uint32Array; readonly low: Uint32Array } {
   const tables = { high: new Uint32Array(256), low: new Uint32Array(256) }
   for (let byte = 0; byte < 256; byte++) {

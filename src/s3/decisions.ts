@@ -1,10 +1,7 @@
 /**
- * Decides about every header field and parameter that AWS' reference has for the operations served here. One that is
- * `served` does what AWS says. One that is `taken` changes nothing, and nobody can lose anything by that. All others
- * are refused, because ignoring them would look like a promise, and the sentence says what to set. `docs/files.md` has
- * the same list.
- *
- * Fields that are not here are no part of the operations, and are ignored.
+ * The support table for every header and query parameter that AWS documents for the implemented operations. `served`
+ * behaves as on AWS. `taken` is accepted and ignored, which is harmless. The rest is rejected with a hint, because
+ * ignoring it would imply a guarantee. Unlisted names are ignored. `docs/files.md` has the same list.
  */
 import type { Result } from '../base/index.ts'
 import { ok } from '../base/index.ts'
@@ -13,7 +10,7 @@ import { CHECKSUMS, PREFIX, trailersIn } from './checksum-names.ts'
 import type { Problem } from './problem.ts'
 import { problem } from './problem.ts'
 
-/** `fits` has the values that ask for nothing but what happens anyway. An empty value asks for nothing at all. */
+/** `set` is the hint in the error. Values in `fits` match Skein's behaviour and are accepted, as is an empty value. */
 type Refusal = { readonly set: string; readonly fits?: readonly string[] }
 export type Decision = 'served' | 'taken' | Refusal
 
@@ -23,7 +20,7 @@ const LOCKS: Refusal = { set: 'set no lock, retention or hold' }
 const OWNER: Refusal = { set: 'set the expected owner to skein, or to none', fits: ['skein'] }
 const TAG: Refusal = { set: 'set a condition on the ETag instead (if-match), or none' }
 
-/** A name with a star stands for all that begin so and are not here themselves. */
+/** A trailing `*` matches any name with that prefix that has no entry of its own. */
 const DECISIONS: Readonly<Record<string, Decision>> = {
   'cache-control': 'served',
   'content-disposition': 'served',
@@ -58,8 +55,7 @@ const DECISIONS: Readonly<Record<string, Decision>> = {
   'x-amz-copy-source-range': 'served',
   'x-amz-copy-source-server-side-encryption-customer-*': KEYS,
   'x-amz-expected-bucket-owner': OWNER,
-  // Nobody gets more rights than without these fields, and programs send them to give the owner of the bucket what it
-  // has here anyway.
+  // Ignoring grants never widens access. Clients send them to give the bucket owner access that it already has.
   'x-amz-grant-*': 'taken',
   'x-amz-if-match-initiated-time': TAG,
   'x-amz-if-match-last-modified-time': TAG,
@@ -120,21 +116,21 @@ const BEGINNINGS = Array.from(KNOWN).flatMap(([name, decision]) =>
   name.endsWith('*') ? [[name.slice(0, -1), decision] as const] : [],
 )
 
-/** All names in the table. */
+/** All header and parameter names in the support table. */
 export const DECIDED: readonly string[] = [...KNOWN.keys()]
 
-/** Returns what is decided about a field or parameter, or undefined if it is no part of the operations. */
+/** Looks up a header or parameter in the support table. Returns undefined if it is not listed. */
 export function decisionOf(name: string): Decision | undefined {
   const plain = name.toLowerCase()
   return KNOWN.get(name) ?? KNOWN.get(plain) ?? BEGINNINGS.find(([beginning]) => plain.startsWith(beginning))?.[1]
 }
 
-/** Returns whether a parameter is about the signature, or a header field that a presigned URL has in its query. */
+/** Whether a query parameter is part of the signature, or a header carried by a presigned URL. */
 export const isField = (parameter: string): boolean => /^x-/i.test(parameter)
 
-/** Refuses the request if it has a field or parameter that is not served, or not with its value. */
+/** Rejects a request with an unsupported header, parameter or value. */
 export function checkDecisions({ fields, parameters }: Pick<Ask, 'fields' | 'parameters'>): Result<void, Problem> {
-  // The fields of a presigned URL come as parameters, and are among the fields already.
+  // Headers in a presigned URL's query have already been merged into `fields`.
   const own = Array.from(parameters).filter(([name]) => !isField(name))
   const announced = trailersIn({ fields }).map((name) => [name, 'announced'] as const)
   for (const [name, value] of [...fields, ...own, ...announced]) {

@@ -33,20 +33,16 @@ import {
 } from '../files/index.ts'
 
 const MOST = 1000
-/** A transaction has at most 128 operations, and each object needs up to four. */
+/** Objects per transaction: the limit is 128 operations, and each object needs up to four. */
 const AT_ONCE = 30
-/** So many deletions are under way at the same time if each is a transaction. */
+/** The concurrency limit when each deletion is its own transaction. */
 const OPEN_AT_ONCE = 50
-/**
- * A transaction has at most 1.5 MiB, and notes the blobs of all objects that it deletes. One object has up to 450 kB
- * of them.
- */
+/** A transaction is limited to 1.5 MiB and includes the deleted objects' blob lists, of up to 450 kB each. */
 const MOST_LIST_BYTES = 1_048_576
 
 /** Conditions such as `ETag` are rejected: ignoring one would delete an object that the client wants to keep. */
 const SHAPE: Shape = { children: { Delete: ['Object', 'Quiet'], Object: ['Key', 'VersionId'] }, repeated: ['Object'] }
 
-/** An object, or one version of it. */
 type Deletion = { readonly key: string; readonly version: string | undefined }
 
 export const deleteObjects: BodyOperation = (context, ask, content, reply) => {
@@ -78,7 +74,7 @@ export const deleteObjects: BodyOperation = (context, ask, content, reply) => {
   })
 }
 
-/** Each version needs other records, so in a bucket that keeps versions each deletion is a transaction of its own. */
+/** In a versioned bucket each deletion is its own transaction, because each touches different records. */
 function deleteEach(
   context: Context,
   ask: Ask,
@@ -87,8 +83,7 @@ function deleteEach(
   fail: (why: Result<never, Problem>) => void,
 ): void {
   const asked = new Map(deletions.map((one) => [`${one.version ?? ''} ${one.key}`, one]))
-  // Ids of old versions are larger. They go first, because each time that the current version goes another one takes
-  // its place.
+  // Delete the oldest versions (largest ids) first: deleting the current one would promote another each time.
   const waiting = Array.from(asked.values()).sort((a, b) => ((a.version ?? '') < (b.version ?? '') ? 1 : -1))
   const elements: Tree[number][] = []
   let [open, isOver] = [waiting.length, false]
@@ -98,7 +93,7 @@ function deleteEach(
     const key = latin1(utf8(deletion.key))
     deleteOne(context, { ...ask, key }, deletion.version, (deleted) => {
       if (isOver) return undefined
-      // The client repeats the whole request then, and what was deleted stays so.
+      // A 5xx fails the whole request, which the client retries. Completed deletions are not rolled back.
       isOver = !deleted.ok && STATUS_OF[deleted.error.code] >= 500
       if (!deleted.ok && isOver) return fail(deleted)
       elements.push(elementOf(deletion, deleted))
@@ -124,7 +119,7 @@ function elementOf({ key, version }: Deletion, deleted: Result<Written, Problem>
 
 type Attempt = {
   readonly tries: number
-  /** The blobs of the first objects, as they were read. Left out if they probably have none. */
+  /** The blob lists read for the first objects. Empty on the first attempt, which assumes that they are inline. */
   readonly lists: readonly RangeResponse[]
 }
 
@@ -162,7 +157,7 @@ function deleteFrom(
   })
 }
 
-/** Returns how many of these objects, but at least one, can be deleted together. */
+/** Returns how many of these objects fit in one transaction, at least one. */
 function fitting(lists: readonly RangeResponse[]): number {
   let [count, sizeBytes] = [0, 0]
   for (const { kvs } of lists) {

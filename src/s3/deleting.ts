@@ -1,4 +1,4 @@
-/** Deletes one object, or one version of it. DeleteObject and DeleteObjects have this in common. */
+/** Deletes one object or version. Shared by DeleteObject and DeleteObjects. */
 import type { Result } from '../base/index.ts'
 import { ok } from '../base/index.ts'
 import type { Ask } from './ask.ts'
@@ -21,7 +21,7 @@ const CONDITION_ON_VERSION = problem(
 export const EMPTY_VERSION: Result<never, Problem> = problem('InvalidArgument', 'A version id must not be empty.')
 const CONDITION_ON_TIME = problem('NotImplemented', 'A deletion takes no If-Unmodified-Since: use If-Match.')
 
-/** Without a version, a bucket that keeps them gets a delete marker. */
+/** Without a version id, a versioned bucket gets a delete marker. */
 export function deleteOne(
   context: Context,
   ask: Ask,
@@ -34,9 +34,9 @@ export function deleteOne(
   if (isConditional(ask)) return done(CONDITION_ON_VERSION)
   return removeVersion(context, ask, { version }, (removed) => {
     if (removed !== PLAIN) return done(removed)
-    // The only version that an object has in such a bucket is called `null`.
+    // In an unversioned bucket, an object's only version is `null`.
     if (version !== NULL_VERSION) return done(ok({ isNew: false }))
-    // If versions are switched on just now, a deletion without a version would leave this one, and hide newer ones.
+    // If versioning was enabled concurrently, start over: a delete marker would keep this version and hide newer ones.
     return changePlain(context, { ask, isDone: () => false }, (deleted) =>
       deleted === KEPT ? deleteOne(context, ask, version, done) : done(deleted),
     )

@@ -1,6 +1,6 @@
 /**
- * The digests by which S3's programs protect what they send: MD5 as the ETag, SHA-256 in signatures, and the checksums
- * that AWS' SDKs add by default. They take the bytes in pieces. The world has faster functions for some of them.
+ * Streaming hashers for S3: MD5 for ETags, SHA-256 for signatures, and the checksums that AWS SDKs add. Uses the
+ * World's faster implementations where available.
  */
 import { md5, sha1 } from '@noble/hashes/legacy.js'
 import { sha256 } from '@noble/hashes/sha2.js'
@@ -10,7 +10,7 @@ import { crc32c, crc64nvme } from './crc.ts'
 
 export type DigestName = 'md5' | 'sha1' | 'sha256' | 'crc32' | 'crc32c' | 'crc64nvme'
 
-/** Each function begins a new digest. */
+/** A hasher factory for each algorithm. */
 export type Digests = { readonly [name in DigestName]: () => Hasher }
 
 export function digestsOf({ checksum, hasher }: Pick<World, 'checksum' | 'hasher'>): Digests {

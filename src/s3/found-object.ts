@@ -1,6 +1,6 @@
 /**
- * Finds an object with its content: its current version, or the one that a request names. Only this file,
- * `files/versions.ts` and `backup/content.ts` know which keys have the content of an object.
+ * Looks up an object and its content: the current version, or a given one. Only this file, `files/versions.ts` and
+ * `backup/content.ts` know the content keys.
  */
 import type { Done, Result } from '../base/index.ts'
 import { EMPTY, fromLatin1, latin1, ok } from '../base/index.ts'
@@ -33,19 +33,19 @@ import { idOf, NULL_VERSION } from './versions/names.ts'
 export type FoundObject = {
   readonly head: ObjectHead
   readonly seen: SeenObject
-  /** The content if it is a value, and was asked for. */
+  /** The inline content, if any and if requested. */
   readonly bytes: Uint8Array
-  /** The version as S3 names it. Undefined if the bucket has never kept versions. */
+  /** The S3 version id. Undefined if versioning was never enabled. */
   readonly version: string | undefined
 }
 
 type Wanted = {
-  /** An id, or `null`. Undefined for the current version. */
+  /** A version id or `null`. Undefined for the current version. */
   readonly version: string | undefined
   readonly withBytes: boolean
 }
 const NO_VERSION: Result<never, Problem> = problem('NoSuchVersion', 'There is no such version of the object.')
-/** The version can be deleted between the two reads. Then it is looked for again. */
+/** The lookup is retried if the version is deleted between reading its head and its content. */
 const ATTEMPTS = 3
 
 export function findObject(
@@ -79,7 +79,7 @@ export function findObject(
   })
 }
 
-/** Reads what is at least as new as the last answer, from any copy that has it. */
+/** Reads at the highest revision seen, from any replica that has it. Falls back to a linearizable read. */
 function readSoon(
   { store }: Pick<Context, 'store'>,
   ranges: readonly RangeRequest[],
@@ -96,7 +96,7 @@ const NULL_HEAD = { version: '', isNull: true } as const
 const contentRanges = ({ value, list }: ContentNames, withBytes: boolean): readonly RangeRequest[] =>
   (withBytes ? [list, value] : [list]).map((name) => range(fromLatin1(name)))
 
-/** How many of the ranges are about heads. */
+/** The number of ranges that `headRanges` returns. */
 const HEADS = 3
 
 function headRanges({ bucket, key }: Ask, version: string | undefined): readonly RangeRequest[] {
@@ -107,7 +107,7 @@ function headRanges({ bucket, key }: Ask, version: string | undefined): readonly
 
 type Chosen = { readonly head: ObjectHead; readonly modRevision: number }
 
-/** Returns the version that is wanted, or the id under which it is among the old ones. */
+/** Returns the requested version, or the internal id under which a noncurrent null version must be looked up. */
 function choose(answers: readonly RangeResponse[], version: string | undefined): Result<Chosen | string, Problem> {
   const [object, marker, old] = answers.map(({ kvs }) => kvs[0])
   const newest = chosenIn(object ?? marker)
@@ -135,7 +135,7 @@ function chosenIn(stored: KeyValue | undefined): Result<Chosen | undefined, Prob
 const GONE = 'The object does not exist.'
 const MARKED = 'The version is a delete marker, which has no content.'
 
-/** Programs learn from the header that the object was deleted, and under which id. */
+/** The headers tell the client that it hit a delete marker, and the marker's version id. */
 function markerProblem(code: 'NoSuchKey' | 'MethodNotAllowed', head: ObjectHead): Result<never, Problem> {
   const fields: Fields = [
     ['x-amz-delete-marker', 'true'],
@@ -157,7 +157,7 @@ function foundIn(
   return ok({ head, seen, bytes: value?.kvs[0]?.value ?? EMPTY, version })
 }
 
-/** Reads the content from one byte to another. */
+/** Reads a byte range of the object's content. */
 export function contentOf(
   { blobs }: { readonly blobs: Pick<Blobs, 'read'> },
   { head, seen, bytes }: FoundObject,

@@ -1,6 +1,4 @@
-/**
- * The rights of users to single buckets. They are in the space for files, so that its transactions can judge by them.
- */
+/** Per-bucket user permissions. They are stored in the object metadata space, so that transactions can check them. */
 import type { Done, Result } from '../base/index.ts'
 import { latin1, ok } from '../base/index.ts'
 import type { RequestOp } from '../messages/index.ts'
@@ -21,14 +19,14 @@ import {
   under,
 } from '../files/index.ts'
 
-/** What a user may do. There is no right to write alone, because every program also looks at what it has written. */
+/** There is no write-only permission, because S3 clients also read what they write. */
 export type Grant = 'read' | 'readwrite'
 
 export const NO_BUCKET: Result<never, Problem> = problem('NoSuchBucket', 'There is no such bucket.')
 
 type Holder = { readonly bucket: string; readonly user: number }
 
-/** Gives a user a right to a bucket, in the place of an earlier one. */
+/** Grants a user a permission on a bucket, replacing any earlier grant. */
 export function addGrant(
   { store, clock }: Pick<Context, 'store' | 'clock'>,
   { bucket, user, grant }: Holder & { readonly grant: Grant },
@@ -42,7 +40,7 @@ export function addGrant(
   })
 }
 
-/** What a transaction does that gives a user a right. */
+/** The transaction operations that write a grant. */
 export function granting(
   { bucket, user, grant }: Holder & { readonly grant: Grant },
   clock: Context['clock'],
@@ -52,7 +50,7 @@ export function granting(
   return [putting(read, value), grant === 'readwrite' ? putting(write, value) : deleting(write)]
 }
 
-/** Takes every right back. The result is false if there was none. */
+/** Revokes a user's grant on a bucket. The result is false if there was none. */
 export function removeGrant(store: Store, holder: Holder, untilMs: number, done: Done<boolean, Problem>): void {
   const keys = keysOf(holder)
   store.commit({ compare: [exists(keys[0])], success: keys.map(deleting), failure: [] }, { untilMs }, (result) =>
@@ -65,7 +63,7 @@ const keysOf = ({ bucket, user }: Holder): readonly [read: Uint8Array, write: Ui
   grantKey(bucket, 'write', user),
 ]
 
-/** Calls back with the right of each user, by number. */
+/** Calls back with a bucket's grants, by user number. */
 export function readGrants(
   store: Store,
   bucket: string,
@@ -78,7 +76,7 @@ export function readGrants(
     const [found, grants] = answers.value
     if (found === undefined || found.kvs.length === 0) return done(NO_BUCKET)
     const rights = new Map<number, Grant>()
-    // The keys with `read` come before those with `write`.
+    // `read` keys sort before `write` keys, so `readwrite` wins.
     for (const { key } of grants?.kvs ?? []) {
       const [right, user] = latin1(key).slice(prefix.length).split('/')
       rights.set(Number(user), right === 'write' ? 'readwrite' : 'read')
@@ -90,7 +88,7 @@ export function readGrants(
 /** A transaction has at most 128 operations. */
 const AT_ONCE = 100
 
-/** Calls back with those buckets that the user may read. */
+/** Filters the buckets to those that the user may read. */
 export function readableBy<T extends { readonly name: string }>(
   store: Store,
   { user, buckets, untilMs }: { readonly user: number; readonly buckets: readonly T[]; readonly untilMs: number },

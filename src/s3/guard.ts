@@ -1,7 +1,6 @@
 /**
- * Adds the access key, the bucket and the user's right to every request to the store about objects. So a key that was
- * revoked, or a right that was taken back, gives no access from that moment on, and no object can be created in a
- * bucket that was deleted meanwhile.
+ * Adds checks of the access key, bucket and grant to every metadata read and write. So revocation takes effect at once,
+ * and no object can be created in a concurrently deleted bucket.
  */
 import type { Result } from '../base/index.ts'
 import { ok } from '../base/index.ts'
@@ -30,7 +29,7 @@ type Who = Pick<Ask, 'accessKey' | 'bucket' | 'user' | 'right'>
 
 const hasRecord = ({ accessKey }: Who): boolean => accessKey !== BY_SERVER && !isOfAddress(accessKey)
 
-/** Returns the ranges that have to be read before all others, for `judgeGuards`. */
+/** Returns the ranges to put first in a read, for `judgeGuards`. */
 export const guardRanges = (who: Who): readonly RangeRequest[] => {
   const { accessKey, bucket, user, right } = who
   return [
@@ -49,10 +48,10 @@ export const guardCompares = (who: Who): readonly Compare[] => {
   ]
 }
 
-/** Says from the answers to `guardRanges` how the bucket keeps versions. Returns undefined if it never did. */
+/** Returns the bucket's versioning state from the responses to `guardRanges`, or undefined if never enabled. */
 export const keepingOf = ([, bucket]: readonly RangeResponse[]): Keeping | undefined => keepingIn(bucket)
 
-/** Checks the access key, the bucket and the right to it, and returns the answers to the other ranges. */
+/** Checks the access key, bucket and grant, and returns the remaining range responses. */
 export function judgeGuards(who: Who, answers: readonly RangeResponse[]): Result<readonly RangeResponse[], Problem> {
   const count = guardRanges(who).length
   const [key, bucket, grant] = answers.slice(0, count)
@@ -72,14 +71,14 @@ export const NO_KEY: Result<never, Problem> = problem(
 export type SeenObject = {
   readonly head: ObjectHead | undefined
   readonly modRevision: number
-  /** The blobs that have its content. There are none if it is a value. */
+  /** Empty for an inline object. */
   readonly blobs: readonly StoredBlob[]
   readonly partChecksums: readonly string[]
-  /** When their list was written, or 0. */
+  /** The mod revision of the blob list, or 0. */
   readonly listRevision: number
 }
 
-/** `seenIn` reads the answers to these ranges. */
+/** The ranges whose responses `seenIn` parses. */
 export const objectRanges = ({ bucket, key }: Pick<Ask, 'bucket' | 'key'>): readonly RangeRequest[] => [
   range(headKey(bucket, key)),
   range(listKey(bucket, key)),
@@ -96,7 +95,7 @@ export function seenIn([head, list]: readonly RangeResponse[]): Result<SeenObjec
   return decoded.ok ? ok({ head: decoded.value, modRevision: stored.modRevision, ...listed }) : decoded
 }
 
-/** Reads a list of blobs, which may be missing. */
+/** Decodes a blob list. A missing record is an empty list. */
 export function blobListOf(list: RangeResponse | undefined): Result<BlobList, Problem> {
   const [stored] = list?.kvs ?? []
   if (stored === undefined) return ok({ blobs: [], checksums: [] })

@@ -1,4 +1,4 @@
-/** skein.v1.Files: the calls about buckets, access keys and rights, for people who have no access key yet. */
+/** The `skein.v1.Files` RPCs that manage buckets, access keys and grants. They need no access key. */
 import { sha256 } from '@noble/hashes/sha2.js'
 import type { Done, Result } from '../base/index.ts'
 import { err, failure, ok, utf8 } from '../base/index.ts'
@@ -29,7 +29,7 @@ const PATIENCE_MS = 10_000
 export type HandlersContext = {
   readonly world: World
   readonly store: Store
-  /** Creates the space for files if it does not exist. */
+  /** Creates the object metadata space if it does not exist. */
   readonly prepare: (untilMs: number, done: (result: Result<void>) => void) => void
   readonly secretOf: (id: string) => string
   readonly users: FileUsers
@@ -38,7 +38,7 @@ export type HandlersContext = {
 type FilesCall = FilesRequest & {
   readonly untilMs: number
   readonly call: Call
-  /** Undefined if users do not have to log in. */
+  /** Undefined if auth is disabled. */
   readonly caller: ReturnType<FileUsers['callerOf']>
 }
 type Run = (context: HandlersContext, asked: FilesCall, done: Done<readonly FilesEntry[]>) => void
@@ -81,7 +81,7 @@ const deleteBucket: Run = ({ store }, { name, untilMs }, done) =>
 
 const listBuckets: Run = ({ store, users }, { untilMs, caller }, done) => {
   const tell = (buckets: Result<readonly Bucket[], Problem>): void => {
-    // Without any bucket or access key there may be no space for files yet.
+    // Before the first bucket or access key, the object metadata space may not exist.
     if (!buckets.ok || buckets.value.length === 0) return done(listed(buckets, () => []))
     return store.read([countsRange], untilMs, (answers) => {
       if (!answers.ok) return done(err(failureOf(answers.error)))
@@ -89,7 +89,8 @@ const listBuckets: Run = ({ store, users }, { untilMs, caller }, done) => {
       return done(
         listed(buckets, ({ name, createdMs }) => {
           const own = counts.get(name)
-          // An older server leaves the counts of a bucket that it deletes, and there may be a new one of this name.
+          // Ignore counts that predate the bucket: older servers leave them behind when they delete one of the same
+          // name.
           return [{ ...ENTRY, ...(own !== undefined && own.countedMs >= createdMs && own), name, createdMs }]
         }),
       )
@@ -98,7 +99,7 @@ const listBuckets: Run = ({ store, users }, { untilMs, caller }, done) => {
   readBuckets(store, { untilMs }, (buckets) => {
     if (!buckets.ok || caller === undefined || caller.isRoot) return tell(buckets)
     const user = users.numberOf(caller.name)
-    // Nobody has given this user a right yet.
+    // A user without a number has never had a grant.
     if (user === undefined) return tell(ok([]))
     return readableBy(store, { user, buckets: buckets.value, untilMs }, tell)
   })
@@ -116,14 +117,14 @@ const createKey: Run = (context, asked, done) =>
     })
   })
 
-/** Says to whom a new access key will belong. */
+/** Determines the owner of a new access key. */
 function findOwner(
   { users }: HandlersContext,
   { user: asked, caller, untilMs }: FilesCall,
   done: Done<KeyOwner>,
 ): void {
   if (caller === undefined) {
-    // At this time anybody can ask for a key, also in somebody else's name.
+    // While auth is disabled, anyone could request a key in another user's name.
     const early = failure('invalid-request', 'users can have access keys only after skein auth enable')
     return done(asked === '' ? ok('open') : err(early))
   }
@@ -133,9 +134,7 @@ function findOwner(
   return user === 'root' ? done(ok('root')) : users.number(user, untilMs, done)
 }
 
-/**
- * Returns the user to whom a key belongs, which is empty for root's keys. Returns undefined if the user was deleted.
- */
+/** Returns the name of an access key's owner: empty for root, undefined if the user was deleted. */
 function userNamed(users: FileUsers, id: string): string | undefined {
   const owner = ownerOf(id)
   return typeof owner === 'number' ? users.nameOf(owner) : ''
@@ -147,7 +146,7 @@ const deleteKey: Run = ({ store, users }, { name: id, caller, untilMs }, done) =
   else done(err(failure('permission-denied', `the user ${caller.name} may not revoke this access key`)))
 }
 
-/** Keys of deleted users are left out, because they open nothing. */
+/** Omits the access keys of deleted users, which no longer work. */
 const listAllKeys: Run = ({ store, users }, { caller, untilMs }, done) =>
   listKeys({ store }, untilMs, (keys) =>
     done(
@@ -193,10 +192,7 @@ const nothing =
   (result: Result<void, Problem>): void =>
     done(result.ok ? ok([]) : err(failureOf(result.error)))
 
-/**
- * Returns an empty list if the space for files does not exist, which is the case before the first bucket or key is
- * created.
- */
+/** Treats a missing object metadata space (no bucket or access key created yet) as an empty list. */
 function listed<T>(
   result: Result<readonly T[], Problem>,
   entriesOf: (one: T) => readonly FilesEntry[],
@@ -215,9 +211,9 @@ function randomFor({ random }: World, { metadata }: Call): Uint8Array {
   return sha256(utf8(`${session} ${metadata.get('skein-seq')}`)).subarray(0, ID_RANDOM_BYTES)
 }
 
-/** Returns the failure that a problem is for callers who do not speak S3. */
+/** Converts an S3 error to a Skein failure, for gRPC callers. */
 export function failureOf({ code, message, mayHaveEffect }: Problem): ReturnType<typeof failure> {
-  // Any other code tells the client that nothing happened, so that it retries at another server.
+  // Any other code would tell the client that nothing happened, and it would retry on another server.
   if (mayHaveEffect === true) return failure('outcome-unknown', message)
   if (code === 'ServiceUnavailable') return failure('no-leader', message)
   if (code === 'SlowDown') return failure('too-many-requests', message)

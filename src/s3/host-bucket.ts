@@ -1,10 +1,8 @@
 /**
- * Finds the bucket of a request whose program has put it into the host name, such as `photos.localhost`. AWS' SDKs do
- * that unless they are told otherwise.
+ * Resolves virtual-hosted-style requests such as `photos.localhost`, the default of AWS SDKs.
  *
- * Other programs name the bucket in the path, under any host that leads here. So the host counts only if it ends with a
- * name of this cluster, and only if there is such a bucket. Call this for requests with a valid signature alone: any
- * other one can come from the page of a foreign site that has made its name point here.
+ * Path-style clients may use any host, so the host names a bucket only if it ends with a cluster host name and the
+ * bucket exists. Call this only after verifying the signature: an unsigned request may come from DNS rebinding.
  */
 import type { Result } from '../base/index.ts'
 import { ok } from '../base/index.ts'
@@ -16,16 +14,13 @@ import { problem } from './problem.ts'
 import type { Store } from './store.ts'
 import { accessKeyKey, bucketRange, range } from '../files/index.ts'
 
-/** Upper case, the port and the dot at the end of a full name do not matter. */
+/** Normalizes a host: lower case, no port, no trailing dot. */
 const plain = (host: string): string => host.toLowerCase().replace(/\.?(?::\d*)?$/, '')
 
-/** `cluster` names no bucket, and `unknown` is a name of which nobody here knows whether it begins with one. */
+/** `cluster`: the host names no bucket. `unknown`: an unrecognized host, which may start with a bucket name. */
 export type HostMeaning = 'cluster' | 'unknown' | { readonly bucket: string }
 
-/**
- * Tells what the host of a request means. If it ends with several known names, the longest one counts, and what stands
- * before it may be a bucket. `known` is asked only if it matters, because it looks through all members.
- */
+/** Classifies a Host header by the longest known suffix. `known` is called lazily, because it scans all members. */
 export function readHost(host: string | undefined, known: () => readonly string[]): HostMeaning {
   const asked = plain(host ?? '')
   if (!asked.includes('.') || /^(?:[\d.]+|\[.*)$/.test(asked)) return 'cluster'
@@ -36,8 +31,8 @@ export function readHost(host: string | undefined, known: () => readonly string[
 }
 
 /**
- * Decides whether the host of a request names its bucket, and calls back with that name, or with undefined if the path
- * does. `ask` was read as if the path did, and `named` is what the host may name.
+ * Calls back with the bucket if the request is virtual-hosted-style, or undefined if it is path-style. `ask` was parsed
+ * as path-style, and `named` is the candidate bucket from the host.
  */
 export function judgeHost(
   store: Store,
@@ -45,7 +40,7 @@ export function judgeHost(
   named: string,
   done: (bucket: Result<string | undefined, Problem>) => void,
 ): void {
-  // A bucket that is to be created does not exist yet.
+  // CreateBucket: the bucket does not exist yet.
   if (method === 'PUT' && first === '') return done(ok(named))
   if (!isBucketName(named)) return done(ok(undefined))
   return store.read([range(accessKeyKey(accessKey)), bucketRange(named), bucketRange(first)], untilMs, (answers) => {

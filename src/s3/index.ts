@@ -1,11 +1,10 @@
 /**
- * s3: files, offered through S3's API. Begin with `objects-service.ts`, which takes a request.
+ * The S3-compatible API. Start with `objects-service.ts`.
  *
- * Promises: (1) no byte of a request counts before its signature is checked; (2) a body is taken out of its framing and compared with
- * every digest that came with it; (3) what was answered is seen by every later read and listing, and a condition of a write holds at
- * the moment at which it takes effect; (4) what is not served is refused by name.
- * Never: knows which servers have the files.
- * Source: AWS, "Amazon S3 API Reference".
+ * Guarantees: (1) a request has no effect before its signature is verified; (2) a body is decoded from `aws-chunked`
+ * and verified against every digest sent with it; (3) reads and listings see every acknowledged write, and conditional
+ * writes are atomic; (4) unsupported features are rejected by name. Never: knows which servers store the blobs. Source:
+ * AWS, "Amazon S3 API Reference".
  */
 import type { Result } from '../base/index.ts'
 import type { Blobs } from '../chunks/index.ts'
@@ -52,37 +51,35 @@ export { readXml } from './xml.ts'
 export type FilesContext = {
   readonly world: World
   readonly store: Store
-  /** The store of large content. */
   readonly blobs: Blobs
-  /** Content of up to this size is a value in the space for files. */
+  /** Objects up to this size are stored inline in the object metadata space. */
   readonly inlineBytes?: number
   readonly secretOf: (accessKey: string) => string
   readonly counts: RequestCounts
-  /** An upload was refused because of the servers, and not because of the client. */
+  /** Called when an upload fails with a server error rather than a client error. */
   readonly onRefusedUpload: (code: string) => void
-  /** Creates the space for files if it does not exist. */
+  /** Creates the object metadata space if it does not exist. */
   readonly prepare: (deadlineMs: number, done: (result: Result<void>) => void) => void
   readonly users: FileUsers
-  /** Calls back without a failure once every server knows versions, now and for ever. */
+  /** Succeeds once the cluster feature level supports object versioning. */
   readonly needVersions: (untilMs: number, done: (known: Result<void>) => void) => void
-  /** How long a day is for the rules of buckets. It is shorter in tests. */
+  /** The length of a day for lifecycle rules. Tests shorten it. */
   readonly dayMs?: number
   readonly rules: KnownRules
-  /** Returns the hosts by which clients know the cluster. */
+  /** Returns the cluster's host names, for virtual-hosted-style requests. */
   readonly hosts: () => readonly string[]
-  /** Whether clients ask over TLS. */
   readonly hasTls: boolean
 } & Pick<Context, 'pageRecords'> &
   Pick<SavingContext, 'lacksHolds'> &
   Pick<CheckingContext, 'inspect' | 'nameCopies' | 'missingNameCopies' | 'refresh'>
 
 export type Files = {
-  /** Ends what the rules of buckets say, as long as this server leads the space for files. */
+  /** Starts the task that applies lifecycle rules while this server leads the object metadata space. */
   readonly applyRules: (by: Pick<RulesContext, 'tasks' | 'leads'>) => Task
   readonly objects: ObjectService
-  /** The calls of `skein.v1.Files`. */
+  /** The unary RPCs of `skein.v1.Files`. */
   readonly unary: ReadonlyMap<string, UnaryHandler>
-  /** Calls that take a stream. Only root may make them. */
+  /** Streaming RPCs, restricted to root. */
   readonly streaming: ReadonlyMap<string, StreamHandler>
 }
 

@@ -1,17 +1,17 @@
-/** Reads a server's answer to ListObjectsV2, for programs that ask with `encoding-type=url`. */
+/** Parses a ListObjectsV2 response, for clients that request `encoding-type=url`. */
 import type { Result } from '../base/index.ts'
 import { err, failure, latin1, ok, text, utf8 } from '../base/index.ts'
 import { percentDecoded } from './percent.ts'
 import type { Element } from './xml.ts'
 import { readXml } from './xml.ts'
 
-/** `modified` is a time in the form of ISO 8601. */
+/** `modified` is an ISO 8601 timestamp. */
 export type ListedFile = { readonly key: string; readonly sizeBytes: number; readonly modified: string }
 export type ListPage = {
   readonly files: readonly ListedFile[]
-  /** What names have in common up to the next slash, if the list was asked for by folders. */
+  /** `CommonPrefixes`, if the request had a delimiter. */
   readonly folders: readonly string[]
-  /** Where the next page begins. Undefined if this is the last one. */
+  /** The continuation token. Undefined on the last page. */
   readonly next: string | undefined
 }
 
@@ -36,7 +36,7 @@ export function readListPage(body: Uint8Array): Result<ListPage> {
   const folders = all('CommonPrefixes').map((one) => nameIn(one, 'Prefix'))
   if (textOf(list, 'IsTruncated') !== 'true') return ok({ files, folders, next: undefined })
   const next = textOf(list, 'NextContinuationToken')
-  // Whoever took half of a list for all of it would remove what it needs.
+  // A caller that mistook a truncated listing for a complete one would delete data that it needs.
   if (next === '') return err(failure('protocol-error', 'the server lists only some names, and not the rest'))
   return ok({ files, folders, next })
 }

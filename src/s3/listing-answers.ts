@@ -1,4 +1,4 @@
-/** ListObjectsV2 and ListObjects answer with the same listing, and differ in the names of its parts. */
+/** ListObjects and ListObjectsV2: one listing, two response formats. */
 import type { Result } from '../base/index.ts'
 import { fromBase64, fromLatin1, latin1, ok, toBase64, utf8 } from '../base/index.ts'
 import { xmlAnswer } from './answer.ts'
@@ -33,7 +33,7 @@ export const listAll: Operation = (context, ask, reply) => {
   return listObjects(context, ask, wanted, (page) => {
     if (!page.ok) return reply(page)
     const { entries, next } = page.value
-    // If the client asked for no entries at all, there is no next page either.
+    // With `max-keys=0` the response is never truncated.
     const isTruncated = next !== undefined && wanted.most > 0
     const written = writerOf(ask)
     const common: Tree = [
@@ -51,7 +51,7 @@ export const listAll: Operation = (context, ask, reply) => {
   })
 }
 
-/** Returns how many entries a page may have. */
+/** Parses `max-keys`. */
 export function mostOf({ parameters }: Ask): Result<number, Problem> {
   const asked = parameters.get('max-keys') ?? String(MOST)
   if (/^\d{1,9}$/.test(asked)) return ok(Math.min(MOST, Number(asked)))
@@ -76,28 +76,26 @@ function firstVersion(ask: Ask, { next = '' }: Page, isTruncated: boolean, after
   ]
 }
 
-/** A marker that begins so cannot be a name, because it is longer than any. */
+/** The prefix of base64-encoded markers. It is longer than any object key, so it cannot be mistaken for one. */
 const ENCODED = '~'.repeat(MAX_KEY_BYTES + 1)
 
 /**
- * Writes the name after which the next page begins. If XML cannot contain it, it is encoded as a whole: the client
- * sends back what it reads, and with another name the next page would leave out objects or repeat them.
+ * Formats a pagination marker. A key that XML cannot represent is base64-encoded: the client echoes the marker, and a
+ * lossy one would skip or repeat objects.
  */
 export function markerOf(ask: Ask, name: string): string {
   const marker = writerOf(ask)(name)
   return isWritable(marker) ? marker : ENCODED + toBase64(fromLatin1(name))
 }
 
-/** Reads a name that `markerOf` may have written. */
+/** Parses a pagination marker; the inverse of `markerOf`. */
 export function markedIn({ parameters }: Ask, parameter: string): string {
   const marker = parameters.get(parameter) ?? ''
   const encoded = marker.startsWith(ENCODED) ? fromBase64(marker.slice(ENCODED.length)) : undefined
   return latin1(encoded ?? utf8(marker))
 }
 
-/**
- * Returns the function that writes names. Programs ask for encoded ones, because XML cannot contain every character.
- */
+/** Returns the formatter for object keys. Clients request URL encoding because XML cannot hold every character. */
 export function writerOf({ parameters }: Ask): (key: string) => string {
   return parameters.get('encoding-type') === 'url' ? (key) => percentEncoded(fromLatin1(key), true) : nameOf
 }
@@ -125,8 +123,8 @@ function entriesOf(entries: readonly Entry[], ask: Ask, isSecond: boolean): Tree
 }
 
 /**
- * Writes the stored fields of an object as MinIO's client wants them, which compares them with those of the other side:
- * with capitals in the names that programs have given. Names that no element of XML can have are left out.
+ * Formats `UserMetadata` for MinIO's client, which compares it between source and target: `x-amz-meta-*` names are
+ * capitalized. Names that are invalid in XML are omitted.
  */
 function metadataOf({ fields }: ObjectHead): Tree {
   return fields.flatMap(({ name, value }) => {

@@ -1,7 +1,6 @@
 /**
- * Lists the objects of a bucket in the order of their names' bytes. With a delimiter, all names that are equal up to it
- * become one entry, and the rest of them are skipped without being read. If a listing would take too many reads, it
- * ends early and says where to go on, and clients then ask for the next page.
+ * Lists a bucket's objects in byte order. With a delimiter, keys roll up into common prefixes, and the scan seeks past
+ * each. A page that needs too many reads is truncated early.
  */
 import type { Done, Result } from '../base/index.ts'
 import { fromLatin1, latin1, ok } from '../base/index.ts'
@@ -15,10 +14,7 @@ import type { ObjectHead } from '../files/index.ts'
 import { behind, headPrefix, range, readAt } from '../files/index.ts'
 
 const MAX_READS = 1_000
-/**
- * The page ends when only so much time is left. Each read may have a long way, and without an answer the client would
- * begin again.
- */
+/** A page is truncated when this much time is left: reads may be slow, and after a timeout the client starts over. */
 const LEFT_MS = PATIENCE_MS / 2
 export const LEAST_SPAN = 2
 
@@ -34,7 +30,7 @@ export type Entry = { readonly key: string; readonly head: ObjectHead } | { read
 
 export type Page = {
   readonly entries: readonly Entry[]
-  /** The name after which the next page begins. It is undefined on the last page. */
+  /** The marker for the next page. Undefined on the last page. */
   readonly next: string | undefined
 }
 
@@ -58,19 +54,16 @@ type State = {
   readonly entries: Entry[]
   readonly from: string
   readonly reads: number
-  /** How many names the next read asks for, at most. */
+  /** The limit of the next range read. */
   readonly span: number
   /**
-   * The revision at which the rest is read. Only the first read has to ask other servers what is newest. It is 0 for
-   * that one, and if the copy that answers does not have the revision yet.
+   * The revision for serializable follow-up reads. 0 forces a linearizable read: the first one, or when the replica
+   * lacks the revision.
    */
   readonly revision: number
 }
 
-/**
- * Returns the beginning that a name shares with others because of the delimiter, or undefined if the name is an entry
- * of its own.
- */
+/** Returns the key's common prefix, or undefined if the key is listed individually. */
 export function groupOf(
   key: string,
   { prefix, delimiter }: Pick<ListingRequest, 'prefix' | 'delimiter'>,
@@ -87,7 +80,7 @@ function readOn(context: ListingContext, ask: Ask, state: State, done: Done<Page
   const end = behind(`${base}${wanted.prefix}`)
   const start = `${base}${from}`
   const known = entries.length
-  // If the page is full, one more read shows whether anything follows.
+  // Read one extra key to learn whether the listing is truncated.
   const most = Math.min(span, wanted.most - known + 1)
   const objects = start < end ? [range(fromLatin1(start), fromLatin1(end), most)] : []
   const ranges = [...guardRanges(ask), ...objects]
@@ -102,14 +95,14 @@ function readOn(context: ListingContext, ask: Ask, state: State, done: Done<Page
     if (isFull || (found?.more === true && isLong(context, ask, reads)))
       return done(ok({ entries, next: lastOf(entries) }))
     if (found?.more !== true) return done(ok({ entries, next: undefined }))
-    // If one folder had all of these names, the next folder may be as large, and most of what is read would be skipped.
+    // Size the next read by what this one yielded: under large common prefixes, most keys read are skipped.
     const wider = Math.max(LEAST_SPAN, 2 * (entries.length - known))
     const further = { from: next, reads: reads + 1, span: wider, revision: store.revision() }
     return readOn(context, ask, { ...state, ...further }, done)
   })
 }
 
-/** Returns whether a page ends here although it is not full. */
+/** Whether a page has used up its reads or time, and must be truncated early. */
 export const isLong = ({ clock }: Pick<ListingContext, 'clock'>, { untilMs }: Ask, reads: number): boolean =>
   reads >= MAX_READS || clock.monotonicMs() > untilMs - LEFT_MS
 
@@ -118,7 +111,7 @@ function lastOf(entries: readonly Entry[]): string {
   return last === undefined ? '' : 'group' in last ? last.group : last.key
 }
 
-/** Adds entries for what was read, and returns where to read on. */
+/** Appends listing entries for the keys read, and returns where to resume. */
 function take(
   kvs: readonly KeyValue[],
   skip: number,

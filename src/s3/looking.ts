@@ -1,6 +1,6 @@
 /**
- * Lets people look into a bucket and download a file without an access key, as the console does. A page never gets the bytes of a file: it gets an
- * address that is valid for a minute, and whose answer browsers save and never show. A stored page would otherwise act for the visitor.
+ * RPCs for browsing and downloading objects without an access key, used by the console. Downloads use a one-minute
+ * presigned URL that forces an attachment, so stored HTML cannot run with the visitor's session.
  */
 import type { Failure } from '../base/index.ts'
 import { EMPTY, failure, fromLatin1, latin1 } from '../base/index.ts'
@@ -28,7 +28,7 @@ import { presignedPath } from './signing.ts'
 const PATIENCE_MS = 10_000
 const MOST_ENTRIES = 1_000
 const VALID_S = 60
-/** An answer takes hardly longer, and the caller asks for the rest. */
+/** The time budget for one page of a size query. The caller paginates. */
 const MEASURED_MS = 300
 
 type LookingContext = Pick<Context, 'clock' | 'random' | 'store'> & {
@@ -40,7 +40,7 @@ export function lookingHandlers(context: LookingContext): ReadonlyMap<string, Un
   const { clock, random, users, secretOf } = context
   const untilOf = ({ deadlineMs }: Call): number => Math.min(deadlineMs, clock.monotonicMs() + PATIENCE_MS)
 
-  /** Returns undefined if nobody has given the caller a right yet. */
+  /** Returns undefined if the caller has never had a grant. */
   const askFor = (bucket: string, call: Call): Ask | undefined => {
     const caller = users.callerOf(call)
     const user = caller === undefined || caller.isRoot ? undefined : users.numberOf(caller.name)
@@ -104,7 +104,7 @@ export function lookingHandlers(context: LookingContext): ReadonlyMap<string, Un
       const signed = presignedPath({ host, path, parameters, seconds: VALID_S }, signer, clock.wallMs())
       return call.respond([encodeAddressResponse({ path: signed })])
     }
-    // The rights to the bucket are judged when the address is used.
+    // Bucket permissions are checked when the presigned URL is used.
     const caller = users.callerOf(call)
     if (caller === undefined) return answer('open')
     if (caller.name === 'root') return answer('root')

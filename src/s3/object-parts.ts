@@ -1,7 +1,4 @@
-/**
- * The parts in which an object was uploaded. Programs ask for them one by one, to fetch a large object in several
- * requests at once.
- */
+/** Maps the parts of a multipart object to byte ranges, for parallel downloads by `partNumber`. */
 import type { Result } from '../base/index.ts'
 import { ok } from '../base/index.ts'
 import type { Fields } from './answer.ts'
@@ -14,10 +11,10 @@ import { problem } from './problem.ts'
 import { partNumberOf } from './uploads/numbers.ts'
 import type { ObjectHead, StoredField } from '../files/index.ts'
 
-/** `checksum` is of the same kind as the first one of the object. */
+/** `checksum` uses the algorithm of the object's first checksum. */
 export type Piece = Slice & { readonly checksum: string | undefined }
 
-/** Returns undefined if the object was sent whole. */
+/** Returns undefined unless the object came from a multipart upload. */
 export function piecesOf(
   { etag }: Pick<ObjectHead, 'etag'>,
   { blobs, partChecksums }: Pick<SeenObject, 'blobs' | 'partChecksums'>,
@@ -25,7 +22,7 @@ export function piecesOf(
   const [, count] = /-(\d+)$/.exec(etag) ?? []
   if (count === undefined) return undefined
   let at = 0
-  // Only the last part of an upload can be empty, and an empty part has no content that could be listed.
+  // Only the last part can be empty, and an empty part has no blob.
   return Array.from({ length: Number(count) }, (_, i) => {
     const from = at
     at += blobs[i]?.sizeBytes ?? 0
@@ -33,7 +30,7 @@ export function piecesOf(
   })
 }
 
-/** `head` describes the part like an object of its own. */
+/** `head` describes the part as if it were an object. */
 export type AskedPart = { readonly slice: Slice; readonly head: ObjectHead; readonly fields: Fields }
 
 /** Returns the part that `partNumber` asks for, or undefined if the request does not name one. */
@@ -50,7 +47,7 @@ export function askedPart(ask: Ask, head: ObjectHead, seen: SeenObject): Result<
       head: { ...head, fields: fieldsOf(head, piece) },
       fields: [['x-amz-mp-parts-count', String(pieces?.length)]],
     })
-  // An object that was sent whole counts as one part.
+  // A single-part object is its own part 1.
   if (pieces === undefined && number.value === 1)
     return ok({ slice: { from: 0, to: head.sizeBytes }, head, fields: [] })
   return problem(

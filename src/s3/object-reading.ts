@@ -1,4 +1,4 @@
-/** Reads and copies the content of objects that is in blobs. */
+/** Reads and copies object content, whether inline or in blobs. */
 import type { Result } from '../base/index.ts'
 import { EMPTY, ok } from '../base/index.ts'
 import type { BlobReading, Blobs, WrittenBlob } from '../chunks/index.ts'
@@ -7,7 +7,7 @@ import type { Problem } from './problem.ts'
 import { problem } from './problem.ts'
 import type { StoredBlob } from '../files/index.ts'
 
-/** Reads from one byte to another. `blobs` are all blobs of the object. */
+/** Reads a byte range of an object. `blobs` is its complete blob list. */
 export function readBlobs(
   store: Pick<Blobs, 'read'>,
   blobs: readonly StoredBlob[],
@@ -42,7 +42,7 @@ const PROBLEMS = {
   unsaved: problem('ServiceUnavailable', 'The content could not be stored on enough disks: try again.'),
 } as const
 
-/** Reads a content that is a value. */
+/** Wraps inline content in a reader. */
 export function readValue(bytes: Uint8Array): BlobReading {
   let left = bytes
   return {
@@ -55,7 +55,7 @@ export function readValue(bytes: Uint8Array): BlobReading {
   }
 }
 
-/** Makes one new blob of what is read. `onBytes` gets the same bytes. */
+/** Copies a reader into one new blob. `onBytes` sees the same bytes. */
 export function copyContent(
   { blobs }: { readonly blobs: Pick<Blobs, 'begin'> },
   reading: BlobReading,

@@ -1,12 +1,11 @@
 /**
- * shards: which servers have which blobs of large objects. Begin with `blobs.ts`, which writes and reads them, and
- * `keeper.ts`, which makes the disk of this server as the records say.
+ * Blob placement and replication, by placement group. Start with `blobs.ts` (reads and writes) and `keeper.ts`
+ * (reconciles the local disk with the metadata).
  *
- * Promises: (1) a blob counts only once two servers have it on disk, or one if there is only one; (2) a read goes on at
- * another copy if one is damaged or lost; (3) a blob that a record names is never removed, and what no record names
- * does not stay; (4) all of this needs nobody to type anything, and goes on after a crash at any point.
- * Never: knows what an object is called, or who may read it.
- * Source: Ghemawat et al., "The Google File System" (SOSP 2003), sections 4.3 to 5.2.
+ * Guarantees: (1) a blob is acknowledged only once it is durable on two servers, or on one if there is only one; (2) a
+ * read fails over to another replica if one is corrupt or lost; (3) a referenced blob is never deleted, and
+ * unreferenced ones are garbage-collected; (4) all of this is automatic and resumes after a crash at any point. Never:
+ * knows object keys or permissions. Source: Ghemawat et al., "The Google File System" (SOSP 2003), sections 4.3 to 5.2.
  */
 export type { Shards } from './shards.ts'
 export type { ShardsFigures } from './figures.ts'
