@@ -1,4 +1,4 @@
-/** Answers end at their limits, whatever makes them large, and reads do not begin anew for ever. */
+/** Response size limits, and the bound on read restarts after compaction. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32, utf8 } from '../base/index.ts'
@@ -15,7 +15,7 @@ const MIB = 1024 * 1024
 const ALL = Uint8Array.of(0)
 const BY_VALUE = { sortTarget: SORT_TARGET.value, sortOrder: SORT_ORDER.ascend }
 
-/** Answers a range of so many pairs with values of this size, and returns `ok` or the failure. */
+/** Builds a range response from `pairs` values of `valueBytes` each. Returns `ok` or the failure. */
 function answer(pairs: number, valueBytes: number, options: Partial<RangeRequest>): string {
   const collector = createCollector(rangeRequest('a', ALL, options))
   const value = new Uint8Array(valueBytes)
@@ -24,12 +24,12 @@ function answer(pairs: number, valueBytes: number, options: Partial<RangeRequest
   let added = 0
   while (added < pairs && collector.add(stored)) added++
   while (!collector.settle({ left: 10_000 }));
-  // What is sorted is there once more in the answer.
+  // Sorted pairs are held twice: in the sorter and in the response.
   assert.ok(collector.sizeBytes() < 2 * (MAX_RESPONSE_BYTES + 2 * valueBytes), 'nothing is gathered beyond the limit')
   return nameOf(collector.finish())
 }
 
-test('a range is refused as soon as its answer is too large, and not for what it leaves out', () => {
+test('a range is rejected once its response is too large; omitted data does not count', () => {
   const most = MAX_RESPONSE_BYTES / MIB
   const byVersion = { sortTarget: SORT_TARGET.version, sortOrder: SORT_ORDER.descend }
   for (const sorted of [{}, byVersion]) {
@@ -39,14 +39,14 @@ test('a range is refused as soon as its answer is too large, and not for what it
   }
 })
 
-test('no more pairs are sorted than fit into memory, unless the limit leaves them out', () => {
+test('sorting more than MAX_SORTED_PAIRS fails unless a limit excludes them', () => {
   assert.equal(answer(MAX_SORTED_PAIRS, 1, BY_VALUE), 'ok')
   assert.equal(answer(MAX_SORTED_PAIRS + 1, 1, BY_VALUE), 'request-too-large')
   assert.equal(answer(MAX_SORTED_PAIRS + 1, 1, { ...BY_VALUE, limit: 10 }), 'ok')
   assert.equal(answer(MAX_SORTED_PAIRS + 1, 1, {}), 'ok')
 })
 
-test('the answers to all parts of a transaction count together, and one that is refused changes nothing', () => {
+test('the response limit covers a whole transaction, and a rejected one changes nothing', () => {
   const { put, txn, store } = testStore()
   const quarter = MAX_RESPONSE_BYTES / 4
   put('k', 'x'.repeat(quarter))
@@ -58,7 +58,7 @@ test('the answers to all parts of a transaction count together, and one that is 
   assert.deepEqual([store.revision, store.keyCount], [revision, 1])
 })
 
-test('a read of the newest revision survives three compactions, and says so at the next one', () => {
+test('a read of the latest revision survives three compactions and fails on the fourth', () => {
   const { store, put, compact } = testStore()
   for (let i = 0; i < 20; i++) put(`k${i}`, '1')
   const begin: Record<
@@ -87,7 +87,7 @@ test('a read of the newest revision survives three compactions, and says so at t
     }
 })
 
-test('of known counts the oldest make room, and small ones take none', () => {
+test('the range count cache evicts the oldest entry and skips small counts', () => {
   const counts = createKnownCounts()
   const [key, end] = [utf8('a'), utf8('b')]
   counts.note(key, end, 1, 999)

@@ -1,4 +1,4 @@
-/** What the store holds and does in one call stays bounded: cursors, memory, and the records that it looks at. */
+/** The store's cursors, memory and records scanned per call stay bounded. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -44,7 +44,7 @@ function putMany({ txn }: TestStore, keys: readonly string[], value = ''): void 
 const numbered = (count: number, name: (number: number) => string): readonly string[] =>
   Array.from({ length: count }, (_, i) => name(10_000 + i))
 
-test('no call leaves a cursor of the engine open, but for the one that removes old versions until it is done', () => {
+test('no call leaves an engine cursor open, except an incomplete removal of old versions', () => {
   const { store, engine, put, deleteRange, txn, compact, removeOldVersions } = testStore(undefined, [7n])
   const { writer } = engine
   const steps = (cursor: { step: (most: number) => boolean }): void => {
@@ -104,7 +104,7 @@ test('a store counts the bytes that writes add to its engine, and a read those t
   }
 })
 
-test('the removal of old versions forgets keys before their names take more than four megabytes', () => {
+test('removal of old versions keeps its key cache below four megabytes', () => {
   const engine = createSortedEngine()
   const keys = numbered(2_300, (number) => `${number}`.padEnd(1_800))
   const first = newestKey(SPACE, utf8(keys[0] ?? ''))
@@ -122,7 +122,7 @@ test('the removal of old versions forgets keys before their names take more than
   assert.deepEqual([lookupsFor(keys.slice(0, 100)), lookupsFor(keys)], [1, 2])
 })
 
-test('of a key that one transaction deletes and puts, compaction leaves the put alone', () => {
+test('compaction keeps only the put of a key deleted and put in one transaction', () => {
   const { store, engine, put, txn, compact, removeOldVersions } = testStore()
   put('a', '1')
   txn([], [deleteOp('a', Uint8Array.of(0)), txnOp(txnRequest([], [putOp('a', '2')]))])
@@ -136,7 +136,7 @@ test('of a key that one transaction deletes and puts, compaction leaves the put 
   )
 })
 
-test('a step of a handover, and an answer about the past, end after some hundred pairs or some thousand records', () => {
+test('a range transfer step and a history response are bounded in pairs and records', () => {
   const subject = testStore()
   const { store, deleteRange } = subject
   putMany(
@@ -165,7 +165,7 @@ test('a step of a handover, and an answer about the past, end after some hundred
   assert.deepEqual(store.handover.page(ALL), { pairs: [], next: utf8('k14000') })
 })
 
-test('figures of queues name a limited number of queues, repeated jobs and workers', () => {
+test('queue metrics cover a bounded number of queues, repeating jobs and workers', () => {
   const subject = testStore()
   const { store, engine } = subject
   for (const queue of numbered(101, String)) store.apply(taking(queue), engine.writer)
@@ -180,7 +180,7 @@ test('figures of queues name a limited number of queues, repeated jobs and worke
   assert.deepEqual([figures.length, figures[0]?.ticks.length, workers], [100, 100, [1_000, 1, 0]])
 })
 
-test('each change of a key takes steps from its slice, so that a turn ends after a bounded number of them', () => {
+test('each key change consumes slice budget, which bounds the changes per turn', () => {
   const subject = testStore(undefined, [7n])
   const keys = numbered(20, String)
   for (const operations of [
@@ -195,7 +195,7 @@ test('each change of a key takes steps from its slice, so that a turn ends after
   }
 })
 
-test('keys that leave a store are counted once, also if they were deleted or have old versions', () => {
+test('keys dropped by a split are counted once, despite tombstones and old versions', () => {
   const { store, engine, put, deleteRange } = testStore()
   for (const key of ['a', 'b', 'b', 'c', 'z']) put(key, '')
   deleteRange('c')
@@ -206,7 +206,7 @@ test('keys that leave a store are counted once, also if they were deleted or hav
   assert.deepEqual(counts, [2, 2, 2, 2])
 })
 
-test('a key is matched without a look at the watchers of other prefixes', () => {
+test('matching a key does not examine watchers of other prefixes', () => {
   const group = new WatchGroup<{ readonly range: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } }>()
   let looks = 0
   const counted = (name: string): Uint8Array =>
@@ -219,7 +219,7 @@ test('a key is matched without a look at the watchers of other prefixes', () => 
   assert.deepEqual([matched, looks], [1, 0])
 })
 
-test('the kinds of records have the numbers under which released versions have written them', () => {
+test('record kinds keep the numbers that released versions wrote', () => {
   const kinds = Array.from({ length: 13 }, (_, i) => recordKindOf(Uint8Array.of(0x10, 0, 0, i + 1)))
   assert.equal(kinds.join(' '), 'meta replica revision version lease attached leases queue ready time user holder ')
   assert.deepEqual(newestKey(spaceId(258), utf8('a\0')), Uint8Array.of(0x10, 1, 2, 4, 0x61, 0, 0xff, 0, 1))

@@ -1,4 +1,4 @@
-/** A set of deleted intervals compared with a list of them. */
+/** Checks the interval set against a plain list of intervals. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -11,7 +11,7 @@ import { validateTxn } from './validate.ts'
 const key = fc.array(fc.constantFrom(0, 97, 98, 255), { minLength: 1, maxLength: 3 }).map((one) => Uint8Array.from(one))
 const interval = fc.record({ start: key, end: key })
 
-test('a key is in the set exactly if one of the intervals has it, whenever it is asked', () => {
+test('a key is in the set exactly if an interval contains it, after any sequence of adds', () => {
   const property = fc.property(fc.array(fc.tuple(interval, key, fc.boolean()), { maxLength: 12 }), (steps) => {
     const deletions = createDeletions()
     const added: Deletion[] = []
@@ -22,7 +22,7 @@ test('a key is in the set exactly if one of the intervals has it, whenever it is
       added.push(one)
       if (isAsked) assert.equal(deletions.has(asked), has(asked))
     }
-    // What one set has is added to another, as for nested transactions.
+    // Merge one interval set into another, as nested transactions do.
     const outer = createDeletions()
     for (const one of deletions.all()) outer.add(one)
     for (const [{ start, end }, asked] of steps)
@@ -32,7 +32,7 @@ test('a key is in the set exactly if one of the intervals has it, whenever it is
   fc.assert(property, { seed: SEED, numRuns: 1_000 })
 })
 
-test('a transaction that puts a key which one of its many deletions takes is refused, also if these are nested', () => {
+test('a transaction that puts a key inside one of its deleted ranges is rejected, also when nested', () => {
   const deletes = ['a', 'c', 'e', 'g', 'i'].map((start) => deleteOp(start, `${start}5`))
   for (const [put, isRefused] of [
     ['a', true],

@@ -1,11 +1,11 @@
 /**
- * Random requests to real etcd and to the store, in lockstep from an empty store on: every answer must be equal field
- * by field, every refusal in code and text. Revisions need no translation, because both have seen the same requests.
+ * Differential test: random requests go to real etcd and to the store in lockstep, starting empty. Responses must match
+ * field by field, errors in code and text.
  *
- * Left out is what etcd answers by chance or not at all: equal entries in a sort of more than 12 pairs (its sort is not
- * stable; fewer keys are drawn), an unknown sort target, and `tamed` transactions, at which it panics.
+ * Excluded: ties in a sort of more than 12 pairs (etcd's sort is unstable), unknown sort targets, and the transactions
+ * that `tamed` removes, which make etcd panic.
  *
- * SKEIN_SEEDS is the number of sequences; a failure prints the line that reproduces it, and the shortest sequence.
+ * SKEIN_SEEDS is the number of sequences; a failure prints a reproduction line and the shrunk sequence.
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
@@ -50,7 +50,7 @@ const METHODS = {
   leaseRevoke: { service: 'Lease', name: 'LeaseRevoke', decode: decodeLeaseRevokeRequest },
 } as const
 
-/** What a run must have met, or it has not compared much. */
+/** Outcomes that a test run must cover to be meaningful. */
 const EXPECTED: readonly string[] = [
   ...Object.keys(METHODS),
   ...[
@@ -69,7 +69,7 @@ const EXPECTED: readonly string[] = [
 
 type Outcome = { readonly response: Plain } | { readonly refusal: Refusal }
 
-/** How many answers of each kind, and refusals of each text, were compared. */
+/** Number of compared responses by kind, and of errors by text. */
 const met = new Map<string, number>()
 
 let etcd: EtcdServer
@@ -85,7 +85,7 @@ after(async () => {
   if (skip === false) await etcd.close()
 })
 
-/** The store's answer, through the bytes of the request and of the response. */
+/** The store's response, with request and response round-tripped through their encodings. */
 function ours(asked: Operation): Outcome {
   const method = METHODS[asked.type]
   const { requestSerialize, responseDeserialize } = SERVICES[method.service][method.name] as Method
@@ -107,7 +107,7 @@ function refusalOf(failure: Failure): Refusal {
 async function theirs(asked: Operation): Promise<Outcome> {
   const answer = await etcd.call(METHODS[asked.type].service, METHODS[asked.type].name, toPlain(asked.request))
   if ('refusal' in answer) return answer
-  // Who answered is no part of the comparison. An answer that holds only that is an empty header to us.
+  // Ignore the header fields that identify the responding member.
   const header = { ...(answer.response['header'] as Plain), clusterId: '0', memberId: '0', raftTerm: '0' }
   return { response: { ...answer.response, header } }
 }
@@ -119,7 +119,7 @@ async function same(asked: Operation): Promise<void> {
   met.set(what, (met.get(what) ?? 0) + 1)
 }
 
-/** Which leases there are, and what is attached to each. etcd tells both in an order of its own. */
+/** Compares leases and their attached keys, ignoring etcd's order. */
 async function sameLeases(): Promise<void> {
   const answer = await etcd.call('Lease', 'LeaseLeases', {})
   assert.ok('response' in answer)
@@ -137,7 +137,7 @@ async function sameLeases(): Promise<void> {
   }
 }
 
-/** One sequence: from a store without keys and leases. */
+/** Runs one sequence of operations, starting without keys or leases. */
 async function sequence(operations: readonly Operation[], removeEach: number): Promise<void> {
   for (const id of LEASES) if (store.leases.has(id)) await same({ type: 'leaseRevoke', request: { id } })
   await same({ type: 'deleteRange', request: deleteRequest('\0', '\0') })
@@ -149,7 +149,7 @@ async function sequence(operations: readonly Operation[], removeEach: number): P
   while (!store.removeOldVersions(100, engine.writer));
 }
 
-test('random requests: every answer as etcd gives it', { skip }, async (t) => {
+test('random requests get the same responses as from etcd', { skip }, async (t) => {
   const property = fc.asyncProperty(
     fc.array(etcdOperation, { minLength: 1, maxLength: MAX_OPERATIONS, size: 'max' }),
     fc.integer({ min: 0, max: 5 }),

@@ -1,4 +1,4 @@
-/** What a space gives away as an etcd keeps it makes the same space again: versions, revisions and leases. */
+/** Exporting a space in etcd's format and importing it preserves versions, revisions and leases. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -57,7 +57,7 @@ function copyOf(engine: SortedEngine): SortedEngine {
     assert.ok(store.add({ ...at, key, pair: at.isDeletion ? undefined : pair.value }))
     records.push(store.indexed({ ...at, key }, at.isDeletion))
   }
-  // Whoever writes a backup takes each record as it is when it comes.
+  // Copy each record as it is yielded, as a backup writer does.
   for (const { key, value } of store.rest()) records.push({ key: key.slice(), value: value.slice() })
   const copy = createSortedEngine()
   for (const [i, { key, value }] of records.entries()) {
@@ -68,7 +68,7 @@ function copyOf(engine: SortedEngine): SortedEngine {
   return copy
 }
 
-/** The records of versions and leases, and those by revision, which come first. */
+/** The version and lease records, optionally preceded by the revision index. */
 function recordsOf(engine: SortedEngine, first: 'revision' | 'version'): string[] {
   const { start, end } = kindInterval(SPACE, first, 'attached')
   const found = engine.pairs.filter(({ key }) => compareBytes(key, start) >= 0 && compareBytes(key, end) < 0)
@@ -86,7 +86,7 @@ function check(asked: readonly Operation[], cleaning: 'none' | 'begun' | 'done')
   const { revision, compactedRevision } = store
   assert.deepEqual(revisionsOf(engine, SPACE), { revision, compactedRevision })
   const copy = copyOf(engine)
-  // While old versions are being removed, a change may have lost its version and not yet its record by revision.
+  // During removal of old versions, an index entry may outlive its version.
   const first = cleaning === 'begun' ? 'version' : 'revision'
   assert.deepEqual(recordsOf(copy, first), recordsOf(engine, first))
   const imported = openStore(copy, SPACE)
@@ -100,7 +100,7 @@ function check(asked: readonly Operation[], cleaning: 'none' | 'begun' | 'done')
     },
     { ...numbers, keys: revision === 1 ? 0 : store.keyCount },
   )
-  // A space that needs only the newest state reads it from the same records.
+  // The same records also yield the newest state through `newestOf`.
   const newest = copy.pairs.flatMap(({ key, value }) => newestOf(key, value) ?? [])
   const present = range(Uint8Array.of(0), Uint8Array.of(0))
   assert.ok(typeof present !== 'string')
@@ -116,7 +116,7 @@ test('an imported space has the records of the one that was exported, whatever w
   fc.assert(fc.property(drawn, fc.constantFrom('none', 'begun', 'done'), check), { seed: SEED, numRuns: 200 })
 })
 
-test('a lease keeps at least the time that it was promised, because etcd counts whole seconds', () => {
+test('exported lease TTLs are rounded up to whole seconds', () => {
   const { store, engine } = testStore(undefined, [7n])
   const request = { term: term(1), checkpoints: [{ id: 7n, remaining: 12.3 }] }
   assert.ok(store.apply({ type: 'leaseCheckpoints', request }, engine.writer).ok)
@@ -125,7 +125,7 @@ test('a lease keeps at least the time that it was promised, because etcd counts 
   assert.deepEqual(lease && decodeEtcdLease(lease.value), { ok: true, value: { id: 7n, ttl: 60, remaining: 13 } })
 })
 
-test('keys that are too long for a space are told, and no part of them is imported', () => {
+test('an overlong key is reported and not imported', () => {
   const store = createImport(SPACE, new Map(), { versions: sorter(), attached: sorter() })
   const key = new Uint8Array(1_901).fill(97)
   assert.equal(store.add({ main: 2, sub: 0, key, pair: undefined }), false)

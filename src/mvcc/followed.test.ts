@@ -1,7 +1,4 @@
-/**
- * A store that follows an etcd ends with the same records as the store that it is told of, however the news are cut
- * and repeated.
- */
+/** A store that mirrors an etcd ends with the source's records, however the changes are batched and repeated. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -18,7 +15,7 @@ import { openStore } from './index.ts'
 
 type News = Extract<MvccOperation, { type: 'followed' }>['request']
 
-/** The whole revisions from one on, as an etcd tells them. */
+/** Complete revisions starting at `from`, as an etcd reports them. */
 function revisionsFrom(store: MvccStore, from: number): FollowedRevision[] {
   const revisions = new Map<number, { main: number; changes: FollowedRevision['changes'][number][] }>()
   store.visitChanges(from, store.revision, ({ main, key, kv }) => {
@@ -47,14 +44,14 @@ function follow(asked: readonly Operation[], every: number, left: number): void 
       if (applied !== undefined) return assert.equal(nameOf(applied), 'ok')
       assert.ok(slices < 1_000)
       if (slices !== 1) continue
-      // The server starts again in the middle of the news, and applies them from their beginning.
+      // Restart in the middle of a batch of mirrored changes, then replay the batch.
       store = openStore(follower.engine, spaceId(0))
       while (store.hasLeftovers()) store.takeBackLeftovers({ writer: follower.engine.writer, left })
     }
   }
   for (const [at, drawn] of asked.entries()) {
     const { revision, compactedRevision } = etcd.store
-    // An etcd is told to keep its history while it is followed.
+    // The upstream etcd must not compact while it is mirrored.
     if (drawn.type !== 'compact')
       execute(
         etcd.store,
@@ -71,7 +68,7 @@ function follow(asked: readonly Operation[], every: number, left: number): void 
       gone: before.filter((id) => !now.includes(id)),
     }
     tell(news)
-    // Whoever carries the news may have lost the answer, or begin with what is old.
+    // Resend the last batch, as after a lost response or a restart of the mirroring.
     if (last !== undefined) tell({ ...last, granted: [], gone: [] })
     tell(news)
     last = news
@@ -79,14 +76,14 @@ function follow(asked: readonly Operation[], every: number, left: number): void 
   assert.deepEqual(leasesOf(store), leasesOf(etcd.store))
   assert.deepEqual([store.revision, store.keyCount], [etcd.store.revision, etcd.store.keyCount])
   const records = (engine: SortedEngine): string[] => {
-    // The leases and keys are counted at other moments.
+    // The two stores save their lease and key counts at different times.
     openStore(engine, spaceId(0))
     return dump(engine).filter((record) => !record.startsWith('10000007'))
   }
   assert.deepEqual(records(follower.engine), records(etcd.engine))
 }
 
-test('it has the same versions, revisions and leases, whatever is repeated and interrupted', () => {
+test('a mirror has the same versions, revisions and leases despite repeats and interruptions', () => {
   const drawn = fc.array(operation, { minLength: 1, maxLength: 40, size: 'max' })
   fc.assert(fc.property(drawn, fc.integer({ min: 1, max: 6 }), fc.constantFrom(1, 15, 1_000), follow), {
     seed: SEED,
@@ -94,7 +91,7 @@ test('it has the same versions, revisions and leases, whatever is repeated and i
   })
 })
 
-test('news that do not fit to what is there are refused, and leave nothing behind', () => {
+test('mirrored changes that conflict with the store are rejected without effect', () => {
   const told: LeaseChange[] = []
   const { store, engine, put } = testStore(undefined, [], { onLease: (change) => void told.push(change) })
   put('a', '1')

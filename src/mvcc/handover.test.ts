@@ -1,7 +1,4 @@
-/**
- * A store that gets keys from another one ends with exactly what that one has, however both are written to and
- * paged meanwhile.
- */
+/** A range transfer gives the child shard exactly the parent's keys, under any concurrent writes and paging. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { putOp, type TestStore, testStore } from '../../test/mvcc-requests.ts'
@@ -40,9 +37,7 @@ const found = (store: TestStore, start: Uint8Array, end: Uint8Array): RangeRespo
 }
 const ALL = [Uint8Array.of(0), Uint8Array.of(0)] as const
 
-/**
- * Counts the records by which the store finds its changes, without those of deletions: the very last change may be one.
- */
+/** Counts revision index entries, except tombstones: the very last change may be one. */
 function revisionsIn({ engine }: TestStore): number {
   const { start, end } = kindInterval(spaceId(0), 'revision', 'revision')
   const records = engine.scan(start, end)
@@ -56,7 +51,7 @@ function removeOld({ store, engine }: TestStore, draw: Draw): void {
   while (!store.removeOldVersions(1 + draw(5), engine.writer));
 }
 
-/** Hands the keys over while the giver is written to, and returns all that was handed, page by page. */
+/** Transfers the range while the parent is being written to. Returns the transferred pages. */
 function handOver(giver: TestStore, taker: TestStore, draw: Draw, end: Uint8Array): readonly Pairs[] {
   const { handover } = giver.store
   const taken: Pairs[] = []
@@ -80,7 +75,7 @@ function handOver(giver: TestStore, taker: TestStore, draw: Draw, end: Uint8Arra
   return taken
 }
 
-test('the second store ends with what the first one has, and the first one without it', () => {
+test('the child store ends up with the range and the parent without it', () => {
   for (let seed = 0; seed < 150; seed++) {
     const draw = drawing(seed)
     const end = seed % 3 === 0 ? EMPTY : KEYS.end
@@ -89,7 +84,7 @@ test('the second store ends with what the first one has, and the first one witho
     assert.ok(giver !== undefined && taker !== undefined)
     for (let i = 0; i < 30; i++) write(giver, draw)
     const taken = handOver(giver, taker, draw, end)
-    // Whoever asks twice gets a page twice, and an old one changes nothing.
+    // Replaying old pages changes nothing.
     for (const pairs of taken.toReversed()) taker.store.handover.take(pairs, taker.engine.writer)
     const { revision } = giver.store
     taker.store.handover.open(revision, taker.engine.writer)
@@ -114,7 +109,7 @@ test('the second store ends with what the first one has, and the first one witho
   }
 })
 
-test('what is handed over at once is limited in bytes, and a pair that is larger comes alone', () => {
+test('a transferred page is limited in bytes, and a larger pair is sent alone', () => {
   const { store, put } = testStore()
   const sizes = [100, 100, 100, 1_000, 1, 1, 1].map((kib) => kib * 1024)
   for (const [i, size] of sizes.entries()) put(`k${i}`, 'x'.repeat(size))

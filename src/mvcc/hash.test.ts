@@ -1,6 +1,4 @@
-/**
- * The checksum of keys: equal where the state is, however it came about and was looked at; different where it is not.
- */
+/** The key hash is equal for equal states, whatever their history and slicing, and differs otherwise. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -61,7 +59,7 @@ function agree(kind: HashKind): void {
   const property = fc.property(fc.array(action, { minLength: 1, maxLength: 60, size: 'max' }), (actions) => {
     const busy = testStore(createSortedEngine(), LEASES)
     const still = testStore(createSortedEngine(), LEASES)
-    /** What the store at rest said at each revision and compacted revision. */
+    /** Hashes from the quiescent reference store, by revision and compacted revision. */
     const expected = new Map<string, number>()
     const note = (): void => {
       const { hash, revision, compactedRevision } = whole(still.store, 0, 1_000, kind)
@@ -69,7 +67,7 @@ function agree(kind: HashKind): void {
     }
     const finished = ({ hash, revision, compactedRevision }: KeysHash): void => {
       const before = expected.get(`${revision} ${compactedRevision}`)
-      // Compacted since: then the store at rest can still tell, if it is still the newest compaction.
+      // If a compaction intervened, ask the reference store, provided that this is still its latest compaction.
       const now = before ?? whole(still.store, revision, 1_000, kind).hash
       assert.equal(hash, now, `at ${revision}, compacted at ${compactedRevision}`)
     }
@@ -114,7 +112,7 @@ function agree(kind: HashKind): void {
   fc.assert(property, { seed: SEED, numRuns: RUNS })
 }
 
-test('whatever byte of a version is changed, the hash is another', () => {
+test('changing any byte of a version changes the hash', () => {
   const { engine, store, put, deleteRange } = testStore()
   put('a', '1')
   put('a', '2')
@@ -127,7 +125,7 @@ test('whatever byte of a version is changed, the hash is another', () => {
     for (let at = 0; at < value.length; at++) {
       const damaged = value.slice()
       damaged[at] = (damaged[at] as number) ^ 1
-      // The revision that a version claims for itself decides whether it counts: then it may be left out as well.
+      // Corrupting a version's stored revision may also exclude the version from the hash.
       engine.writer.put(key, damaged)
       const { hash } = whole(openStore(engine, spaceId(0)), store.revision)
       assert.notEqual(hash, before, `byte ${at}`)
@@ -137,7 +135,7 @@ test('whatever byte of a version is changed, the hash is another', () => {
   assert.equal(whole(store, 0).hash, before)
 })
 
-test('a revision that is not there yet, or not any more', () => {
+test('hashing a future or compacted revision fails', () => {
   const { store, put, compact } = testStore()
   put('a', '1')
   put('a', '2')
@@ -154,7 +152,7 @@ test('a revision that is not there yet, or not any more', () => {
   )
 })
 
-test('while keys leave a store, only those that stay count, and nothing from before', () => {
+test('during a split the hash covers only the remaining keys and later revisions', () => {
   const [entire, part] = [testStore(), testStore()]
   for (const { put } of [entire, part]) for (const key of ['a', 'b']) put(key, '1')
   const { revision } = entire.store

@@ -1,4 +1,4 @@
-/** Changes of the past, page by page and in slices of any size, against a list of all that was done. */
+/** Checks history reads, with any page and slice size, against a list of all writes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, spaceId, term, text, utf8 } from '../base/index.ts'
@@ -54,7 +54,7 @@ function whole(store: MvccStore, query: HistoryQuery, maxRecords: number): Histo
   return changes
 }
 
-test('every change comes once and in order, however it is cut into answers and slices', () => {
+test('every change is returned once and in order, for any page and slice size', () => {
   const store = filled(2_500)
   for (const maxRecords of [1, 7, 250, 10_000]) {
     const changes = whole(store, QUERY, maxRecords)
@@ -65,12 +65,12 @@ test('every change comes once and in order, however it is cut into answers and s
     }
     const deleted = changes.slice(2_500)
     assert.equal(new Set(deleted.map(({ kv }) => text(kv.key))).size, 1_250)
-    // The leader has yet to note the time of the deletion, so it has the present one.
+    // The deletion has no timestamp yet, so it reports the current time.
     assert.ok(deleted.every(({ isDeletion, timeMs, user }) => isDeletion && timeMs === 90_000 && user === ''))
   }
 })
 
-test('one key, a range, and a time to begin with', () => {
+test('history filters by key, range and start time', () => {
   const store = filled(100)
   const values = (query: Partial<HistoryQuery>): string[] =>
     whole(store, { ...QUERY, ...query }, 50).map(({ kv, isDeletion }) => (isDeletion ? 'deleted' : text(kv.value)))
@@ -85,18 +85,18 @@ test('one key, a range, and a time to begin with', () => {
   ])
   assert.equal(values({ withinMs: 90_000 - 1_090 }).length, 10 + 50)
   assert.deepEqual(values({ key: utf8('b/'), rangeEnd: utf8('b0'), afterMs: 95_000 }), [])
-  // No note has followed the deletions yet, so they count as made at the present time.
+  // The deletions have no timestamp yet, so they count as happening now.
   assert.equal(values({ afterMs: 89_999 }).length, 50)
   assert.deepEqual(values({ afterMs: 90_001 }), [])
 })
 
-test('compacted changes are missing, and the answer says so', () => {
+test('a history response reports that compacted changes are missing', () => {
   const engine = createSortedEngine()
   const store = openStore(engine, spaceId(0))
   const { writer } = engine
   for (const value of ['1', '2', '3']) store.apply({ type: 'put', request: putRequest('k', value) }, writer)
   assert.equal(page(store, QUERY, 9).isCut, false)
-  // Nobody knows when they were made.
+  // These changes have no recorded timestamp.
   assert.deepEqual([...new Set(page(store, QUERY, 9).changes.map(({ timeMs }) => timeMs))], [90_000])
   store.apply({ type: 'clock', request: { term: term(1) }, timeMs: 5_000 }, writer)
   assert.deepEqual([...new Set(page(store, QUERY, 9).changes.map(({ timeMs }) => timeMs))], [0])

@@ -1,4 +1,4 @@
-/** What servers count and note when jobs end, and what they find in the records of a backup. */
+/** Job outcome counts, lost attempts, queue settings, and reading backup records. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { deleteOp, putOp, shown, testStore, txnRequest } from '../../test/mvcc-requests.ts'
@@ -43,7 +43,7 @@ test('the attempt of a lost worker counts once, whatever its queue is called', (
   }
 })
 
-test('only small settings pause a queue, and any other value under their key is ignored', () => {
+test('only small, valid settings pause a queue; any other value is ignored', () => {
   const paused = '{"paused":true}'
   const settings = [paused.padEnd(1_024), '{"paused":1}', paused.padEnd(1_025), 'null', '"paused"', '{']
   assert.deepEqual(

@@ -1,7 +1,4 @@
-/**
- * Leases with many keys: what ends in slices must end as it does at once, also where a slice was the last before
- * a restart.
- */
+/** Revoking a lease with many keys gives the same result in time slices, even across restarts, as in one step. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -18,7 +15,7 @@ import { SEED } from '../base/property-seed.testkit.ts'
 
 const SPACE = spaceId(0)
 
-/** Leases by their number of keys; ids from 1 on. */
+/** Creates leases with ids from 1, each with the given number of keys. */
 function filled(keysOf: readonly number[], options: StoreOptions = {}): { engine: SortedEngine; store: MvccStore } {
   const engine = createSortedEngine()
   const store = openStore(engine, SPACE, options)
@@ -33,7 +30,7 @@ function filled(keysOf: readonly number[], options: StoreOptions = {}): { engine
 
 const dump = ({ pairs }: SortedEngine): string[] => pairs.map(({ key, value }) => `${toHex(key)} ${toHex(value)}`)
 
-test('in slices of any size, with restarts between them, the same is left as at once', () => {
+test('revoking in slices of any size, with restarts, matches revoking at once', () => {
   const ending = (ids: readonly number[]): fc.Arbitrary<MvccOperation> =>
     fc.oneof(
       fc.constantFrom(...ids).map((id) => ({ type: 'leaseRevoke' as const, request: { id: BigInt(id) } })),
@@ -66,7 +63,7 @@ test('in slices of any size, with restarts between them, the same is left as at 
             assert.ok(store.isWhole())
           }
           assert.ok(store.revision <= whole.store.revision)
-          // Of a lease that is half gone all keys are there at the revision that can be read.
+          // While a revocation is incomplete, the readable revision still has all of the lease's keys.
           const cursor = store.read(EVERYTHING)
           while (!cursor.step(1_000));
           const seen = cursor.result()
@@ -84,7 +81,7 @@ test('in slices of any size, with restarts between them, the same is left as at 
   )
 })
 
-test('leases are told with all that was said of them, and as many at once as were asked for', () => {
+test('leases are reported with all their fields, in pages of the requested size', () => {
   const told: LeaseChange[] = []
   const { engine, store } = filled([], { onLease: (change) => void told.push(change) })
   const apply = (operation: MvccOperation): string => nameOf(store.apply(operation, engine.writer))
@@ -127,12 +124,12 @@ test('leases are told with all that was said of them, and as many at once as wer
   assert.equal(apply({ type: 'leaseRevoke', request: { id: -1n } }), 'ok')
   assert.equal(apply({ type: 'leaseRevoke', request: { id: -1n } }), 'ErrLeaseNotFound')
   assert.deepEqual(told, [{ type: 'revoked', id: -1n }])
-  // Whoever gets the same id later has another name, or none.
+  // A lease that reuses the id does not inherit the holder's name.
   assert.equal(apply({ type: 'leaseGrant', request: { id: -1n, ttl: 60n } }), 'ok')
   assert.equal(store.leases.holderOf(-1n), undefined)
 })
 
-test('a space takes no more leases than the leader has memory for', () => {
+test('a space rejects grants beyond MAX_LEASES', () => {
   const { engine } = filled([3])
   const count = new Uint8Array(4)
   writeU32(count, 0, MAX_LEASES - 1)
@@ -158,7 +155,7 @@ test('a slice takes fewer keys of a lease the larger their values are', () => {
   assert.equal(store.keyCount, 0)
 })
 
-test('until the last slice nothing of it can be read, and then it is one revision, which watchers read from history', () => {
+test('a sliced revocation appears atomically as one revision, which watchers read from history', () => {
   let many = 0
   const written: number[] = []
   const { engine, store } = filled([25, 3], {

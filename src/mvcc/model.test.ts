@@ -1,9 +1,9 @@
 /**
- * Random requests to the store and to a model of it that keeps the whole state of every revision, together with what
- * must not be seen: removal of compacted versions in slices, reads in slices that stay open over writes, snapshots,
- * reopening the store and restarting the engine. Needs nothing installed, and runs over every engine.
+ * Model-based test: random requests against the store and a model that keeps every revision, interleaved with events
+ * that must be invisible: removal of old versions, sliced reads spanning writes, snapshots, reopening and engine
+ * restarts. Runs on every engine.
  *
- * SKEIN_SEEDS scales the number of runs; a failure prints the line that reproduces it, and the shortest sequence.
+ * SKEIN_SEEDS scales the number of runs; a failure prints a reproduction line and the shrunk sequence.
  */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -44,7 +44,7 @@ const SPACE = spaceId(3)
 const GROUP = groupId(1)
 
 type Action =
-  /** In slices of so many steps; `reopens` says after which of them the store is closed and opened again. */
+  /** A time-sliced write; `reopens` says after which slices the store is reopened. */
   | {
       readonly type: 'ask'
       readonly operation: Operation
@@ -158,7 +158,7 @@ function decoded(type: Operation['type'], result: Result<Answered>): object {
 }
 
 class Run {
-  /** Transactions that only read, of all runs. */
+  /** Number of read-only transactions across all runs. */
   static readOnly = 0
   readonly #model = new Model([KNOWN_LEASE])
   #subject: Subject
@@ -221,7 +221,7 @@ class Run {
     const answer = decoded(asked.type, execute(this.#store, apply, asked, sliced))
     assert.deepEqual(answer, this.#model.execute(asked), JSON.stringify(asked, jsonable))
     if (asked.type === 'txn' && readsOnly(asked.request) && validateTxn(asked.request).ok) {
-      // The same without the log.
+      // The read-only path, which bypasses the log, must give the same response.
       assert.deepEqual(decoded('txn', readRange(this.#store, asked.request, sliced)), answer)
       Run.readOnly++
     }
@@ -232,7 +232,7 @@ class Run {
     if (asked.type !== 'range') this.#sameLeases(sliced)
   }
 
-  /** As a server does that is stopped and started meanwhile, and read from. */
+  /** Applies a write in time slices, with restarts and reads in between. */
   #applyInSlices(write: MvccOperation, left: number, reopens: readonly boolean[]): Result<Answered> {
     const apply = (): Result<Answered> | undefined =>
       this.#subject.batch((writer) => {
@@ -260,7 +260,7 @@ class Run {
     return result
   }
 
-  /** Which leases there are, and what is attached to each, looked at a few at a time. */
+  /** Compares leases and their attached keys with the model, in small pages. */
   #sameLeases(slice: number): void {
     const { leases } = this.#store
     const found: bigint[] = []
@@ -285,7 +285,7 @@ class Run {
     const result = open.cursor.result()
     if (!result.ok) {
       assert.equal(nameOf(result), 'ErrCompacted')
-      // A read of the latest may give up as well, but only after several compactions met it.
+      // A read of the latest revision may fail too, but only after several compactions.
       assert.ok(open.request.revision < this.#model.compacted)
       return
     }
@@ -322,7 +322,7 @@ class Run {
     this.#store = this.#open(this.#subject.reader)
   }
 
-  /** All that can still be read, and what is left in the engine once everything else was removed. */
+  /** Final check of all readable revisions, and of the engine's records after old versions are removed. */
   finish(): void {
     while (this.#store.hasOldVersions()) this.#subject.batch((writer) => this.#store.removeOldVersions(3, writer))
     for (let revision = Math.max(1, this.#model.compacted); revision <= this.#model.revision; revision++) {
@@ -394,7 +394,7 @@ async function check(name: string, runs: number, open: () => Promise<Subject>): 
   )
 }
 
-test('over a sorted array the store does what the model does', async () => {
+test('the store matches the model on a sorted-array engine', async () => {
   await check('a sorted array', 400, sortedSubject)
   assert.ok(Run.readOnly > 100 * SCALE, `${Run.readOnly} transactions only read`)
 })

@@ -1,4 +1,4 @@
-/** Clearing in the order in which versions lie, in slices that are short whatever the keys are like. */
+/** Old versions are removed in storage order, in bounded time slices, for any key distribution. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { testStore } from '../../test/mvcc-requests.ts'
@@ -38,7 +38,7 @@ function slices({ store, engine }: Store, maxRecords: number): Uint8Array[][] {
   return all
 }
 
-test('all hidden versions of a key go together: the engine writes a page of them once, not once for each', () => {
+test('all compacted versions of a key are removed together, so each page is written once', () => {
   const subject = written()
   const { length } = newestKey(spaceId(0), utf8('key00'))
   const newest = (record: Uint8Array): Uint8Array => record.subarray(0, length)
@@ -53,14 +53,14 @@ test('all hidden versions of a key go together: the engine writes a page of them
   assert.equal(changes.length, KEYS)
 })
 
-test('a slice removes no more than it may look at, also of one key with all the versions', () => {
+test('a slice stays within its budget, even if one key has all the versions', () => {
   const one = testStore()
   for (let version = 0; version < KEYS * VERSIONS; version++) one.put('key', `${version}`)
   one.compact(one.store.revision)
   for (const subject of [written(), one]) {
     const removed = slices(subject, 50).map(({ length }) => length)
     assert.ok(Math.max(...removed) <= 51, `${Math.max(...removed)} records in a slice`)
-    // Of each change but the newest of each key two records; nothing waits for a slice to itself.
+    // Two records per superseded change; no removal takes a whole time slice for itself.
     assert.ok(removed.length < (KEYS * VERSIONS * 2 + KEYS * 10) / 40, `${removed.length} slices`)
   }
 })

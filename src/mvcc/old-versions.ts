@@ -1,17 +1,13 @@
 /**
- * Removes the versions that compaction has hidden, in slices. Of the versions below the compacted revision, each key
- * keeps its newest unless that is a deletion. The changes at the compacted revision itself are kept until the next
- * compaction, deletions too, because a watcher that starts there must see them.
+ * Garbage-collects compacted versions in time slices. Below the compacted revision each key keeps only its newest
+ * version, unless that is a tombstone. Changes at the compacted revision itself, tombstones included, stay until the
+ * next compaction, for watchers that start there.
  *
- * A pass walks the revision index from where the last pass ended. It needs no earlier part: a version that the last
- * pass kept can only be superseded by a change that this pass meets. So the cost depends on what has changed, not on
- * what is stored.
- *
- * When the walk meets the first change of a key, it removes all hidden versions of this key at once. They are
- * neighbours in the engine, and removing them one by one would make the engine write the same pages again and again.
- * The records of the revision index are removed when the walk reaches them. Records that it has already passed, because
- * an earlier pass kept them, are removed together with the key. No record ahead of the walk is removed, or a later turn
- * might have to step over many removed records. Source: etcd 3.4 `mvcc/kvstore_compaction.go`, `mvcc/key_index.go`.
+ * A pass scans the revision index from where the last pass ended, so its cost depends on what changed, not on the
+ * store's size. At a key's first change it removes all of the key's obsolete versions at once: they are adjacent, and
+ * one by one the engine would rewrite the same pages. Index entries are removed as the scan reaches them, or with their
+ * key if an earlier pass kept them; never ahead of the scan, which would then have to skip them. Source: etcd 3.4
+ * `mvcc/kvstore_compaction.go`, `mvcc/key_index.go`.
  */
 import type { SpaceId } from '../base/index.ts'
 import { latin1 } from '../base/index.ts'
@@ -31,36 +27,31 @@ import {
 import { isTombstone, stepsOf, storedMain, storedSub } from './stored.ts'
 import { supersededAt } from './versions.ts'
 
-/**
- * A pass remembers the keys that it has cleared, up to this many bytes of memory. A forgotten key is looked up again.
- */
+/** Memory limit for a pass's cache of cleaned keys. An evicted key is looked up again. */
 const MAX_KNOWN_BYTES = 4 * 1024 * 1024
 const KNOWN_BYTES = 200
 /** Finding a key takes about as long as reading this many records of a scan. */
 const LOOKUP_RECORDS = 4
 
 export interface OldVersions {
-  /**
-   * Reads up to `maxRecords` records, or a few more, and removes what is hidden. Returns the new state, which it has
-   * also written.
-   */
+  /** Scans about `maxRecords` records and removes compacted versions. Stores and returns the new progress. */
   slice(state: CompactionState, maxRecords: number, writer: EngineWriter): CompactionState
 }
 
 type Revision = { readonly main: number; readonly sub: number }
 
 /**
- * State of one key in the running pass. `shown` is the version that the compacted revision shows. `rest` is the record
- * from which older versions are still to be removed.
+ * Per-key state of a pass. `shown` is the version visible at the compacted revision; removal of older versions resumes
+ * at record `rest`.
  */
 type Known = { shown: Revision | undefined; rest: Uint8Array | undefined }
 
 export function createOldVersions(reader: EngineReader, space: SpaceId): OldVersions {
-  /** Keys that the pass to `passTarget` has met. Later writes do not change what is said here about them. */
+  /** Keys seen by the pass up to `passTarget`. Later writes do not invalidate these entries. */
   const known = new Map<string, Known>()
   let knownBytes = 0
   let passTarget: number | undefined
-  /** Records that the present slice may still read. */
+  /** Remaining record budget of the current time slice. */
   let left = 0
   /** The cursor over the revision index and the change that it is at. The cursor stays open between slices. */
   let walk: EngineCursor | undefined
@@ -87,10 +78,7 @@ export function createOldVersions(reader: EngineReader, space: SpaceId): OldVers
     return { shown, rest: supersededKey(record, shown.main, shown.sub) }
   }
 
-  /**
-   * Removes hidden versions of one key from the record `from` on. Returns the record at which the next slice continues,
-   * or undefined if none is left.
-   */
+  /** Removes one key's compacted versions, starting at `from`. Returns the record to resume at, or undefined. */
   const removeHidden = (
     record: Uint8Array,
     from: Uint8Array,
@@ -98,7 +86,7 @@ export function createOldVersions(reader: EngineReader, space: SpaceId): OldVers
     target: number,
     writer: EngineWriter,
   ): Uint8Array | undefined => {
-    // These are removed after the cursor is closed, because a cursor must find its position again after each write.
+    // Removed only after the cursor closes, because every write forces a cursor to seek again.
     const hidden: Uint8Array[] = []
     const passed: Uint8Array[] = []
     const cursor = reader.scan(from, versionsAfter(record), { keysOnly: true })
@@ -119,10 +107,7 @@ export function createOldVersions(reader: EngineReader, space: SpaceId): OldVers
     return rest
   }
 
-  /**
-   * Removes the version that the compacted revision shows if it is a deletion. Without older versions it hides nothing
-   * any more.
-   */
+  /** Removes the version visible at the compacted revision if it is a tombstone: no older versions remain to mask. */
   const removeDeletion = (record: Uint8Array, { main, sub }: Revision, writer: EngineWriter): boolean => {
     const newest = reader.get(record)
     const isNewest = newest !== undefined && storedMain(newest) === main && storedSub(newest) === sub
@@ -133,9 +118,7 @@ export function createOldVersions(reader: EngineReader, space: SpaceId): OldVers
     return true
   }
 
-  /**
-   * Removes all hidden versions of a changed key. `changed` is the value of the change's record in the revision index.
-   */
+  /** Removes all compacted versions of a key. `changed` is the value of its entry in the revision index. */
   const clear = (changed: Uint8Array, target: number, writer: EngineWriter): Known => {
     const name = latin1(changed, changed.length, 1)
     const before = known.get(name)
@@ -152,7 +135,7 @@ export function createOldVersions(reader: EngineReader, space: SpaceId): OldVers
 
   /** Moves the cursor to the first change at or after `from`. Returns false if there is none up to the target. */
   const stand = (from: Revision, target: number): boolean => {
-    // Usually the cursor is still there since the last slice.
+    // The cursor is usually still positioned from the previous time slice.
     if (walk !== undefined && isSame(at, from)) return true
     walk?.close()
     walk = reader.scan(revisionKey(space, from.main, from.sub), revisionKey(space, target + 1, 0))
@@ -181,7 +164,7 @@ export function createOldVersions(reader: EngineReader, space: SpaceId): OldVers
       }
       passTarget = target
       left = maxRecords
-      // These are removed after the walk: see `removeHidden`.
+      // Removed after the scan, because every write forces a cursor to seek again.
       const hidden: Uint8Array[] = []
       let isMore = stand(underWay ? state : { main: Math.max(0, state.finished), sub: 0 }, target)
       while (isMore && left > 0) {

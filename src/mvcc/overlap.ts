@@ -13,7 +13,7 @@ import { createDeletions } from './deletions.ts'
 
 const ZERO = new Uint8Array(1)
 
-/** What a branch changes. `puts` maps the hexadecimal form of each key to the key. */
+/** The keys that a transaction branch puts (by hex encoding) and the ranges it deletes. */
 type Changes = { readonly puts: Map<string, Uint8Array>; readonly deletions: Deletions }
 
 /** Returns an error for the first key that the transaction changes twice, or undefined if there is none. */

@@ -1,4 +1,4 @@
-/** What operators are told of queues, and that it costs the same however many jobs wait. */
+/** Queue metrics, whose cost must not depend on the backlog. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { spaceId, term, utf8 } from '../base/index.ts'
@@ -10,7 +10,7 @@ import { openStore, queueFigures } from './index.ts'
 
 const SPACE = spaceId(0)
 
-/** The figures of two queues, one of which has so many jobs, and how many records were read for them. */
+/** Metrics of two queues, one with `jobs` jobs, and the number of records read to compute them. */
 function figuresWith(jobs: number): { readonly figures: readonly QueueFigures[]; readonly reads: number } {
   const engine = createSortedEngine()
   const { writer } = engine
@@ -49,14 +49,14 @@ function figuresWith(jobs: number): { readonly figures: readonly QueueFigures[];
   return { figures: queueFigures(counting, SPACE, store, 9_000), reads }
 }
 
-test('a queue tells since when its next job waits, and when repeated jobs are due', () => {
+test('queue metrics report the next job’s wait and when repeating jobs are due', () => {
   assert.deepEqual(figuresWith(5).figures, [
     { name: 'idle', waitsSinceMs: undefined, ticks: [] },
     { name: 'mails', waitsSinceMs: 2_000, ticks: [{ name: 'nightly', dueMs: 5_000 }] },
   ])
 })
 
-test('figures of queues take as many reads if a thousand times as many jobs wait', () => {
+test('queue metrics need no more reads for a backlog a thousand times larger', () => {
   const few = figuresWith(2).reads
   assert.ok(few > 0)
   assert.equal(figuresWith(2_000).reads, few)

@@ -1,6 +1,6 @@
 /**
- * Reads the figures of queues for operators: whether jobs wait too long, and whether a repeated job has missed its
- * time. It reads the first free job of each queue and the announced ticks, so it takes no longer if more jobs wait.
+ * Queue metrics: how long the next job has waited, and when repeating jobs are due. Reads only the head of each queue
+ * and the schedule keys, so the cost does not depend on the backlog.
  */
 import type { SpaceId } from '../base/index.ts'
 import { concatBytes, text, utf8 } from '../base/index.ts'
@@ -13,24 +13,24 @@ import { versionInterval, visitLive } from './versions.ts'
 
 export type QueueFigures = {
   readonly name: string
-  /** Since when the next job has been free, by the cluster's time. Undefined if none waits. */
+  /** Cluster time at which the next job became ready. Undefined if no job is waiting. */
   readonly waitsSinceMs: number | undefined
-  /** When the next tick of each repeated job is due. */
+  /** The next scheduled run of each repeating job. */
   readonly ticks: readonly { readonly name: string; readonly dueMs: number }[]
 }
 
-/** Further queues, and further repeated jobs of all queues together, are left out. */
+/** Maximum queues reported, and maximum repeating jobs across all queues. */
 const MOST_QUEUES = 100
 const MOST_TICKS = 100
-/** The largest number of steps over announced ticks. Deleted ones count as well. */
+/** Scan budget in records for schedule or worker keys; tombstones count too. */
 const STEPS = 1_000
-/** Under these keys clients announce the next tick of each repeated job, as milliseconds since 1970. */
+/** Key range where clients store each repeating job's next run time, in Unix milliseconds. */
 const NEXT = { from: utf8('next/'), to: utf8('next0') } as const
 
-/** Under these keys clients note that their workers have waited for a job. */
+/** Key range where clients register workers that have waited for a job. */
 const WORKERS = { from: 'workers/', to: 'workers0' } as const
 
-/** Returns the figures of the queues whose jobs the servers hand out. `nowMs` is the cluster's time. */
+/** Returns metrics for the queues that servers index. `nowMs` is the cluster time. */
 export function queueFigures(
   reader: EngineReader,
   space: SpaceId,

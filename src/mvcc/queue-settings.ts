@@ -1,8 +1,7 @@
 /**
- * Reads the settings of a queue, which clients write as JSON under `NAME/settings` (client/queue/settings.ts). Servers
- * use only whether the queue is paused, and send the rest to the workers that ask for jobs.
- *
- * An application may have used this key for something else before queues had settings. Such a value is ignored.
+ * Parses a queue's settings, which clients store as JSON in `NAME/settings` (client/queue/settings.ts). Servers use
+ * only `paused` and forward the rest to workers. A value that is not valid settings is ignored: it may be older
+ * application data.
  */
 import { documentText, EMPTY } from '../base/index.ts'
 
@@ -13,10 +12,7 @@ export type QueueSettings = {
 }
 
 export const NO_SETTINGS: QueueSettings = { isPaused: false, written: EMPTY }
-/**
- * The largest size of settings. They are sent with each answer, so nothing large may be in them, and clients write far
- * less.
- */
+/** Size limit for queue settings, which are sent with every `take` response. */
 const MAX_BYTES = 1_024
 
 export function readSettings(written: Uint8Array): QueueSettings {

@@ -1,8 +1,7 @@
 /**
- * Reads a range at one revision, in slices. The result is consistent no matter how many turns it takes, because
- * versions never change and the ones that compaction removes are not needed. If the store is compacted past the
- * revision in the meantime, a read of a given revision fails, and a read of the newest one starts again at the present
- * revision. No engine cursor stays open between slices, so the caller can simply drop the read.
+ * Reads a range at one revision, in time slices. The result is consistent across turns because versions are immutable.
+ * If compaction passes the revision, a read at an explicit revision fails and a read of the latest restarts. No engine
+ * cursor stays open between slices, so the caller can simply drop the read.
  */
 import type { Failure, Result, SpaceId } from '../base/index.ts'
 import { concatBytes, err, invariant, ok } from '../base/index.ts'
@@ -17,7 +16,7 @@ import { revisionCompacted, revisionInFuture } from './revisions.ts'
 import { storedKey } from './stored.ts'
 import { countLive, liveVersion, versionInterval, visitLive } from './versions.ts'
 
-/** How often a read of the newest revision may start again before it fails. */
+/** How many times compaction may restart a read of the latest revision before the read fails. */
 export const MAX_RESTARTS = 3
 
 const ZERO: Uint8Array = new Uint8Array(1)
@@ -28,16 +27,15 @@ export interface RangeCursor {
    * result is available.
    */
   step(maxRecords: number): boolean
-  /** Returns the size of the result so far. */
   sizeBytes(): number
   /** The response without its header and the store's revision for it, after `step` has returned true. */
   result(): Result<{ readonly body: Uint8Array; readonly revision: number }>
 }
 
-/** The part of a store's state that a read needs. It always has the present values. */
+/** A live view of the store's current and compacted revisions. */
 export type RevisionView = { readonly revision: number; readonly compactedRevision: number }
 
-/** Whether the answer is in key order. Only then its last pair says where the next page begins. */
+/** Whether the response is in key order; only then does its last key determine the next page. */
 function isInKeyOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
   return sortOrder === SORT_ORDER.none && sortTarget === SORT_TARGET.key
 }
@@ -101,10 +99,7 @@ export function openRange(
     remember()
     return undefined
   }
-  /**
-   * Remembers the number of keys in this range and after this page, for the same request and for the one for the next
-   * page.
-   */
+  /** Caches the key count of this range, and of the remainder for the next page's request. */
   const remember = (): void => {
     counts.note(request.key, request.rangeEnd, main, collector.count())
     if (nextPage !== undefined) counts.note(nextPage, request.rangeEnd, main, collector.count() - request.limit)

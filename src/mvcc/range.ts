@@ -23,12 +23,10 @@ type Entry = { readonly stored: Uint8Array; readonly by: number | Uint8Array; re
 export interface RangeCollector {
   /** Adds the next pair in key order. Returns false if the range has failed. */
   add(stored: Uint8Array): boolean
-  /** Returns whether all further pairs would only be counted. Then `addCount` can add their number instead. */
+  /** Whether further pairs would only be counted, so that the caller can use `addCount` instead. */
   isFull(): boolean
   addCount(pairs: number): void
-  /** Returns the number of keys so far. */
   count(): number
-  /** Returns how many bytes are held so far. */
   sizeBytes(): number
   /**
    * Sorts and encodes after the last pair, one pair for each step of the budget. Returns true once everything is done.
@@ -38,7 +36,6 @@ export interface RangeCollector {
   finish(): Result<Uint8Array>
 }
 
-/** Makes a collector for the pairs of a range. The caller reads the pairs. */
 export function createCollector(request: RangeRequest): RangeCollector {
   const { limit, sortOrder, sortTarget, countOnly, keysOnly } = request
   const filtered = isFiltered(request)
@@ -48,7 +45,7 @@ export function createCollector(request: RangeRequest): RangeCollector {
   let count = 0
   let matched = 0
   let sortedBytes = 0
-  /** The number of sorted pairs that are encoded already. */
+  /** Number of sorted pairs already encoded into the response. */
   let answered = 0
   let problem: Failure | undefined
   const body = new RangeBody()

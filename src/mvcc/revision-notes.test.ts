@@ -1,4 +1,4 @@
-/** Notes about revisions against a list of all revisions with their true times and users. */
+/** Checks revision timestamps and users against a list of the true ones. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -39,7 +39,7 @@ function check(drawn: readonly Step[], maxRecords: number): void {
       store.applySlice({ type: 'put', request: putRequest('k', 'v') }, { writer, left: 100, user: step.user })
       if (notes.length > 0) users.set(store.revision, step.user)
     } else if (step.type === 'nothing') {
-      // Whoever deletes what is not there has made no revision.
+      // Deleting a missing key creates no revision.
       const request = deleteRequest('missing')
       store.applySlice({ type: 'deleteRange', request }, { writer, left: 100, user: step.user })
     } else if (step.type === 'note') {
@@ -53,7 +53,7 @@ function check(drawn: readonly Step[], maxRecords: number): void {
       while (!store.removeOldVersions(maxRecords, writer));
     } else store = openStore(engine, SPACE)
   }
-  // A note about the compacted revision may have come after the removal.
+  // A timestamp for the compacted revision may have been written after the last removal pass.
   while (!store.removeOldVersions(maxRecords, writer));
   for (let revision = Math.max(1, store.compactedRevision); revision <= store.revision; revision++) {
     const at = notes.findIndex((note) => note.revision >= revision)
@@ -63,7 +63,7 @@ function check(drawn: readonly Step[], maxRecords: number): void {
   }
   for (let timeMs = 990; timeMs <= nowMs + 1; timeMs++) {
     const last = notes.findLast((note) => note.timeMs <= timeMs)
-    // Notes of compacted revisions are gone, and then everything that is left came later.
+    // Timestamps of compacted revisions are gone, so all remaining revisions count as later.
     const first = Math.max(store.compactedRevision, (last?.revision ?? -1) + 1)
     assert.equal(Math.max(store.compactedRevision, store.notes.firstAfter(timeMs)), first, `after ${timeMs}`)
   }
@@ -72,11 +72,11 @@ function check(drawn: readonly Step[], maxRecords: number): void {
   if (store.compactedRevision > 0) assert.equal(kept.length, needed.length, 'notes of compacted revisions are removed')
 }
 
-test('each revision has the time and the user that were noted, whatever is compacted and reopened', () => {
+test('each revision keeps its time and user across compaction and reopening', () => {
   fc.assert(fc.property(steps, fc.integer({ min: 1, max: 20 }), check), { seed: SEED, numRuns: 300 })
 })
 
-test('a time that is not known is not noted, and times never fall', () => {
+test('an unknown time is not recorded, and timestamps never decrease', () => {
   const engine = createSortedEngine()
   const store = openStore(engine, SPACE)
   const note = (timeMs: number): void =>

@@ -1,13 +1,13 @@
 /**
- * Notes when each revision was made, and by which user, because the changes themselves do not say so.
+ * Records the time and user of each revision, which the versions themselves do not hold.
  *
- * A note of the time says which revision was the newest at that moment, so revisions between two notes were made
- * between their times. The first note only says from when on times are known. A user is noted whenever it differs from
- * the user of the previous revision. That begins with the first note of the time: its entry enters a log only when all
- * servers know these notes, and before that the replicas would differ.
+ * A time note names the newest revision at a timestamp, so revisions between two notes were written between their
+ * times. The first note only marks when timestamps begin. A user note is written whenever the user differs from the
+ * previous revision's, but only after the first time note: that entry is logged only once all servers support notes, so
+ * replicas cannot diverge.
  *
- * A note of the time has a flag (u8, 1: the first one) and milliseconds since 1970 (u64). A note of a user has the
- * name. It is empty for changes that servers make by themselves, and if nobody had to log in.
+ * Time note: flag u8 (1: first), Unix milliseconds u64. User note: the name, empty for internal or unauthenticated
+ * writes.
  */
 import type { SpaceId } from '../base/index.ts'
 import { readU53, text, utf8, writeU53 } from '../base/index.ts'
@@ -18,25 +18,22 @@ import type { Slice } from './slice.ts'
 type TimeNote = { readonly revision: number; readonly isFirst: boolean; readonly timeMs: number }
 
 export interface RevisionNotes {
-  /** The newest revision that a note of the time names, or undefined if there is no such note yet. */
+  /** The newest timestamped revision, or undefined if there is none yet. */
   readonly newest: number | undefined
   /**
-   * The time by which a revision had been made, at most about a second after it was. `isKnown` is false if it was made
-   * before times were noted. Undefined if no note has followed it yet.
+   * Upper bound on a revision's write time, usually within a second. `isKnown` is false if it predates the first
+   * timestamp. Undefined if it has not been timestamped yet.
    */
   timeOf(revision: number): { readonly timeMs: number; readonly isKnown: boolean } | undefined
   /** Returns the user who made a revision, or an empty name if none is known. */
   userOf(revision: number): string
   /** The lowest revision that may have been made after this time. */
   firstAfter(timeMs: number): number
-  /** Notes that the newest revision was this one at this time. It does nothing if the time is 0. */
+  /** Records that `revision` was the newest at `timeMs`. No-op if `timeMs` is 0. */
   noteTime(revision: number, timeMs: number, writer: EngineWriter): void
-  /** Notes the user of a new revision, for whom the slice is done. */
+  /** Records `slice.user` as the author of a new revision. */
   made(revision: number, slice: Pick<Slice, 'writer' | 'user'>): void
-  /**
-   * Reads up to `maxRecords` notes and removes those that only revisions below `compacted` need. Returns true once none
-   * is left.
-   */
+  /** Scans up to `maxRecords` time and user notes and removes those obsolete at `compacted`. Returns true when done. */
   forget(compacted: number, maxRecords: number, writer: EngineWriter): boolean
 }
 
@@ -47,7 +44,7 @@ const KINDS = ['time', 'user'] as const
 export function openRevisionNotes(reader: EngineReader, space: SpaceId): RevisionNotes {
   const end = Number.MAX_SAFE_INTEGER
 
-  /** The first note at or after a revision. */
+  /** The first time note at or after a revision. */
   const timeFrom = (revision: number): TimeNote | undefined => {
     const cursor = reader.scan(noteKey(space, 'time', revision), noteKey(space, 'time', end))
     const found = cursor.next() ? decodeTime(noteMain(cursor.key), cursor.value) : undefined
@@ -55,7 +52,7 @@ export function openRevisionNotes(reader: EngineReader, space: SpaceId): Revisio
     return found
   }
 
-  /** The last note of this kind at or before a revision. */
+  /** The last time or user note at or before a revision. */
   const lastUpTo = (kind: 'time' | 'user', revision: number): readonly [number, Uint8Array] | undefined => {
     const cursor = reader.scan(noteKey(space, kind, 0), noteKey(space, kind, revision + 1), { reverse: true })
     const found = cursor.next() ? ([noteMain(cursor.key), cursor.value] as const) : undefined
@@ -68,10 +65,7 @@ export function openRevisionNotes(reader: EngineReader, space: SpaceId): Revisio
   const last = lastUpTo('time', end - 1)
   let newest = last === undefined ? undefined : decodeTime(...last)
   let lastUser = userOf(end - 1)
-  /**
-   * From these revisions on, notes of each kind may be left. Removed ones can be read for a moment longer, so a search
-   * that began at 0 would pass all of them.
-   */
+  /** Scan start for each kind of note, to skip removed notes that the engine still holds briefly. */
   const from = { time: 0, user: 0 }
 
   return {
@@ -86,7 +80,7 @@ export function openRevisionNotes(reader: EngineReader, space: SpaceId): Revisio
     firstAfter(timeMs) {
       if (newest === undefined) return 0
       if (newest.timeMs <= timeMs) return newest.revision + 1
-      // All revisions below `low` were made by then, and the one at `high` is in a later note.
+      // Binary search: revisions below `low` were written by `timeMs`; the one at `high` has a later timestamp.
       let low = 0
       let high = newest.revision
       while (low < high) {
@@ -99,7 +93,7 @@ export function openRevisionNotes(reader: EngineReader, space: SpaceId): Revisio
     },
     noteTime(revision, timeMs, writer) {
       if (timeMs === 0 || revision === newest?.revision) return
-      // Times never fall, even if a backup was made by servers whose clocks were ahead of the present ones.
+      // Keep timestamps monotonic, even after restoring a backup from servers whose clocks ran ahead.
       const note = { revision, isFirst: newest === undefined, timeMs: Math.max(timeMs, newest?.timeMs ?? 0) }
       newest = note
       writer.put(noteKey(space, 'time', revision), encodeTime(note))
@@ -117,10 +111,10 @@ export function openRevisionNotes(reader: EngineReader, space: SpaceId): Revisio
         })
         const found: Uint8Array[] = []
         let isMore = cursor.next()
-        // At least two are read even if the slice is used up, because the last one stays.
+        // Read at least two notes even without budget: the last is kept, so fewer would make no progress.
         for (; isMore && (left > 0 || found.length < 2); left--, isMore = cursor.next()) found.push(cursor.key)
         cursor.close()
-        // The last note still describes the compacted revision, or is examined again by the next slice.
+        // Keep the last note: it covers the compacted revision, or the next time slice re-examines it.
         const kept = found.pop()
         for (const key of found) writer.discard(key)
         if (kept !== undefined) from[kind] = noteMain(kept)

@@ -1,4 +1,4 @@
-/** What a sample tells of a store, beside what a whole count tells. */
+/** Compares sampled size estimates with exact counts. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { putOp, testStore } from '../../test/mvcc-requests.ts'
@@ -53,7 +53,7 @@ test('a key counts with everything that the engine has of it, however small its 
   assert.equal(sum(store.sample(ALL, fractions(1))), size)
 })
 
-test('one key that is always written hides no others, before and after a compaction', () => {
+test('a hot key does not mask the others, before or after a compaction', () => {
   const store = testStore()
   for (let n = 0; n < 1_000; n++) store.put(nameOf((n * 7) % 1_000), VALUE)
   for (let n = 0; n < 3_000; n++) store.put('z', VALUE)
@@ -86,7 +86,7 @@ test('keys that were written together count as much as others', () => {
   }
 })
 
-test('of the writes after a revision some are drawn, the oldest first and each once', () => {
+test('sampled writes follow the given revision, oldest first, without duplicates', () => {
   const { store, engine, put, compact } = testStore()
   for (let n = 0; n < 100; n++) put(nameOf(n), VALUE)
   const drawn = (after: number, count: number, seed: number): string[] =>

@@ -1,12 +1,9 @@
 /**
- * Estimates how large the keys of an interval are and how they lie, from a few hundred records. Old versions do not
- * count, because compaction removes them.
+ * Estimates the size and key distribution of a range from a few hundred sampled records, ignoring old versions.
  *
- * Records cannot be drawn by their position among the keys, but by revision: a drawn number leads to the next revision
- * that there is. One that follows a long gap is drawn more often, so it counts for less. What was found is never drawn
- * again, nor is a gap. So a few keys that are always written hide no others, and a small store is counted exactly.
- * Newer revisions are drawn more often, because keys that are always written lie close together there, behind the gaps
- * that compaction has left.
+ * Keys cannot be sampled by rank, so it draws a random revision and takes the next one that exists, weighting it by the
+ * inverse of its probability. Sampling is without replacement, so hot keys do not mask the others and a small store is
+ * counted exactly. Recent revisions are oversampled, because hot keys cluster there, after the gaps left by compaction.
  */
 import { compareBytes, concatBytes } from '../base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
@@ -17,22 +14,22 @@ import { isTombstone, storedKeyValue, storedMain, storedSub } from './stored.ts'
 
 export type SampledKey = {
   readonly key: Uint8Array
-  /** How many bytes of the interval it stands for. */
+  /** Estimated bytes of the range that this sample represents. */
   readonly bytes: number
-  /** When it was last written. */
+  /** The key's mod revision. */
   readonly revision: number
-  /** It has been written only once. */
+  /** Whether the key has been written only once (version 1). */
   readonly isNew: boolean
 }
 
 const MAX_DRAWS = 300
-/** Revisions of this age are drawn half as often as the newest one. */
+/** Revisions of this age are sampled half as often as the newest. */
 const HALF_AGE = 10_000
-/** No more values are read than these, so that large ones do not hold the server up. */
+/** Read budget for one sample, so that large values do not stall the server. */
 const MAX_BYTES = 8 * 1024 * 1024
 
 type Source = Pick<StoreState, 'reader' | 'space' | 'revision'>
-/** Revisions of which nothing is known yet, the last one included. */
+/** An inclusive range of revisions not yet sampled. */
 type Unknown = { readonly from: number; readonly to: number }
 type Drawn = { readonly found: SampledKey | undefined; readonly factor: number }
 
@@ -45,7 +42,7 @@ export function sampleKeys(source: Source, keys: HandedKeys, fraction: () => num
   while (unknown.length > 0 && drawn.length < MAX_DRAWS && readBytes < MAX_BYTES) {
     const whole = unknown.reduce((sum, one) => sum + chanceOf(one), 0)
     const { gap, at } = draw(unknown, chanceOf, fraction() * whole)
-    // This is the inverse of `chanceOf`: the first so many revisions of the gap have the chance `at`.
+    // Inverse of `chanceOf`: the gap's first `steps` revisions have cumulative weight `at`.
     const steps = Math.floor((source.revision + 1 + HALF_AGE - gap.from) * -Math.expm1(-at))
     const { before, main } = revisionsAround(source, gap, Math.min(gap.to, gap.from + steps))
     const rest = [
@@ -62,8 +59,7 @@ export function sampleKeys(source: Source, keys: HandedKeys, fraction: () => num
 }
 
 /**
- * Draws up to so many of the writes after a revision, and returns a key of each, the oldest first. Compaction may have
- * removed some.
+ * Samples up to `count` writes after revision `after` and returns one key of each, oldest first. Skips compacted ones.
  */
 export function sampleWrites(
   { reader, space, revision }: Source,
@@ -77,7 +73,7 @@ export function sampleWrites(
     .flatMap((main) => reader.get(revisionKey(space, main, 0))?.slice(1) ?? [])
 }
 
-/** Finds the gap at a position in the row of all chances, and the position within its own. */
+/** Weighted choice: finds the gap at `position` in the cumulative weights, and the offset within it. */
 function draw(
   unknown: readonly Unknown[],
   chanceOf: (gap: Unknown) => number,
@@ -89,13 +85,13 @@ function draw(
     if (at < chance) return { gap, at }
     at -= chance
   }
-  // Rounding may lead behind the last one.
+  // Floating-point rounding can overshoot the last gap.
   return { gap: unknown.at(-1) as Unknown, at: 0 }
 }
 
 /**
- * After each draw the sum of everything can be estimated: what was found before, and the last record by how likely it
- * was. The result is the mean of all these estimates, divided among the keys.
+ * Each draw estimates the total: the bytes found before, plus the new record divided by its probability. The result is
+ * the mean of these estimates, apportioned among the keys.
  */
 function weighed(drawn: readonly Drawn[], isAll: boolean): readonly SampledKey[] {
   return drawn.flatMap(({ found, factor }, at) => {
@@ -105,7 +101,7 @@ function weighed(drawn: readonly Drawn[], isAll: boolean): readonly SampledKey[]
   })
 }
 
-/** Finds the first revision from `at` on, and the last one before it, or the end before the gap if there is none. */
+/** Within the gap, finds the first revision at or after `at` and the last one before it (`from - 1` if none). */
 function revisionsAround(
   { reader, space }: Source,
   { from, to }: Unknown,
@@ -127,7 +123,7 @@ function firstIn(reader: EngineReader, start: Uint8Array, end: Uint8Array, rever
   return key
 }
 
-/** Draws one of the keys that the revision has changed, and returns it with the bytes of all of them. */
+/** Samples one key that the revision changed, scaling its size by the revision's number of changes. */
 function keyOfRevision(
   { reader, space }: Source,
   keys: HandedKeys,
@@ -142,7 +138,7 @@ function keyOfRevision(
   const key = changed?.slice(1)
   if (changed === undefined || key === undefined || !isWithin(keys, key)) return undefined
   const newest = newestKey(space, key)
-  // The head tells whether this is the newest version, so that large values are not read in vain.
+  // Check the header first, to avoid reading a large value for a superseded revision.
   const heads = reader.scan(newest, concatBytes([newest, new Uint8Array(1)]), { headsOnly: true })
   const isOld = !heads.next() || storedMain(heads.value) !== main
   heads.close()

@@ -1,20 +1,17 @@
-/** How a write over many keys is divided among turns: each slice does as many steps as one turn has time for. */
+/** Time slicing of large writes: each turn gets a budget of steps. */
 import type { EngineWriter } from '../engine/index.ts'
 
-/** The part of a write that one turn may still do. */
+/** The work budget and engine writer that a write gets in one turn. */
 export type Slice = {
   /** Writes into the engine batch of this turn. */
   readonly writer: EngineWriter
-  /**
-   * The steps that are left. Reading a record takes one step, changing a key takes CHANGE_STEPS. It may end a little
-   * below 0.
-   */
+  /** Remaining budget: reading a record costs one step, changing a key `CHANGE_STEPS`. May go slightly negative. */
   left: number
-  /** The user who asked for the write. It is left out if nobody had to log in, or if a server writes by itself. */
+  /** The user who requested the write. Absent for unauthenticated and internal writes. */
   user?: string | undefined
 }
 
-/** Work that is done in slices. Each `yield` ends a slice. */
+/** Time-sliced work: each `yield` ends a slice. */
 export type Work<T> = Generator<undefined, T, undefined>
 
 /** A change is one lookup and three to six written records, which takes about as long as reading this many records. */

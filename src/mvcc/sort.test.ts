@@ -11,7 +11,7 @@ const order = (a: Entry, b: Entry): number => {
   return a.by - b.by || a.place - b.place
 }
 
-test('what was added comes back in order, equal entries as they came, cut to the limit', () => {
+test('the sort is stable and truncates to the limit', () => {
   fc.assert(
     fc.property(
       fc.array(fc.nat({ max: 50 }), { maxLength: 4_000, size: 'max' }),

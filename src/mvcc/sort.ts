@@ -1,27 +1,20 @@
 /**
- * Sorts entries in steps of any size, so that no turn has to sort all of them. The entries are in a heap whose top is
- * the last one in order. With a limit, a new entry either comes after all others and is dropped, or replaces the top.
- * So no more entries than the limit are held. Source: bottom-up heapsort (Wegener 1993), which needs one comparison for
- * each level instead of two.
+ * Incremental heapsort, so that no single turn has to sort a whole range. With a limit, the max-heap keeps only the
+ * first `limit` entries (top-k). Source: bottom-up heapsort (Wegener 1993), with one comparison per level instead of
+ * two.
  */
 
 export interface Sorter<T> {
   add(entry: T): void
   /** Returns how many entries are held, at most the limit. */
   size(): number
-  /**
-   * Moves entries to their final places, one for each step of the budget. Returns true once all are there. `add` must
-   * not be called after the first `settle`.
-   */
+  /** Sorts one entry per step of the budget. Returns true when done. Do not call `add` afterwards. */
   settle(budget: { left: number }): boolean
   /** All entries in order, or the first `limit` of them. Valid after `settle` has returned true. */
   readonly sorted: readonly T[]
 }
 
-/**
- * Makes a sorter. `order` must not call two entries equal. `onDropped` is called for each entry that the limit
- * excludes.
- */
+/** `order` must be a strict total order (no ties). `onDropped` is called for each entry that the limit excludes. */
 export function createSorter<T>(
   order: (a: T, b: T) => number,
   limit: number,
@@ -31,7 +24,7 @@ export function createSorter<T>(
   /** The first `heaped` entries form the heap. The entries behind them are sorted already. */
   let heaped = 0
 
-  /** Inserts `entry` at the free place `from`, and moves it up as long as the entry above it comes earlier in order. */
+  /** Sift-up: inserts `entry` into the heap at the hole `from`. */
   const rise = (entry: T, from: number): void => {
     let at = from
     while (at > 0) {
@@ -43,10 +36,7 @@ export function createSorter<T>(
     entries[at] = entry
   }
 
-  /**
-   * Replaces the top by `entry`. First the free place moves down to the last level, as the later one of the two entries
-   * below it moves up each time. Then `entry` rises from there.
-   */
+  /** Replaces the heap's root: moves the hole down to a leaf along the larger children, then sifts `entry` up. */
   const replaceTop = (entry: T): void => {
     let at = 0
     for (let below = 1; below < heaped; below = 2 * at + 1) {

@@ -1,6 +1,6 @@
 /**
- * The versioned store of one space. Everything is in the engine. The little that is also kept in memory, such as the
- * current revision, is read from there when the store is opened. `apply.ts` changes the store; this file reads.
+ * The MVCC store of one space, and its read path; `apply.ts` has the write path. All state is in the engine; the few
+ * cached values, such as the current revision, are loaded on open.
  */
 import type { Result, SpaceId } from '../base/index.ts'
 import { invariant } from '../base/index.ts'
@@ -36,7 +36,7 @@ import { openReadOnly } from './txn-cursor.ts'
 import { readUnfinished, takeBack, writeUnfinished } from './unfinished.ts'
 import { liveVersion, versionAt } from './versions.ts'
 
-/** What can be read in slices, without the log. */
+/** Read-only requests, which bypass the Raft log and run in time slices. */
 export type ReadRequest = RangeRequest | TxnRequest | HistoryQuery
 
 /** One change of one key. `kv` is the encoded KeyValue, or undefined for a deletion. */
@@ -61,51 +61,45 @@ export interface MvccStore {
    */
   apply(operation: MvccOperation, writer: EngineWriter): Result<Answered>
   /**
-   * Applies as much of a request as the slice allows. Returns undefined if the request is not finished. Then nobody can
-   * read its changes yet, and the caller must pass the same operation again, before any other, until there is a result.
+   * Applies as much of a request as the time slice allows. Returns undefined if incomplete: its changes are not yet
+   * visible, and the caller must pass the same operation again, before any other, until it gets a result.
    */
   applySlice(operation: MvccOperation, slice: Slice): Result<Answered> | undefined
-  /**
-   * False while the engine holds changes of an unfinished write. A copy of the engine made then shows no revision
-   * correctly.
-   */
+  /** False while the engine holds an incomplete write, when a snapshot of it would be inconsistent. */
   isWhole(): boolean
   /**
-   * Whether the engine held changes of an unfinished write when the store was opened. They must be taken back before
-   * anything is applied. The log's entry that made them is then applied again from its beginning.
+   * Whether the store was opened with an incomplete write. It must be rolled back before anything is applied; its log
+   * entry is then replayed.
    */
   hasLeftovers(): boolean
   /**
-   * Takes back as many of these changes as the slice allows. Call this only inside `applyBatch`. It is not part of the
-   * log, because each server is interrupted at another point.
+   * Rolls back the incomplete write as far as the time slice allows. Call only inside `applyBatch`. Not replicated,
+   * because each server crashes at a different point.
    */
   takeBackLeftovers(slice: Slice): void
   /**
-   * Reads a range, a transaction for which `readsOnly` holds, or changes of the past, in slices. Failures of its
-   * result: compacted, future-revision, request-too-large.
+   * Reads a range, a read-only transaction or history, in time slices. Failures: compacted, future-revision,
+   * request-too-large.
    */
   read(request: ReadRequest): RangeCursor
   /** Computes a checksum of the keys at `revision` in slices, or at the newest revision if it is 0: see hash.ts. */
   hash(revision: number, checksum: Checksum, scope?: () => HashScope | undefined): HashCursor
-  /** Computes the checksum that an etcd has for the same data: see etcd-hash.ts. */
+  /** Computes the hash that etcd's HashKV returns for the same data: see `etcd-hash.ts`. */
   etcdHash(revision: number): HashCursor
   /** The number of keys, or undefined if an older version created the store and did not count them. */
   readonly keyCount: number | undefined
-  /** Bytes that writes have added since the store was opened. Compaction removes a part of them, which is not told. */
+  /** Bytes added by writes since the store was opened. Compaction does not reduce this counter. */
   readonly addedBytes: number
   /**
    * Stores the number of keys if it has changed. Call it once at the end of each batch, which is cheaper than with each
    * write.
    */
   saveCount(writer: EngineWriter): void
-  /** Whether there are old versions that compaction has hidden and nobody has removed yet. */
+  /** Whether compacted versions still await removal. */
   hasOldVersions(): boolean
-  /**
-   * From this revision on every change can still be visited, also those that a compaction hides until the removal of
-   * old versions comes to them.
-   */
+  /** Oldest revision from which all changes can still be visited, including compacted ones not yet removed. */
   historyStart(): number
-  /** All versions that compaction up to this revision hides are removed. It is -1 before the first compaction. */
+  /** Revision up to which compacted versions have been removed; -1 before the first compaction. */
   oldVersionsRemovedTo(): number
   /**
    * Reads up to `maxRecords` records and removes old versions among them, inside `applyBatch`. Returns true once none
@@ -117,23 +111,18 @@ export interface MvccStore {
    * compaction has removed are left out without a sign, so `from` must not be below `historyStart()`.
    */
   visitChanges(from: number, through: number, visit: (change: Change) => boolean): void
-  /**
-   * Estimates how large these keys are and how they lie, from a few hundred records. `fraction` returns random numbers
-   * below 1.
-   */
+  /** Estimates a range's size and key distribution by sampling. `fraction` returns random numbers in [0, 1). */
   sample(keys: HandedKeys, fraction: () => number): readonly SampledKey[]
-  /**
-   * Returns a key of each of up to `count` writes after a revision, which are drawn at random. The oldest comes first.
-   */
+  /** Samples up to `count` writes after revision `after` and returns one key of each, oldest first. */
   sampleWrites(after: number, count: number, fraction: () => number): readonly Uint8Array[]
-  /** Hands keys to another store, and takes them from one. */
+  /** Transfers key ranges between stores during a shard split. */
   readonly handover: Handover
   /** Takes the records of a backup. */
   readonly loading: Loading
   readonly leases: Leases
   /** When revisions were made, and by whom. */
   readonly notes: Pick<RevisionNotes, 'newest' | 'timeOf' | 'userOf' | 'firstAfter'>
-  /** Which jobs queues can hand out. */
+  /** The index of unclaimed and delayed queue jobs. */
   readonly queues: Pick<QueueIndex, 'find' | 'visit' | 'settings'>
   /** The encoded KeyValue that a key had at `revision`, which must be readable. Undefined if the key did not exist. */
   valueAt(key: Uint8Array, revision: number): Uint8Array | undefined
@@ -166,7 +155,8 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
   const counts = createKnownCounts()
   const oldVersions = createOldVersions(engine, space)
   const handover = createHandover(state)
-  // A part that begins without keys gets its first revision from another part, and must know then that it has none.
+  // Always save an empty store's count: a child shard without keys inherits its parent's revision, and would otherwise
+  // look uncounted on reopening.
   let savedCount = newest === 1 ? undefined : state.keyCount
   const saveCount = (writer: EngineWriter): void => {
     const { keyCount } = state

@@ -1,10 +1,10 @@
 /**
- * Gives out jobs: makes free the delayed ones whose time has come, and claims the next free ones, as clients do with
- * transactions of their own (client/queue). While a queue is paused nothing happens to it. Old entries of the log are
- * applied again, so the effect on a state must never change.
+ * Dequeues jobs on the server: promotes delayed jobs that are due and claims the next ready ones, as clients do with
+ * their own transactions (client/queue). A paused queue is left untouched. Old log entries are replayed, so this
+ * behaviour must never change.
  *
- * Keys that the same transaction has changed before are not changed again, because a key changes once in a revision. So
- * a transaction that gives a job back does not take it again.
+ * Keys already changed by the same transaction are skipped, because a key changes once per revision. So a transaction
+ * that requeues a job does not claim it again.
  */
 import type { Result } from '../base/index.ts'
 import { concatBytes, documentText, EMPTY, latin1, utf8 } from '../base/index.ts'
@@ -18,12 +18,12 @@ import type { Write } from './write.ts'
 
 /** The digits of a time in `due/TIME-ID`. */
 const TIME_DIGITS = 15
-/** If another job uses the id of a delayed one, the delayed job waits for this long. */
+/** Retry delay for a delayed job whose id is in use by another job. */
 const TAKEN_MS = 1_000
 
 const NOTHING = { isPreparing: false, waiting: 0, nextDueMs: 0, settings: EMPTY } as const
 
-/** Returns the request if the transaction does nothing else. */
+/** Returns the `take` request if it is the transaction's only content. */
 export function takeAlone({ compare, success, failure }: TxnRequest): TakeRequest | undefined {
   const [op] = success
   return compare.length === 0 && success.length === 1 && failure.length === 0 && op?.type === 'take'
@@ -103,14 +103,14 @@ function lookAtDue({ queues, queue, timeMs }: Taking): {
   return { items, firstMs }
 }
 
-/** Makes a delayed job free, and returns the size of its value. */
+/** Promotes a delayed job to ready and returns its stored size. */
 function makeReady({ write, queue, timeMs }: Taking, item: Uint8Array): number {
   const id = item.subarray(TIME_DIGITS + 1)
   const [due, later, jobs] = [keyOf(queue, 'due', item), keyOf(queue, 'later', id), keyOf(queue, 'jobs', id)]
   if ([due, later, jobs].some((key) => !keyFits(key) || write.hasChanged(key))) return 0
   const waiting = live(write, later)
   if (waiting !== undefined && live(write, jobs) !== undefined) {
-    // Another job has the same id, so this one waits until that is done.
+    // Another job has the same id, so postpone this one.
     const again = dueKey(queue, timeMs + TAKEN_MS, id)
     if (write.hasChanged(again)) return 0
     write.put({ ...PUT_DEFAULTS, key: again })
@@ -122,13 +122,12 @@ function makeReady({ write, queue, timeMs }: Taking, item: Uint8Array): number {
   return waiting?.length ?? 0
 }
 
-/** A free job. `about` is its record, if it has one. */
+/** An unclaimed job, with its metadata record (`about/ID`) if it has one. */
 type Free = { readonly id: Uint8Array; readonly job: Uint8Array; readonly about: Uint8Array | undefined }
 
 /**
- * Chooses the jobs to hand out. `early` are those that a client with a wrong clock has made ready before their time,
- * and `waiting` says how many free ones are left. Those are only counted, because looking at their records would cost
- * more than handing out a job.
+ * Selects the jobs to claim. `early` are jobs that a client with a skewed clock promoted too soon. `waiting` counts the
+ * remaining ready jobs without reading their records, which would cost more than the claim.
  */
 function choose(
   { write, queues, queue, timeMs }: Taking,
@@ -143,7 +142,7 @@ function choose(
     if (isFull) return ++waiting < MAX_WAITING_COUNTED
     const claims = keyOf(queue, 'claims', id)
     if (!keyFits(claims) || write.hasChanged(claims)) return true
-    // This key is shorter than the claim's, so it fits as well.
+    // The `about/` key is shorter than the `claims/` key, so it is within the key size limit too.
     const newest = write.newest(keyOf(queue, 'about', id))
     if (write.hasMade(newest)) return true
     const about = newest === undefined || isTombstone(newest) ? undefined : newest
@@ -165,10 +164,7 @@ function choose(
   return { chosen, early, waiting }
 }
 
-/**
- * Returns the time before which a job must not begin, as its record `about/ID` says. Clients write the record, so it
- * may contain anything.
- */
+/** The job's earliest start time, from its client-written and therefore untrusted `about/ID` record. */
 function notBefore(about: Uint8Array | undefined): number {
   if (about === undefined) return 0
   try {
@@ -180,7 +176,7 @@ function notBefore(about: Uint8Array | undefined): number {
   }
 }
 
-/** Lets a job wait for its time again. */
+/** Moves a job back to the delayed list, due at `atMs`. */
 function postpone({ write, queue }: Taking, id: Uint8Array, job: Uint8Array, atMs: number): void {
   const [due, later, jobs] = [dueKey(queue, atMs, id), keyOf(queue, 'later', id), keyOf(queue, 'jobs', id)]
   if ([due, later, jobs].some((key) => !keyFits(key) || write.hasChanged(key))) return
@@ -189,12 +185,12 @@ function postpone({ write, queue }: Taking, id: Uint8Array, job: Uint8Array, atM
   write.deleteKeys([jobs])
 }
 
-/** The record of a job that was pushed without options, as clients write it. */
+/** The `about/ID` record of a job with default options, as clients write it. */
 export const USUAL_ABOUT = '{"attempts":10,"backoffMs":1000,"backoffFactor":2,"writes":0}'
 
 /**
- * Counts the attempt of a worker that was lost, if the job has no record yet. So a job that ends its workers becomes
- * dead at some point, while all other jobs need no record. `claim` was just deleted with its lease.
+ * Counts a lost worker's attempt if the job has no `about/ID` record yet, so that a poison job is eventually
+ * dead-lettered while other jobs need no record. `claim` was just deleted with its lease.
  */
 export function countLost(write: Write, queues: QueueIndex, claim: Uint8Array): void {
   for (const { queue, id } of queues.claimedBy(claim)) {
@@ -204,7 +200,7 @@ export function countLost(write: Write, queues: QueueIndex, claim: Uint8Array): 
   }
 }
 
-/** Counts an attempt by writing the job's record once more, and returns the record. */
+/** Counts an attempt by rewriting the job's `about/ID` record, which bumps its version. Returns the record. */
 function count({ write, queue }: Taking, id: Uint8Array): Uint8Array | undefined {
   const key = keyOf(queue, 'about', id)
   write.put({ ...PUT_DEFAULTS, key, ignoreValue: true })

@@ -33,10 +33,10 @@ type KnownLeases = Pick<Leases, 'has'>
  */
 type Decided = { readonly succeeded: boolean; readonly ops: readonly RequestOp[]; readonly nested: readonly Decided[] }
 
-/** Carries out Skein's own operation `take`. */
+/** Executes Skein's `take` operation, which claims queue jobs. */
 type Take = (write: Write, request: TakeRequest) => Result<Uint8Array>
 
-/** A plain transaction cannot have this operation, because its decoder skips it. */
+/** An etcd transaction never contains `take`: its decoder skips that field. */
 const refuseTake: Take = () => err(failure('internal', 'a plain transaction hands out no jobs'))
 
 /** Runs a transaction and returns the body of its response. After a failure the caller must call `write.undo`. */
@@ -141,7 +141,7 @@ function* runOp(write: Write, op: RequestOp, nested: () => Decided, take: Take):
     case 'put':
       return write.put(op.put)
     case 'deleteRange':
-      // Most deletions are of one key, and need no slices.
+      // Fast path: deleting a single key needs no time slicing.
       if (op.deleteRange.rangeEnd.length === 0) return write.deleteKey(op.deleteRange)
       return yield* write.deleteRange(op.deleteRange)
     case 'txn':

@@ -1,12 +1,11 @@
 /**
- * A write that changes or reads many keys takes several turns. Until it is finished, its changes are stored at the next
- * revision, which nobody can read yet, and a record in the engine names this revision. No other write runs in the
- * meantime. If the write fails or the server stops, its changes are taken back, also in several turns, and after a
- * restart the log's entry is applied again from its beginning. So the result of a write does not depend on how often it
- * was interrupted.
+ * Rollback of writes that span several turns. Until such a write completes, its changes are stored at the next, still
+ * invisible revision, which a marker record names, and no other write runs. If it fails or the server crashes, the
+ * changes are rolled back in time slices; after a restart the log entry is replayed. So interruptions do not affect the
+ * result.
  *
- * Taking back needs only the engine: the revision index lists the changed keys, and the state of a key before the write
- * is its newest superseded version.
+ * Rollback needs only the engine: the revision index lists the changed keys, and each key's newest superseded version
+ * is its prior state.
  */
 import type { SpaceId } from '../base/index.ts'
 import { EMPTY, invariant } from '../base/index.ts'
@@ -18,7 +17,7 @@ import { CHANGE_STEPS } from './slice.ts'
 import { storedLease, storedMain, storedSub } from './stored.ts'
 import { supersededAt } from './versions.ts'
 
-/** What a write needs to store its changes, and the index of jobs, which is updated with them. */
+/** What a write needs to store its changes and keep the queue index up to date. */
 export type StoreParts = { readonly reader: EngineReader; readonly space: SpaceId; readonly queues: QueueIndex }
 
 /** The main revision of the unfinished write, or undefined if there is none. */
@@ -36,10 +35,7 @@ export function writeUnfinished(writer: EngineWriter, space: SpaceId, main: numb
   return writer.put(unfinishedKey(space), new Uint8Array(view.buffer))
 }
 
-/**
- * Takes back changes at the revision `main`, the last one first, as far as the slice allows. Returns true once all are
- * taken back.
- */
+/** Rolls back revision `main`, last change first, as far as the time slice allows. Returns true when done. */
 export function takeBack(parts: StoreParts, main: number, slice: Slice): boolean {
   const { reader, space } = parts
   const changes: { readonly record: Uint8Array; readonly key: Uint8Array }[] = []

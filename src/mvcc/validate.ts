@@ -1,8 +1,7 @@
 /**
- * Refuses the requests that etcd refuses before it proposes them, with the same rules in the same order. `details.etcd`
- * names etcd's error. Two limits are stricter than etcd's: a key of more than MAX_KEY_BYTES cannot be put, and a
- * transaction has at most MAX_TOTAL_TXN_OPS conditions and operations, nested ones included. Source: etcd 3.4
- * `etcdserver/api/v3rpc/key.go`.
+ * Rejects the requests that etcd rejects before proposing, by the same rules in the same order; `details.etcd` names
+ * etcd's error. Two limits are stricter: `MAX_KEY_BYTES` for a put, and `MAX_TOTAL_TXN_OPS` for a transaction with its
+ * nested ones. Source: etcd 3.4 `etcdserver/api/v3rpc/key.go`.
  */
 import type { Failure, Result } from '../base/index.ts'
 import { concatBytes, err, failure, ok, utf8 } from '../base/index.ts'
@@ -37,10 +36,7 @@ export function validateDeleteRange(request: DeleteRangeRequest): Result<void> {
   return result(checkKey(request.key))
 }
 
-/**
- * Accepts every request, as etcd does at this point. A revision that cannot be compacted is refused when the request is
- * applied.
- */
+/** Accepts every request, as etcd does. An invalid revision is rejected at apply time. */
 export function validateCompact(_request: CompactionRequest): Result<void> {
   return ok()
 }
@@ -73,7 +69,6 @@ function checkPut(request: PutRequest): Failure | undefined {
   return checkKeyLength(request.key)
 }
 
-/** Refuses keys that are too long for the store. */
 export function checkKeyLength(key: Uint8Array): Failure | undefined {
   if (keyFits(key)) return undefined
   const text = `the key has ${escapedLength(key)} bytes (zero bytes count twice), the limit is ${MAX_KEY_BYTES}`

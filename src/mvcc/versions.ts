@@ -17,10 +17,10 @@ import {
 import type { Interval } from './keys.ts'
 import { isTombstone, stepsOf, storedMain, storedSub } from './stored.ts'
 
-/** Old versions that are passed one by one before a seek skips the rest. A seek costs about as much as a few steps. */
+/** Old versions to step over before seeking past the rest. A seek costs about as much as a few steps. */
 const STEPS_BEFORE_SEEK = 4
 
-/** The revision of a version, and whether it is a deletion, are in the first bytes of what is stored. */
+/** Scan only record headers: they hold a version's revision and show whether it is a tombstone. */
 const HEADS = { headsOnly: true } as const
 
 /**

@@ -1,11 +1,11 @@
-/** Sends the events of a turn: new ones to synced watchers, and a slice of history to those that are behind. */
+/** Delivers a turn's watch events: new ones to synced watchers, a slice of history to unsynced ones. */
 import { MAX_CHANGES_PER_SLICE, MAX_COMPACTED_IDS, MAX_DELIVERIES_PER_TURN } from './limits.ts'
 import { MAX_SLICE_BYTES, MAX_WATCHERS_PER_SLICE } from './limits.ts'
 import { WatchEvent } from './watch-event.ts'
 import { WatchGroup } from './watch-group.ts'
 import { end, fallBehind, hold, type Hub, type Watcher } from './watchers.ts'
 
-/** Returns the pair before a change at the revision `main`. It is unknown if the revision before that is compacted. */
+/** A key's previous KeyValue (`prev_kv`) for a change at `main`. Undefined if the prior revision is compacted. */
 export function earlierValue({ store }: Hub, key: Uint8Array, main: number): Uint8Array | undefined {
   return main - 1 < store.compactedRevision ? undefined : store.valueAt(key, main - 1)
 }
@@ -32,7 +32,7 @@ function deliver(hub: Hub, { stream, id }: Watcher, events: readonly WatchEvent[
   if (!stream.sink.onEvents(id, events, revision)) stream.isBlocked = true
 }
 
-/** Sends fresh events to synced watchers, whole revisions until the limit of a turn is reached. */
+/** Delivers new events to synced watchers, in whole revisions, up to the per-turn limit. */
 export function tellFresh(hub: Hub): void {
   const { fresh, synced } = hub
   const batches: Batches = new Map()
@@ -47,7 +47,7 @@ export function tellFresh(hub: Hub): void {
   for (let i = 0; i < count; i++) hub.freshBytes -= (fresh[i] as WatchEvent).sizeBytes
   hub.fresh = count === fresh.length ? [] : fresh.slice(count)
   for (const [watcher, events] of batches) {
-    // A sink may end watchers, its own or others, while it receives events.
+    // A sink may cancel any watcher while handling events.
     if (watcher.state !== 'synced') continue
     const [oldest] = events
     if (watcher.stream.isBlocked) fallBehind(hub, watcher, (oldest as WatchEvent).main)
@@ -57,8 +57,8 @@ export function tellFresh(hub: Hub): void {
 }
 
 /**
- * Chooses the watchers for one slice of history. The slice starts at the position of the watcher that has waited
- * longest, and serves all with this or a later position. Watchers that compaction has overtaken are ended.
+ * Selects the unsynced watchers for one slice of history: the longest-waiting one, and all at or after its revision.
+ * Cancels watchers whose revision is compacted.
  */
 function chooseBehind(hub: Hub): Watcher[] {
   const { store, behind } = hub
@@ -89,7 +89,7 @@ function endCompacted(hub: Hub, watcher: Watcher): void {
   stream.sink.onCompacted(id, hub.store.compactedRevision)
 }
 
-/** Sends a slice of history to watchers that are behind. Those that have everything then are synced. */
+/** Delivers one slice of history to unsynced watchers. Those that catch up become synced. */
 export function tellHistory(hub: Hub): void {
   const chosen = chooseBehind(hub)
   const [first] = chosen
@@ -103,7 +103,7 @@ export function tellHistory(hub: Hub): void {
       // The watcher keeps its position and gets these events in a later slice.
       if (watcher.stream.isBlocked) continue
       deliver(hub, watcher, events, through === revision ? revision : (events.at(-1) as WatchEvent).main)
-      // The sink may have ended the watcher while it received the events.
+      // The sink may have cancelled the watcher while handling the events.
       if ((watcher.state as Watcher['state']) !== 'behind') continue
     }
     hub.behind.delete(watcher)

@@ -27,7 +27,7 @@ export class WatchEvent {
     return this.key.length + (this.kv?.length ?? 0) + 16
   }
 
-  /** The encoded field of a WatchResponse, tag included. Each call returns the same array, until `forget`. */
+  /** The encoded WatchResponse field, tag included. Cached until `forget`. */
   encoded(withPrev: boolean): Uint8Array {
     if (!withPrev) return (this.#plain ??= this.#encode(undefined))
     if (this.#withPrev === undefined) {
@@ -37,7 +37,7 @@ export class WatchEvent {
     return this.#withPrev
   }
 
-  /** Frees the memory of what was encoded. With the pairs before it, one revision may be as large as the store. */
+  /** Drops the cached encodings. With `prev_kv`, one revision's events can be as large as the store. */
   forget(): void {
     this.#plain = undefined
     this.#withPrev = undefined

@@ -101,7 +101,7 @@ function addTo<W>(map: Map<string, Set<W>>, name: string, watcher: W): void {
   else known.add(watcher)
 }
 
-/** Removes a watcher, and returns true if no other watcher has this name. */
+/** Removes a watcher from the set under `name`. Returns true if that emptied the set. */
 function deleteFrom<W>(map: Map<string, Set<W>>, name: string, watcher: W): boolean {
   const known = map.get(name)
   known?.delete(watcher)

@@ -1,16 +1,13 @@
 /**
- * Keeps the watchers of a space and sends them events. A *synced* watcher gets changes as they happen: the changes of a
- * turn are collected as they are applied and are sent together. Any other watcher is *behind*. It gets the changes from
- * its own position on, read from the revision index in slices, until it is synced. One slice serves all watchers that
- * need it.
+ * The watchers of one space. *Synced* watchers get each turn's changes in one batch. Unsynced (`behind`) watchers catch
+ * up from the revision index in shared time slices.
  *
- * Promises: (1) a watcher gets every change of its range from its first revision on, once, in order of revision, and
- * all changes of one revision together; (2) for a stream that accepts no more, only the positions of its watchers are
- * kept, and it gets what it missed from history later; (3) a watcher that compaction has overtaken gets this message
- * and no more; (4) no event is sent from inside `create` or `record`; (5) a turn sends about MAX_DELIVERIES_PER_TURN
- * events at most, and reads MAX_CHANGES_PER_SLICE changes or MAX_SLICE_BYTES bytes, then the rest of the last revision.
- * Never: skips a change because a client is slow; reads a clock. Source: etcd 3.4 `mvcc/watchable_store.go`,
- * `mvcc/watcher.go`.
+ * Guarantees: (1) a watcher gets every change in its range from its start revision on, once, in revision order, with
+ * each revision's changes together; (2) under backpressure only watcher positions are kept, and the stream catches up
+ * from history; (3) a watcher overtaken by compaction is notified and cancelled; (4) no event is sent from inside
+ * `create` or `record`; (5) a turn sends about `MAX_DELIVERIES_PER_TURN` events and reads about `MAX_CHANGES_PER_SLICE`
+ * changes or `MAX_SLICE_BYTES`, finishing the last revision. Never: drops an event for a slow client; reads a clock.
+ * Source: etcd 3.4 `mvcc/watchable_store.go`, `mvcc/watcher.go`.
  */
 import type { Result } from '../base/index.ts'
 import { compareBytes, err, failure, ok } from '../base/index.ts'
@@ -25,7 +22,7 @@ import { isUnbounded, WatchGroup } from './watch-group.ts'
 import type { WatchHub, WatchSink, WatchSpec, WatchStats, WatchStream } from './watch-types.ts'
 import { allFallBehind, end, fallBehind, type Hub, release, type Stream, type Watcher } from './watchers.ts'
 
-/** A larger value that a change has replaced is read again if a watcher wants it. */
+/** Previous values above this size are not retained; they are re-read if a watcher wants `prev_kv`. */
 const MAX_KEPT_BYTES = 16_384
 
 /** etcd sends these texts in the response of the watch itself and not as a gRPC error. */
@@ -159,7 +156,7 @@ function record(hub: Hub, changes: readonly WrittenChange[]): void {
   if (fresh.length > MAX_CHANGES_PER_SLICE || hub.freshBytes > MAX_SLICE_BYTES) allFallBehind(hub)
 }
 
-/** Returns a function that reads the pair before a change. It must not keep much in memory until then. */
+/** Returns a lazy reader of a change's previous KeyValue, without retaining large values. */
 function pairBefore(
   main: number,
   before: Uint8Array | undefined,

@@ -22,37 +22,34 @@ export interface WatchSink {
    */
   onEvents(watchId: number, events: readonly WatchEvent[], revision: number): boolean
   /**
-   * Sends more of the events that were accepted, after a `resume` that said that some are left. The answer means the
-   * same as that of `onEvents`. It is called from `turn`, because events may read the store.
+   * Sends more of the already accepted events after `resume(true)`; returns like `onEvents`. Called from `turn`,
+   * because events may read the store.
    */
   onRest?(): boolean
   /**
-   * Called when the store was compacted and all watchers of the stream have received everything up to `revision`. If
-   * their client knows that, they can go on from there at any server. If the stream has not received everything yet,
-   * this is called later.
+   * Called after a compaction, once all of the stream's watchers have caught up to `revision`. A client that learns
+   * this revision can resume from it on any server.
    */
   onCompaction?(revision: number): void
   /**
-   * Ends a watcher because its next revision is compacted. As in etcd, its id stays taken until the client cancels it.
-   * Not every client does that, so the oldest id is free again after MAX_COMPACTED_IDS later ones of the same stream.
+   * Cancels a watcher whose next revision is compacted. As in etcd, its id stays reserved until the client cancels it;
+   * a stream keeps at most `MAX_COMPACTED_IDS` such ids.
    */
   onCompacted(watchId: number, compactedRevision: number): void
-  /** Answers a `whenSynced`, once for each. */
+  /** Reports, after `whenSynced`, that all of the stream's watchers have caught up to `revision`. */
   onSynced(revision: number): void
 }
 
 export interface WatchStream {
   /** Starts a watcher and returns its id. Failures: invalid-request with etcd's own text, too-many-requests. */
   create(spec: WatchSpec): Result<number>
-  /** Ends a watcher. Returns false if there is none with this id. */
+  /** Returns false if there is no watcher with this id. */
   cancel(watchId: number): boolean
   /** Whether the watcher has received everything up to the store's revision. */
   isSynced(watchId: number): boolean
   /** Requests `onSynced` for the moment at which all watchers of the stream have received everything. */
   whenSynced(): void
-  /**
-   * Says that the sink accepts events again. With `hasRest` it first sends what is left of those that it has accepted.
-   */
+  /** Lifts backpressure. With `hasRest`, the sink first flushes the events that it has already accepted. */
   resume(hasRest?: boolean): void
   close(): void
 }
@@ -74,15 +71,11 @@ export interface WatchHub {
   open(sink: WatchSink): WatchStream
   /** Collects the changes of a write. Call it for each write of the store, in order and before the next `turn`. */
   record(changes: readonly WrittenChange[]): void
-  /**
-   * Continues on another store, after a snapshot has replaced the state. Each watcher then gets the changes that it has
-   * missed, or the message that they are compacted.
-   */
+  /** Switches to the store restored from a snapshot. Each watcher then gets its missed changes or a compacted error. */
   replaced(store: MvccStore): void
   /**
-   * Whether watchers that accept events still read changes that a compaction hides. Old versions should not be removed
-   * until they have them, because they may lack nothing but the changes of others. That takes a limited number of
-   * turns.
+   * Whether unblocked watchers still need compacted changes, so removal of old versions should wait: they may be behind
+   * only on other keys. True for a bounded number of turns.
    */
   needsHistory(): boolean
   /** Sends events and returns true if more wait. Do not call it while the store's state is being replaced. */

@@ -1,6 +1,6 @@
 /**
- * Everything that a watch hub remembers, and how its watchers pass between the three ways of waiting. `watch-hub.ts`
- * has the calls from outside, and `watch-delivery.ts` sends events.
+ * The watch hub's state, and watcher transitions between `synced`, `behind` and `held`. `watch-hub.ts` has the API;
+ * `watch-delivery.ts` sends events.
  */
 import type { CompactionNews } from './compaction-news.ts'
 import type { MvccStore } from './store.ts'
@@ -21,14 +21,14 @@ export type Watcher = {
    * also received everything up to `Hub.told`.
    */
   next: number
-  /** `held` means that the watcher is behind and its stream accepts no more. */
+  /** `behind`: catching up from history. `held`: behind, and its stream is under backpressure. */
   state: 'synced' | 'behind' | 'held' | 'over'
 }
 
 export type Stream = {
   readonly sink: WatchSink
   readonly watchers: Map<number, Watcher>
-  /** Ids of watchers that compaction has ended. */
+  /** Ids of watchers cancelled by compaction. */
   readonly compacted: Set<number>
   readonly held: Set<Watcher>
   isBlocked: boolean
@@ -36,32 +36,32 @@ export type Stream = {
 }
 
 export type Hub = {
-  /** A snapshot puts another store in its place. */
+  /** Replaced when a snapshot is installed. */
   store: MvccStore
   /** Called when events wait and `turn` should be called. */
   readonly wake: () => void
   readonly streams: Set<Stream>
   /** Streams that wait for `onSynced`. */
   readonly awaiting: Set<Stream>
-  /** Streams whose sinks have a rest to send. */
+  /** Streams whose sinks still have accepted events to flush. */
   readonly unfinished: Set<Stream>
   readonly news: CompactionNews<Stream>
   readonly synced: WatchGroup<Watcher>
-  /** Watchers that are behind and whose streams accept events. The one that has waited longest comes first. */
+  /** Unsynced watchers on unblocked streams, longest-waiting first. */
   readonly behind: Set<Watcher>
   /** Events that synced watchers have not received yet. */
   fresh: WatchEvent[]
   freshBytes: number
   /** Synced watchers have received everything up to this revision. */
   told: number
-  /** The numbers of `WatchStats`. */
+  /** Counters for `WatchStats`. */
   watchers: number
   sent: number
   puts: number
   deletes: number
 }
 
-/** Lets a watcher read from history what it has not received, from the revision `next` on. */
+/** Marks a watcher as unsynced, to catch up from history starting at revision `next`. */
 export function fallBehind({ synced, behind }: Hub, watcher: Watcher, next: number): void {
   synced.delete(watcher)
   watcher.next = next
@@ -72,7 +72,7 @@ export function fallBehind({ synced, behind }: Hub, watcher: Watcher, next: numb
   }
 }
 
-/** Drops the fresh events, which all watchers then read from history. */
+/** Drops the buffered events; synced watchers then read them from history. */
 export function allFallBehind(hub: Hub): void {
   const { revision } = hub.store
   for (const watcher of Array.from(hub.synced.all())) {
@@ -84,13 +84,13 @@ export function allFallBehind(hub: Hub): void {
   hub.told = revision
 }
 
-/** Lets a watcher that is behind wait until its stream accepts events again. */
+/** Parks an unsynced watcher until its stream accepts events again. */
 export function hold(watcher: Watcher): void {
   watcher.state = 'held'
   watcher.stream.held.add(watcher)
 }
 
-/** Lets the watchers of a stream go on that accepts events again. */
+/** Unblocks a stream and resumes its parked watchers. */
 export function release({ behind }: Hub, stream: Stream): void {
   stream.isBlocked = false
   for (const watcher of stream.held) {
@@ -100,7 +100,7 @@ export function release({ behind }: Hub, stream: Stream): void {
   stream.held.clear()
 }
 
-/** Forgets a watcher, which gets nothing more. Its stream must forget it as well. */
+/** Removes a watcher from the hub. The caller must also remove it from `stream.watchers`. */
 export function end(hub: Hub, watcher: Watcher): void {
   hub.synced.delete(watcher)
   hub.behind.delete(watcher)

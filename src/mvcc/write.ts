@@ -1,8 +1,7 @@
 /**
- * A running write: the puts, deletions and ranges of one request, which share one main revision. Each of them sees the
- * changes of the earlier ones. Parts that may read many keys work in slices: see unfinished.ts. A put that fails
- * changes nothing; after any other failure the caller must call `undo`. Source: etcd 3.4 `mvcc/kvstore_txn.go`,
- * `etcdserver/apply.go`.
+ * One write transaction: a request's puts, deletes and ranges, which share a main revision and see earlier changes.
+ * Large operations run in time slices (`unfinished.ts`). A failed put changes nothing; after any other failure the
+ * caller must call `undo`. Source: etcd 3.4 `mvcc/kvstore_txn.go`, `etcdserver/apply.go`.
  */
 import type { Failure, Result, SpaceId } from '../base/index.ts'
 import { EMPTY, err, failure, invariant, ok } from '../base/index.ts'
@@ -41,7 +40,7 @@ export type WrittenChange = {
   readonly before: Uint8Array | undefined
 }
 
-/** lmdb stores values of half a page and more in pages of their own. This is a little less than that. */
+/** Slightly below half a page, the size from which lmdb stores a value in overflow pages. */
 const LARGE_BYTES = 1_900
 
 export class Write {
@@ -57,7 +56,7 @@ export class Write {
   #changes: WrittenChange[] | undefined = []
   #keysAdded = 0
   #addedBytes = 0
-  /** Whether the engine's record of an unfinished write is set. */
+  /** Whether the incomplete-write marker has been stored in the engine. */
   #isMarked = false
   #pairs = 0
   #responseBytes = 0
@@ -65,9 +64,8 @@ export class Write {
   #collector: RangeCollector | undefined
 
   /**
-   * `slice` returns the slice of the present turn. `before` is the store's revision before the write. `maxPairs` limits
-   * the pairs that all parts of the write read together. `isLogged` is false if it only reads, and no other copy has to
-   * read the same.
+   * `slice` returns the current turn's budget. `before` is the revision before the write. `maxPairs` limits the total
+   * pairs read. `isLogged` is false for a read-only transaction, which other replicas do not replay.
    */
   constructor(parts: StoreParts, slice: () => Slice, before: number, maxPairs: number, isLogged: boolean) {
     this.#parts = parts
@@ -84,12 +82,12 @@ export class Write {
     return this.#count === 0 ? this.#before : this.#before + 1
   }
 
-  /** The change of the number of keys that this write makes. */
+  /** Net change in the number of keys. */
   get keysAdded(): number {
     return this.#keysAdded
   }
 
-  /** What this write stores more than there was before. */
+  /** Bytes that this write adds to the engine. */
   get addedBytes(): number {
     return this.#addedBytes
   }
@@ -114,7 +112,7 @@ export class Write {
     return this.hasMade(this.newest(key))
   }
 
-  /** Whether this write has made the version, which may be a deletion. */
+  /** Whether this write created the stored version or tombstone. */
   hasMade(stored: Uint8Array | undefined): boolean {
     return stored !== undefined && storedMain(stored) > this.#before
   }
@@ -227,8 +225,8 @@ export class Write {
       return this.response(answerPoint(request, liveVersion(this.#reader, this.#space, request.key, main)))
     }
     const collector = (this.#collector = createCollector(request))
-    // Servers of older versions read each range to its end. If a write stopped earlier here, it would not reach the
-    // limit of pairs at which it has no effect there, and the copies would differ.
+    // Older servers read every range to its end. A replicated write must do the same, or it could stay below the pair
+    // limit that fails it there, and replicas would diverge.
     const stopsAtLimit = request.withoutCount === true && !this.#isLogged
     const take = (stored: Uint8Array): boolean => collector.add(stored) && !(stopsAtLimit && collector.isFull())
     const problem = yield* this.#visit(request.key, request.rangeEnd, main, take)
@@ -240,8 +238,8 @@ export class Write {
   }
 
   /**
-   * Ends the part of this turn. The first pause after a change records the unfinished write in the engine, so that its
-   * changes can be taken back after a crash.
+   * Yields until the next turn. The first pause after a change stores a marker, so that the write can be rolled back
+   * after a crash.
    */
   *pause(): Work<void> {
     if (this.#count > 0 && !this.#isMarked) {
@@ -252,13 +250,13 @@ export class Write {
     yield
   }
 
-  /** Ends the write. Its changes belong to the next revision from now on. */
+  /** Completes the write: clears its incomplete-write marker, if any. */
   finish(): void {
     if (this.#isMarked) writeUnfinished(this.#slice().writer, this.#space, undefined)
     this.#isMarked = false
   }
 
-  /** Takes all changes of this write back. */
+  /** Rolls back all changes of this write. */
   *undo(): Work<void> {
     if (this.#count > 0) {
       while (!takeBack(this.#parts, this.#before + 1, this.#slice())) yield* this.pause()
@@ -272,7 +270,7 @@ export class Write {
     record: Uint8Array,
     before: Uint8Array | undefined,
     stored: Uint8Array,
-    /** Undefined: this is a deletion. */
+    /** Undefined for a deletion. */
     lease: bigint | undefined,
   ): void {
     const { writer } = this.#slice()
@@ -283,7 +281,7 @@ export class Write {
     this.#changes?.push({ main, key, stored, before })
     moveLease(writer, this.#space, key, before === undefined ? 0n : storedLease(before), lease ?? 0n)
     const value = revisionValue(key, lease === undefined)
-    // The version before stays, under a key of its own.
+    // Keep the previous version under a superseded record key.
     const kept = before && supersededKey(record, storedMain(before), storedSub(before))
     if (before !== undefined && kept !== undefined) writer.put(kept, before)
     this.#addedBytes += (kept ?? record).length + stored.length + index.length + value.length
@@ -331,7 +329,7 @@ export class Write {
     }
   }
 
-  /** Counts the answer to a part of this write. Failures: request-too-large. */
+  /** Counts one operation's response against `MAX_RESPONSE_BYTES`. Failures: request-too-large. */
   response(body: Uint8Array): Result<Uint8Array> {
     this.#responseBytes += body.length
     if (this.#responseBytes <= MAX_RESPONSE_BYTES) return ok(body)
@@ -339,7 +337,6 @@ export class Write {
   }
 }
 
-/** Whether lmdb stores this value in pages of its own. */
 function isLarge(stored: Uint8Array): boolean {
   return stored.length > LARGE_BYTES
 }

@@ -1,6 +1,6 @@
 /**
- * Chooses servers for copies. A copy goes to a zone and a machine that the space's other copies do not use, if there is
- * one. Among several servers it goes to the one with the fewest copies.
+ * Chooses servers for replicas: prefers a zone and machine that the space's other replicas do not use, then the server
+ * with the fewest replicas.
  */
 import type { MemberId } from '../base/index.ts'
 import { memberId } from '../base/index.ts'
@@ -10,29 +10,26 @@ import type { Address, World } from '../world/index.ts'
 import type { Copies } from './life.ts'
 import type { Loads } from './loads.ts'
 
-/** What is known of a server that may have copies. */
+/** A server's status and failure domain, as input to replica placement. */
 export type Site = {
   readonly server: MemberId
   /** How long the server has been unreachable, in milliseconds. 0 if it can be reached. */
   readonly awayMs: number
-  /** A person has asked that the server has no copies. */
+  /** An operator has asked to move all replicas off this server. */
   readonly isDrained: boolean
-  /** Its disk is full. Copies that it has stay, but none can be filled there. */
+  /** The disk is full: existing replicas stay, but no new one can catch up there. */
   readonly isFull: boolean
-  /**
-   * The zone and the machine, each of which can fail as a whole. The name is empty if the server was not told any, and
-   * an empty name equals no other.
-   */
+  /** Failure domains. Empty if not configured; an empty name matches no other. */
   readonly zone: string
   readonly machine: string
 }
 
-/** A server and its address, if it has told one. */
+/** A server and its address, if it has announced one. */
 export type ServerPlace = Site & { readonly address: Address | undefined }
 
 type Load = Loads['of']
 
-/** Ids are drawn at random from 2^64 - 1 numbers, so that no two copies ever get the same one. */
+/** Draws a random non-zero 64-bit replica id, so that ids are effectively unique. */
 export function drawCopyId({ random }: Pick<World, 'random'>): MemberId {
   const bytes = random.bytes(8)
   const drawn = new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0)
@@ -40,8 +37,7 @@ export function drawCopyId({ random }: Pick<World, 'random'>): MemberId {
 }
 
 /**
- * Chooses the servers for the copies of a new space. The first of them is to lead. There are fewer copies if the
- * cluster has fewer servers.
+ * Chooses servers for a new space's replicas, preferred leader first. Returns fewer than `wanted` in a small cluster.
  */
 export function placeNew(
   wanted: number,
@@ -63,19 +59,16 @@ export function placeNew(
     .map(({ server }) => server)
 }
 
-/**
- * Ranks servers by how unsuitable they are for a copy. One that is away or full gets a copy only if there are no
- * others, and never leads first.
- */
+/** Placement penalty: an unreachable or full server is chosen last, both for a replica and as initial leader. */
 const hindrance = ({ awayMs, isFull }: Site): number => (awayMs > 0 ? 2 : isFull ? 1 : 0)
 
-/** No server has two copies of a space, not even during a move. */
+/** Whether the server can take a replica of the space: it never holds two, even during a move. */
 export const isFree = (server: MemberId, copies: Copies, mayReturn: boolean = false): boolean =>
   copies.every((copy) => copy.server !== server || (mayReturn && copy.state === 'leaving'))
 
 /**
- * Returns the best server for another copy of the space. One that can take back its own has the data already, so it
- * counts as an empty server. But a copy that has left because the disk was full never had everything.
+ * Returns the best server for another replica. A server that can take back its leaving replica already has the data and
+ * counts as unloaded, unless that replica left a full disk and so was never complete.
  */
 export function chooseFor(
   { number, copies }: SpaceRecord,
@@ -103,8 +96,8 @@ function compare(a: Site, b: Site, others: readonly Site[], load: Load): number 
 }
 
 /**
- * Ranks a server by how many of the space's copies would fail together with one there. A common machine is worse than
- * any number of common zones.
+ * Scores how many of the space's replicas share a failure domain with `site`. A shared machine outweighs any number of
+ * shared zones.
  */
 export function crowding(site: Site, others: readonly Site[]): number {
   const inZone = others.filter(({ zone }) => zone !== '' && zone === site.zone).length
@@ -113,8 +106,8 @@ export function crowding(site: Site, others: readonly Site[]): number {
 }
 
 /**
- * Counts the copies that stay on each server, and those that are the first of their spaces. It makes no lists, because
- * it runs for each of 256 shards in turn.
+ * Counts each server's non-leaving replicas and initial leaderships. Builds no lists: it runs once for each of 256
+ * placement groups.
  */
 function countCopies(spaces: readonly Pick<SpaceRecord, 'copies'>[]): { readonly copies: Load; readonly firsts: Load } {
   const counts = new Map<MemberId, { copies: number; firsts: number }>()

@@ -1,16 +1,15 @@
 /**
- * Decides which server should lead a space, as a pure function. If somebody has named a zone for a space, a server
- * there leads it if one can. Otherwise each server leads about the same number: the leader takes every write of its
- * space, so a cluster in which one server leads all spaces is as slow as that server.
+ * Leader placement, as a pure function. A space with a preferred zone is led from there if possible. Otherwise leaders
+ * are spread evenly, because a leader handles every write of its space.
  */
 import type { GroupId, MemberId } from '../base/index.ts'
 
 export type LedSpace = {
   readonly space: GroupId
   readonly leader: MemberId
-  /** The other servers that have a complete copy, and could lead at once. */
+  /** Other servers with an up-to-date replica, which could lead immediately. */
   readonly others: readonly MemberId[]
-  /** The servers in the zone from which the space is to be led. Undefined if any will do. */
+  /** Servers in the space's preferred leader zone. Undefined if there is no preference. */
   readonly wished?: readonly MemberId[] | undefined
 }
 
@@ -22,9 +21,8 @@ export type HandOver = {
 }
 
 /**
- * Returns the next change of a leader, or undefined if every leader is where it should be. All servers that know the
- * same choose the same change. The changes come to an end, because a space moves into its zone once and does not leave
- * it for balance.
+ * Returns the next leader transfer, if any. Deterministic, so servers with the same view agree. It converges, because a
+ * leader moves to its preferred zone once and never leaves it for balance.
  */
 export function planHandOver(servers: readonly MemberId[], spaces: readonly LedSpace[]): HandOver | undefined {
   const led = new Map(servers.map((server): [MemberId, LedSpace[]] => [server, []]))
@@ -35,7 +33,7 @@ export function planHandOver(servers: readonly MemberId[], spaces: readonly LedS
 /** The spaces that each reachable server leads. */
 type Led = ReadonlyMap<MemberId, readonly LedSpace[]>
 
-/** Brings one space into its zone, to the server there that leads the fewest. */
+/** Moves one space's leadership to its preferred zone, to the server there that leads the fewest spaces. */
 function planReturn(led: Led, spaces: readonly LedSpace[]): HandOver | undefined {
   for (const { space, leader, others, wished } of spaces) {
     if (wished === undefined || wished.includes(leader) || !led.has(leader)) continue
@@ -48,16 +46,15 @@ function planReturn(led: Led, spaces: readonly LedSpace[]): HandOver | undefined
 }
 
 /**
- * Returns undefined if no server leads at least two spaces more than another one that could take one of them over. The
- * server that leads the most may have no copy in common with the one that leads the fewest. Then a space moves to a
- * server between them first, and each further step has a shorter way to go.
+ * Plans a leader transfer if a server leads at least two more spaces than one that could take over. If the two share no
+ * space, leadership moves through intermediate servers along the shortest path.
  */
 function planBalance(led: Led): HandOver | undefined {
   const fullestFirst = [...led.keys()].sort((a, b) => countOf(led, b) - countOf(led, a) || (a < b ? -1 : 1))
   for (const fullest of fullestFirst) {
     const most = countOf(led, fullest) - 2
     const reached = new Set([fullest])
-    // A Set is iterated in the order of insertion, also while it grows, so this finds the shortest way first.
+    // Breadth-first search: a Set iterates in insertion order, even while it grows.
     for (const from of reached) {
       let best: HandOver | undefined
       for (const space of led.get(from) ?? []) {
@@ -73,7 +70,7 @@ function planBalance(led: Led): HandOver | undefined {
   return undefined
 }
 
-/** Returns the servers that may lead a space after this one. A space that is led from its zone stays there. */
+/** Candidates for a leader transfer. A leader in its preferred zone may only move within that zone. */
 const heirsOf = ({ leader, others, wished }: LedSpace): readonly MemberId[] =>
   wished?.includes(leader) === true ? others.filter((one) => wished.includes(one)) : others
 

@@ -1,24 +1,24 @@
 /**
- * The life of a copy: it joins, stays and leaves, in this order, and is struck off the list in the end. That is the
- * same for all copies, but who may strike one off, and by which evidence, is not:
+ * Replica lifecycle: `joining`, `stays`, `leaving`, then removal from the list. Who may remove a replica, and when,
+ * differs:
  *
- * | copy of         | who strikes it off                         | evidence                                                        |
- * | --------------- | ------------------------------------------ | --------------------------------------------------------------- |
- * | strong space    | the leader of its group (spaces/regroup)   | the group has removed its id, which never comes back            |
- * | available space | its own server (spaces/available-moves)    | copies that stay have confirmed everything that it has          |
- * | shard of files  | a server that stays (`settled` in shards)  | enough copies that stay were compared since the last one joined |
+ * | replica of      | removed by                                 | condition                                                      |
+ * | --------------- | ------------------------------------------ | -------------------------------------------------------------- |
+ * | strong space    | its group's leader (spaces/regroup)        | the group has permanently removed its id                       |
+ * | available space | its own server (spaces/available-moves)    | the remaining replicas have acknowledged all its writes        |
+ * | placement group | a remaining server (`settled` in shards)   | enough remaining replicas ran anti-entropy since the last join |
  */
 import type { MemberId } from '../base/index.ts'
 import type { CopyReason, SpaceCopy } from '../wire/index.ts'
 
 export type Copies = readonly SpaceCopy[]
 
-/** Begins another copy on the server. One that is leaving there ends by that. */
+/** Adds a joining replica on server `to`, replacing any replica that is leaving it. */
 export function joins(copies: Copies, to: MemberId, reason: CopyReason, drawId: () => MemberId): Copies {
   return [...copies.filter(({ server }) => server !== to), { id: drawId(), server: to, state: 'joining', reason }]
 }
 
-/** The copy has everything from now on. */
+/** Marks a replica as caught up. */
 export function stays<Copy extends SpaceCopy>(copies: readonly Copy[], one: Copy): readonly Copy[] {
   return copies.map((copy) => (copy === one ? { ...copy, state: 'stays' } : copy))
 }
@@ -27,7 +27,7 @@ export function leaves(copies: Copies, one: SpaceCopy, reason: CopyReason): Copi
   return copies.map((copy) => (copy === one ? { ...copy, state: 'leaving', reason } : copy))
 }
 
-/** Replaces a copy by another one. */
+/** Marks replica `from` as leaving and adds a joining one on server `to`. */
 export function moves(
   copies: Copies,
   from: SpaceCopy,

@@ -1,26 +1,24 @@
-/**
- * How many copies servers have, and whether they have room for more, while several moves are planned at the same time.
- */
+/** Tracks each server's replica count and free capacity while several moves are planned together. */
 import type { GroupId, MemberId } from '../base/index.ts'
 import type { SpaceCopy, SpaceRecord } from '../wire/index.ts'
 
-/** What servers have said of their disks. */
+/** Disk capacity as reported by the servers. */
 export type Room = {
-  /** How many bytes the server can still take. Infinity if it has said nothing. */
+  /** The server's free bytes; Infinity if it has not reported. */
   readonly of: (server: MemberId) => number
   readonly sizeOf: (space: GroupId) => number
 }
 
 export type Loads = {
-  /** How many copies the server has, or will have once all moves are done. */
+  /** The server's replica count once all moves are done. */
   readonly of: (server: MemberId) => number
-  /** How many copies leave the server. */
+  /** Number of replicas leaving the server. */
   readonly leaving: (server: MemberId) => number
-  /** Whether the server has room for the space, or for `times` like it, and for everything that is on its way there. */
+  /** Whether the server has capacity for `times` the space's size, on top of its incoming replicas. */
   readonly fits: (server: MemberId, space: GroupId, times?: number) => boolean
-  /** Whether the server has room for the space if it gets nothing else. */
+  /** Whether the server has capacity for the space, ignoring its incoming replicas. */
   readonly mayFit: (server: MemberId, space: GroupId) => boolean
-  /** Counts a space anew whose copies change. */
+  /** Updates the counts when a space's replica list changes. */
   readonly replace: (space: GroupId, before: readonly SpaceCopy[], after: readonly SpaceCopy[]) => void
 }
 

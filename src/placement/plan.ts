@@ -1,4 +1,4 @@
-/** Decides which copies of spaces move, and which are added or removed, as pure functions. */
+/** Plans replica repair and rebalancing (moves, additions, removals) as pure functions. */
 import type { MemberId } from '../base/index.ts'
 import { SAFE_COPIES } from '../base/index.ts'
 import { partsInCuts } from '../replica/index.ts'
@@ -15,77 +15,59 @@ export type PlacementContext = {
   /** All members. A server that is missing here has left the cluster. */
   readonly sites: readonly Site[]
   readonly spaces: readonly SpaceRecord[]
-  /** The copies on a server that is away for longer are made again on other servers. */
+  /** Replicas on a server that is unreachable for longer are re-created on other servers. */
   readonly replaceAfterMs: number
-  /** How long the copy has been listed, as far as this server knows. */
+  /** How long the replica has been listed, as far as this server knows. */
   readonly ageMs: (copy: MemberId) => number
-  /** Whether a server leads the space. Only then can its copies move. */
+  /** Whether the space has a leader. Only then can its replicas move. */
   readonly isLed: (space: SpaceRecord) => boolean
   readonly drawId: () => MemberId
-  /** How many copies are filled at the same time, if it is not `MAX_MOVES`. */
+  /** Maximum concurrent replica moves. Default: `MAX_MOVES`. */
   readonly mostMoves?: number
-  /**
-   * Whether a server can take back a copy that is leaving it. Members of a Raft group cannot, because their ids are
-   * never used again.
-   */
+  /** Whether a server can take back a replica that is leaving it. Not for Raft groups, whose ids are never reused. */
   readonly mayReturn?: boolean
-  /** A copy goes only to a server that has room for it, if this is known. */
+  /** If given, replicas go only to servers with enough free capacity. */
   readonly room?: Room
 }
 
-/** The copies that a space is to have from now on. */
+/** A space's new replica list. */
 export type Plan = { readonly space: SpaceRecord; readonly copies: readonly SpaceCopy[] }
 
-/**
- * The number of copies that are filled at the same time. A copy that takes longer than `MOVE_MS` does not count any
- * more, so that others can begin.
- */
+/** Maximum concurrent replica moves. A move older than `MOVE_MS` no longer counts, so that others can start. */
 const MAX_MOVES = 8
 const MOVE_MS = 60_000
-/**
- * So many more may begin if copies are missing, as a part of the others. Otherwise repairs would wait for copies that
- * move for balance.
- */
+/** Extra fraction of the move limit reserved for repairs, so that they do not queue behind rebalancing. */
 const SPARE_MOVES = 1 / 4
-/**
- * A copy that is still joining has no data worth waiting for. If its server is away for this long, another server gets
- * the copy.
- */
+/** A joining replica has no data worth waiting for: it is reassigned once its server is unreachable this long. */
 const JOINING_AWAY_MS = 15_000
-/** A server that has been away for less time than this is probably restarting. */
+/** A server unreachable for less than this is probably restarting. */
 const RESTART_MS = 60_000
-/**
- * Copies move for balance only if the fullest server has at least this many times as many as the emptiest one would
- * have afterwards.
- */
+/** Rebalance only if the fullest server has at least this many times the replicas that the emptiest would then have. */
 const IMBALANCE = 1.25
 /**
- * So many copies leave a full disk at the same time, because there may be room after the first ones. As long as nothing
- * has to move, a copy goes only to a disk that has room for many like it. Two disks that are nearly full would
- * otherwise exchange copies for ever.
+ * Maximum replicas that leave a full disk at once; the first few may free enough. An optional move needs a target with
+ * capacity for `PLENTY` such replicas, or two nearly full disks would swap replicas for ever.
  */
 const RELIEVED_AT_ONCE = 4
 const PLENTY = 16
-/** A copy that has moved stays for at least this long before it moves for balance. */
+/** Cooldown before a rebalanced replica may be rebalanced again. */
 const BALANCE_PAUSE_MS = 3_600_000
 
-/** Whether a copy moves because another one is missing. */
+/** Whether a move repairs under-replication. */
 const isRepair = (reason: CopyReason): boolean => reason === 'away' || reason === 'number'
 
-/** Whether another copy may begin to move for this reason. */
+/** Whether the concurrency limit allows another replica move for this reason. */
 type HasRoom = (reason: CopyReason) => boolean
 
-/** Returns the most urgent change of the catalogue, or undefined if every copy is where it should be. */
+/** Returns the most urgent catalogue change, or undefined if all replicas are well placed. */
 export const planMove = (context: PlacementContext): Plan | undefined => planMoves(context, 1)[0]
 
-/**
- * Returns up to `most` changes that can be made at the same time, the most urgent ones first. Each is of another space.
- */
+/** Returns up to `most` changes that can run concurrently, most urgent first, at most one per space. */
 export function planMoves(context: PlacementContext, most: number): readonly Plan[] {
   const { ageMs, mostMoves = MAX_MOVES } = context
   const inCuts = partsInCuts(context.spaces)
   const spaces = inCuts.size === 0 ? context.spaces : context.spaces.filter(({ number }) => !inCuts.has(number))
-  // Counted once, because this runs every second for hundreds of spaces.
+  // Compute server loads once: this runs every second for hundreds of spaces.
   const loads = createLoads(context.spaces, context.room)
   const isMoving = (copies: Copies): boolean =>
     copies.some(({ id, state }) => state === 'joining' && ageMs(id) < MOVE_MS)
@@ -111,10 +93,7 @@ export function planMoves(context: PlacementContext, most: number): readonly Pla
   return Array.from(plans.values())
 }
 
-/**
- * Returns the move that a person has asked for. Returns undefined if the space has no copy on `from`, or already has
- * one on `to`.
- */
+/** Plans a move that an operator requested. Undefined if `from` has no replica, `to` has one, or the list is full. */
 export function planAsked(copies: Copies, from: MemberId, to: MemberId, drawId: () => MemberId): Copies | undefined {
   const old = copies.find((copy) => copy.server === from && copy.state !== 'leaving')
   if (old === undefined || copies.some((copy) => copy.server === to) || copies.length >= MAX_LISTED_COPIES)
@@ -122,7 +101,7 @@ export function planAsked(copies: Copies, from: MemberId, to: MemberId, drawId: 
   return moves(copies, old, to, 'asked', drawId)
 }
 
-/** Replaces copies that are lost or must leave, and adds or removes copies until there are as many as wanted. */
+/** Replaces lost or drained replicas, and adds or removes replicas to reach the replication factor. */
 function repaired(space: SpaceRecord, context: PlacementContext, loads: Loads, hasRoom: HasRoom): Copies | undefined {
   const { wanted, copies } = space
   const { sites, drawId } = context
@@ -141,8 +120,8 @@ function repaired(space: SpaceRecord, context: PlacementContext, loads: Loads, h
     if (reason === undefined) continue
     const to = better(reason, copy)
     if (to !== undefined) return moves(copies, copy, to, reason, drawId)
-    // A server that is away may come back, so its copy waits for a successor. A copy that must leave does so even
-    // without one, and the space has fewer copies until there is a server for another.
+    // An unreachable server may return, so its replica waits for a replacement. A drained replica leaves even without
+    // one, and the space stays under-replicated until a server is available.
     const mustGo = reason === 'drained' || isInVain(copy, space, context)
     const fewest = fewestCopies(copy, reason, space, context)
     if (mustGo && hasRoom(reason) && staying.length > fewest && !isServerExpected(space, context, loads))
@@ -152,7 +131,7 @@ function repaired(space: SpaceRecord, context: PlacementContext, loads: Loads, h
     const to = better('number')
     if (to !== undefined) return joins(copies, to, 'number', drawId)
     const unpaired = staying.some(({ state }) => state === 'joining') ? undefined : copies.find(waitsForSuccessor)
-    // Only the server that the copy leaves could take another one, so the copy has to go first.
+    // Only the server being vacated could take a new replica, so the old replica must go first.
     if (unpaired !== undefined && hasRoom('number') && !isServerExpected(space, context, loads))
       return leaves(copies, unpaired, 'number')
   }
@@ -169,13 +148,13 @@ function repaired(space: SpaceRecord, context: PlacementContext, loads: Loads, h
   return undefined
 }
 
-/** Whether the copy leaves only once another one has taken its place (see regroup.ts). */
+/** Whether the replica leaves only after its replacement has taken over (see `regroup.ts`). */
 const waitsForSuccessor = ({ state, reason }: SpaceCopy): boolean =>
   state === 'leaving' && reason !== 'drained' && reason !== 'number'
 
 /**
- * Returns whether a server that could take a copy is restarting, or will know whether it has room once others have come
- * to it. Waiting for it is better than removing the old copy, which has the data.
+ * Whether a candidate server may soon be usable: it is restarting, or its capacity depends on moves in flight. Waiting
+ * beats removing the old replica, which has the data.
  */
 function isServerExpected(
   { number, copies }: SpaceRecord,
@@ -191,9 +170,9 @@ function isServerExpected(
 }
 
 /**
- * Returns how many copies must be left if this one goes without a successor. While other servers only lack room or are
- * away, a drained server that can be reached keeps its copy of files until two others have one. Otherwise the loss of
- * one disk could be the loss of everything. Its copy of a space goes when one other is left.
+ * Minimum replicas that must remain if this one leaves without a replacement. While other servers are merely full or
+ * unreachable, a reachable drained server keeps its blob replica until two others have one, so that one disk failure
+ * cannot lose the data. For a space, one other replica suffices.
  */
 function fewestCopies(
   copy: SpaceCopy,
@@ -204,14 +183,14 @@ function fewestCopies(
   const givers = copy.state === 'joining' ? copies.filter(({ state }) => state === 'leaving') : [copy]
   if (!givers.some(({ server }) => sites.some((site) => site.server === server && site.awayMs === 0))) return 1
   if (reason !== 'drained') return SAFE_COPIES
-  // A server that this one cannot reach may be well, so it counts too.
+  // Count unreachable servers too: they may be healthy and only partitioned from this one.
   const able = sites.filter(({ isDrained }) => !isDrained).length
   return room === undefined ? 1 : Math.min(SAFE_COPIES, able)
 }
 
 /**
- * Returns whether a drained server waits for a copy that will not be filled, because its disk is full or its server
- * stays away. Without that copy, the drained server can go.
+ * Whether a drain is blocked on a joining replica that cannot catch up, because its server is full or stays
+ * unreachable. Dropping that replica unblocks the drain.
  */
 function isInVain({ server, state }: SpaceCopy, { copies }: SpaceRecord, { sites }: PlacementContext): boolean {
   const isAwaited = copies.some((copy) => copy.state === 'leaving' && copy.reason === 'drained')
@@ -230,9 +209,9 @@ function whyAway(
   return state === 'joining' && site.isFull && ageMs(id) > limitMs ? 'full' : undefined
 }
 
-/** Moves one copy away from others of its space in the same zone or on the same machine, if there is a better place. */
+/** Moves one replica out of a zone or machine that it shares with others of its space, if a better server exists. */
 function planApart({ sites, spaces, drawId }: PlacementContext, loads: Loads): Plan | undefined {
-  // In most clusters no server has a zone, and then no place is better than another.
+  // Fast path: most clusters configure no failure domains.
   if (sites.every(({ zone, machine }) => zone === '' && machine === '')) return undefined
   for (const space of spaces) {
     if (space.copies.some(({ state }) => state !== 'stays')) continue
@@ -243,7 +222,7 @@ function planApart({ sites, spaces, drawId }: PlacementContext, loads: Loads): P
       const better = chooseFor(space, staying, { sites }, loads)
       const next = sites.find(({ server }) => server === better)
       if (site === undefined || next === undefined || crowding(next, others) >= crowding(site, others)) continue
-      // A server that has not said yet where it stands would seem to be apart from all others.
+      // A server that has not reported its zone yet would wrongly look like a separate failure domain.
       if (next.zone === '' && site.zone !== '') continue
       return { space, copies: moves(space.copies, old, next.server, 'apart', drawId) }
     }
@@ -251,7 +230,7 @@ function planApart({ sites, spaces, drawId }: PlacementContext, loads: Loads): P
   return undefined
 }
 
-/** Moves one copy away from a full disk, if it is known which other one has room. */
+/** Moves one replica off a full disk, if another server is known to have capacity. */
 function planRelief({ sites, spaces, room, drawId }: PlacementContext, loads: Loads): Plan | undefined {
   if (room === undefined) return undefined
   for (const full of sites) {
@@ -268,10 +247,7 @@ function planRelief({ sites, spaces, room, drawId }: PlacementContext, loads: Lo
   return undefined
 }
 
-/**
- * Moves one copy from the server with the most copies to the one with the fewest. Servers do not know each other's
- * load, so only the number of copies counts.
- */
+/** Moves one replica from the fullest server to the emptiest, by replica count: actual load is not known. */
 function planBalance({ sites, spaces, ageMs, drawId }: PlacementContext, loads: Loads): Plan | undefined {
   const load = loads.of
   const able = sites.filter(({ awayMs, isDrained }) => awayMs === 0 && !isDrained)
@@ -290,7 +266,7 @@ function planBalance({ sites, spaces, ageMs, drawId }: PlacementContext, loads: 
           space.copies.some(({ server }) => server === site.server && server !== full.server),
         )
         if (crowding(empty, others) > crowding(full, others)) continue
-        // The last copy in the zone from which the space is to be led stays there, or nobody there could lead any more.
+        // Keep the last replica in the preferred leader zone, or the space could not be led from there.
         const inZone = ({ zone }: Site): boolean => zone === space.leadZone
         if (inZone(full) && ![...others, empty].some(inZone)) continue
         return { space, copies: moves(space.copies, old, empty.server, 'balance', drawId) }
