@@ -1,9 +1,7 @@
 /**
- * Lets a cluster follow a running etcd, until it takes its place. `skein follow` reads the etcd and proposes what it
- * finds. The log alone decides in which phase the cluster is (wire/follow.ts), so the command can be stopped and
- * started again anywhere, also twice.
- *
- * Until the cluster is open, nobody but the followed etcd changes its keys and leases.
+ * Lets a cluster mirror a running etcd until cutover. `skein follow` reads the etcd and proposes its changes. The phase
+ * (wire/follow.ts) is replicated state, so the command can be restarted anywhere, or run twice. Until the cluster is
+ * `open`, only the upstream etcd changes its keys and leases.
  */
 import type { Failure, Result, SpaceId } from '../base/index.ts'
 import { EMPTY, err, failure, invariant, ok } from '../base/index.ts'
@@ -34,22 +32,22 @@ const FIRST: FollowRecord = {
   seen: 0,
 }
 
-/** The record of a cluster that was restored from a snapshot of the etcd that it is to follow. */
+/** The initial mirroring record of a cluster restored from a snapshot of the etcd that it will follow. */
 export function firstFollow(space: SpaceId): { readonly key: Uint8Array; readonly value: Uint8Array } {
   return { key: recordKey(space, 'follow', EMPTY), value: encodeFollowRecord(FIRST) }
 }
 
-/** Whether clients are refused, and leases do not end. */
+/** Whether the cluster is still before cutover from etcd: clients are rejected and leases do not expire. */
 export const isClosedTo = (record: FollowRecord | undefined): boolean => record !== undefined && record.phase !== 'open'
 
-/** Says why clients are refused, or returns undefined if they are not. */
+/** The error for clients before cutover from etcd, or undefined if the cluster is open. */
 export function refusalOfClients(record: FollowRecord | undefined): Failure | undefined {
   if (record === undefined || record.phase === 'open') return undefined
   const why = record.phase === 'cancelled' ? 'was to take the place of an etcd, and was given up' : 'follows an etcd'
   return failure('following', `this cluster ${why}, and answers no clients yet`)
 }
 
-/** These change what the etcd decides. */
+/** Operations that change state owned by the upstream etcd; rejected until cutover. */
 const OF_ETCD: ReadonlySet<Operation['type']> = new Set([
   'put',
   'deleteRange',
@@ -67,7 +65,7 @@ export function refusalWhileFollowing(record: FollowRecord | undefined, { type }
   return OF_ETCD.has(type) ? refusalOfClients(record) : undefined
 }
 
-/** From which phases each one can be reached. */
+/** For each mirroring phase, the phases from which it may be entered. */
 const FROM: Readonly<Record<FollowPhase, readonly FollowPhase[]>> = {
   following: ['following', 'equal', 'cancelled'],
   equal: ['following', 'equal'],
@@ -77,7 +75,7 @@ const FROM: Readonly<Record<FollowPhase, readonly FollowPhase[]>> = {
 
 type Following = { readonly store: MvccStore; follow: FollowRecord | undefined }
 
-/** Returns undefined if the slice ended before the entry did. */
+/** Returns undefined if the time slice ran out mid-entry. */
 export function applyFollow(
   state: Following,
   space: SpaceId,
@@ -102,7 +100,7 @@ export function applyFollow(
     if (applied?.ok !== true) return applied
     if (entry.type === 'news') remember({ ...follow, seen: Math.max(follow.seen, entry.seen), heardMs: timeMs })
   }
-  // If it has this turn already, it was carried out before, and only the answer was lost.
+  // An equal `turn` marks a retry of a phase change that is already applied.
   if (entry.type === 'phase' && entry.turn !== follow.turn) {
     const problem = refusalOfStep(follow, store.revision, entry)
     if (problem !== undefined) return err(problem)

@@ -1,15 +1,12 @@
 /**
- * One server's copy of one group's data. It joins raft, log, engine and mvcc into a store that clients can write to and
- * read from.
- * Begin with `state.ts`, which is all that a replica remembers, and `turn.ts`, which is one turn of it.
+ * One server's replica of one Raft group: joins raft, log, engine and mvcc into a store that clients read and write.
+ * Start with `state.ts` (a replica's state) and `turn.ts` (one iteration of its loop).
  *
- * Promises: (1) a write is answered with success only after a majority has it on disk and it is applied here; (2) a
- * proposal takes effect at most once, however often it is sent; (3) a refused request has certainly had no effect, and
- * any other failure says that the outcome is unknown; (4) a linearizable read sees every write that was acknowledged
- * before the read was requested; (5) every queue is bounded.
- * Never: opens a connection, knows a protocol of clients, or reads a clock for a decision that must be the same on all
- * replicas.
- * Source: Raft dissertation (Ongaro 2014), chapters 3 to 6; etcd's raft `Ready` loop.
+ * Guarantees: (1) a write is acknowledged only once it is durable on a quorum and applied here; (2) a proposal takes
+ * effect at most once, however often it is sent; (3) a rejected request had no effect, and any other failure reports an
+ * unknown outcome; (4) a linearizable read sees every write acknowledged before it began; (5) every queue is bounded.
+ * Never: opens a connection, knows a client protocol, or reads a clock for a decision that must be equal on all
+ * replicas. Source: Raft dissertation (Ongaro 2014), chapters 3 to 6; etcd's raft `Ready` loop.
  */
 export type { Membership, MemberView } from './members/members.ts'
 export { createMembers, memberMessage } from './members/members.ts'
@@ -51,5 +48,5 @@ export type {
   Transport,
 } from './types.ts'
 export type { WritesTold } from './upkeep/writability.ts'
-// A server passes these types on between the store and its watchers.
+// Re-exported mvcc types that a server passes between the store and its callers.
 export type { HashKind, JobEnds, KeysHash, ReadRequest, WatchSink, WatchStream } from '../mvcc/index.ts'

@@ -1,10 +1,9 @@
 /**
- * Applies committed entries to the store, in slices, and answers the proposals that they carry.
+ * Applies committed entries to the store in time slices, and answers their proposals.
  *
- * Promises: (1) entries are applied once, in order, each slice as one engine batch together with everything that must
- * agree with it (applied proposals, session results, position); (2) no slice takes longer than about SLICE_MS; (3)
- * nothing is applied while the engine is under pressure or a snapshot is being swapped in; (4) an answer is given only
- * after the batch that produced it is complete.
+ * Guarantees: (1) entries are applied once, in order, each slice in one engine batch with its deduplication state,
+ * session results and log position; (2) a slice takes about `SLICE_MS` at most; (3) nothing is applied under engine
+ * backpressure or during a snapshot install; (4) a response is sent only after its batch is complete.
  */
 import type { LogIndex, Result, SpaceId } from '../../base/index.ts'
 import { exponentialBounds, Histogram, invariant, logIndex } from '../../base/index.ts'
@@ -41,19 +40,19 @@ import type { Answer, ReplicaEnvironment, ReplicaOptions, ReplicaStats } from '.
 import type { Windows } from '../proposals/window.ts'
 import { createWindows } from '../proposals/window.ts'
 
-/** Half of the longest time that a turn may take. */
+/** Time budget for applying entries: half of the maximum turn duration. */
 const SLICE_MS = 10
-/** Bounds of the histogram of slices: 50 microseconds to 0.2 seconds. */
+/** Histogram buckets for apply duration: 50 microseconds to 0.2 seconds. */
 const SLICE_BOUNDS = exponentialBounds(0.00005, 2, 13)
 /** The number of entries or bytes after which the clock is read. Reading it for each entry would cost more than the entry. */
 const ENTRIES_PER_CLOCK = 32
 const BYTES_PER_CLOCK = 65_536
-/** The most that is read from the log at once. */
+/** Maximum bytes per read from the WAL. */
 const READ_BYTES = 1024 * 1024
 const STEPS_PER_SLICE = 5_000
 
 export type ApplierHandlers = {
-  /** Entries that the consensus core still has in memory. */
+  /** Returns entries that the Raft core still holds in memory. */
   readonly tail: (from: LogIndex, through: LogIndex) => readonly Entry[] | undefined
   readonly onApplied: (index: LogIndex) => void
   readonly onLease: (change: LeaseChange) => void
@@ -61,7 +60,7 @@ export type ApplierHandlers = {
   readonly onJob: () => void
   /** Called with all changes of a write. */
   readonly onWritten: (changes: readonly WrittenChange[]) => void
-  /** Asks for another turn. */
+  /** Schedules another turn. */
   readonly wake: () => void
   /** Called after the slice that may have changed the membership, and after a snapshot. */
   readonly onMembers: () => void
@@ -72,7 +71,7 @@ export type ApplierHandlers = {
    * changes of that slice.
    */
   readonly onAuth: () => void
-  /** The same for the cuts of a part of a wide space. */
+  /** Called after a slice that changed this shard's split state, and after a snapshot. */
   readonly onCuts: () => void
   /** Called after the slice that has finished a restore. Its leases were not announced by `onLease`. */
   readonly onRestored: () => void
@@ -86,13 +85,13 @@ export interface Applier {
   readonly follow: FollowRecord | undefined
   readonly restoreRecord: RestoreRecord | undefined
   readonly time: ClusterTime
-  /** Which keys this group has, if it is a part of a wide space. */
+  /** The group's key range, if it is a shard. */
   readonly bounds: PartBounds | undefined
-  /** What such a part knows of its cuts. Each change makes another object. */
+  /** The shard's split state. Immutable: each change creates a new object. */
   readonly cuts: PartCuts
-  /** The watchers of the store. They stay if a snapshot takes the store's place. */
+  /** The store's watchers. They survive a snapshot install. */
   readonly watches: WatchHub
-  /** Sends watchers what was applied; asks for another turn if more waits. */
+  /** Delivers applied changes to watchers; schedules another turn if more remain. */
   tellWatchers(): void
   readonly members: Members
   readonly appliedIndex: LogIndex
@@ -100,31 +99,30 @@ export interface Applier {
   readonly appliedTerm: Entry['term']
   /** Counters since this server's start. */
   stats(): Pick<ReplicaStats, 'applySeconds' | 'transactions' | 'leasesGranted' | 'leasesRevoked'>
-  /** Whether the command's effect is in the state already, by itself or by another attempt of its client's session. */
+  /** Whether the command, or a retry of it in the same client session, is already applied. */
   isKnown(command: Command): boolean
-  /** Allows the entries up to `index` to be applied, because they are committed. */
+  /** Advances the commit index up to which entries may be applied. */
   allow(index: LogIndex): void
-  /** Applies one slice if there is something to apply and nothing forbids it; asks for another turn if more is left. */
+  /** Applies one time slice of committed entries, if possible; schedules another turn if more remain. */
   slice(): void
-  /** Whether the store holds the state of one revision, and no write that is half done. */
+  /** Whether the store is at a revision boundary, with no write in progress. */
   isWhole(): boolean
-  /** Calls back as soon as the store is whole; never after `close`. */
+  /** Calls back as soon as no write is in progress; never after `close`. */
   whenWhole(callback: () => void): void
   readonly oldVersions: Pick<OldVersions, 'whenRemoved'>
-  /** Swaps the staged state in. `done` is called once that is durable. */
+  /** Installs a staged snapshot. `done` is called once it is durable. */
   restore(staged: EngineRestore, meta: SnapshotMeta, done: () => void): void
-  /** Nothing is applied from then on. */
   close(): void
-  /** Whether a proposal of this run of this server has been applied. */
+  /** Whether the proposal with this sequence number, from this server's current incarnation, has been applied. */
   wasApplied(sequence: number): boolean
   /**
-   * Returns the place at which the log may be cut now, or undefined if cutting would free too little. Followers still
-   * need the entries after `neededFrom`.
+   * Where the log may be compacted now, or undefined if that would free too little. Followers still need the entries
+   * after `neededFrom`.
    */
   compactionBase(firstIndex: LogIndex, neededFrom: number): LogBase | undefined
 }
 
-/** What the applier remembers beside the replicated state itself. */
+/** The replicated state plus the applier's local state. */
 type ApplierState = AppliedState & {
   readonly handlers: ApplierHandlers
   readonly watches: WatchHub
@@ -133,7 +131,7 @@ type ApplierState = AppliedState & {
   readonly sliceSeconds: Histogram
   /** The term and configuration at `appliedIndex`. */
   position: Position
-  /** Entries up to here are committed. */
+  /** The commit index. */
   committed: LogIndex
   /** Committed entries that were read back from the log, because the core had dropped them from memory. */
   fetched: readonly Entry[] | undefined
@@ -141,9 +139,9 @@ type ApplierState = AppliedState & {
   /** True while a received snapshot is replacing the state. */
   isRestoring: boolean
   isClosed: boolean
-  /** Whether the log has said already that a write of this server's last run is being undone. */
+  /** Whether the rollback of an incomplete write from before the restart has been logged. */
   hasToldOfLeftovers: boolean
-  /** Callbacks that wait until no write is half done. */
+  /** Callbacks waiting until no write is in progress. */
   waitForWhole: readonly (() => void)[]
   leasesGranted: number
   leasesRevoked: number
@@ -308,7 +306,7 @@ function openReplicaStore(
       else if (change.type === 'revoked') state().leasesRevoked++
       state().handlers.onLease(change)
     },
-    // A write of many keys would make too long a batch for watchers, so they read it from history, in slices.
+    // A large write is too big for one batch of events, so watchers read it from history in time slices.
     onManyWritten: () => state().watches.replaced(state().store),
     onJob: () => state().handlers.onJob(),
   })
@@ -361,7 +359,7 @@ function fetch(state: ApplierState, from: LogIndex): void {
   environment.log.read(options.group, from, state.committed, READ_BYTES, (result) => {
     state.isFetching = false
     if (state.isClosed) return
-    // A snapshot has skipped these entries meanwhile.
+    // A snapshot has superseded these entries during the read.
     if (state.isRestoring || from !== state.appliedIndex + 1) return handlers.wake()
     invariant(result.ok, 'committed-entry-readable', () => `index ${from}: ${result.ok ? '' : result.error.message}`)
     state.fetched = result.value
@@ -413,7 +411,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
 
 type Batch = { readonly count: number; readonly config: Position['config']; readonly sizeBytes: number }
 
-/** Applies entries until the slice's time or steps are used up. Tells how many, and the configuration after them. */
+/** Applies entries until the time or step budget runs out. Returns their count and the resulting configuration. */
 function applyBatch(
   state: ApplierState,
   entries: readonly Entry[],
@@ -440,8 +438,8 @@ function applyBatch(
 }
 
 /**
- * The last run of this server crashed within a write of many keys. What it had written so far is undone before anything
- * is applied, because the write's entry is applied again from its beginning.
+ * Rolls back a multi-turn write that a crash interrupted. Must finish before anything is applied, because that write's
+ * entry is replayed from the start.
  */
 function undoLeftovers(state: ApplierState): void {
   const { world, options, store, handlers } = state

@@ -1,6 +1,6 @@
 /**
- * Applies one committed entry to the replicated state: decides whether its command is new, carries it out, and collects
- * the answer if this server proposed it. Everything here must do the same on every replica.
+ * Applies one committed entry: deduplicates its command, executes it, and collects the response if this server proposed
+ * it. Must be deterministic across replicas.
  */
 import type { LogIndex, Result } from '../../base/index.ts'
 import { EMPTY, err, failure, invariant, ok } from '../../base/index.ts'
@@ -36,21 +36,21 @@ export type AppliedState = {
   readonly environment: ReplicaEnvironment
   store: MvccStore
   alarms: Alarms
-  /** The spaces, in the home group. It is empty in all others. */
+  /** The catalogue of spaces. Empty except in the home group. */
   catalogue: Catalogue
   /** The users and roles of the space. */
   auth: Auth
   time: ClusterTime
-  /** How far a cluster is that follows an etcd, or has done so. */
+  /** Migration progress, if this cluster mirrors or has mirrored an etcd. */
   follow: FollowRecord | undefined
   /** The progress of a restore into this space, if there has been one. */
   restore: RestoreRecord | undefined
   readonly reopenStore: () => void
   /** Which proposals of each server have taken effect. */
   windows: Windows
-  /** Which keys this group has, if it is a part of a wide space. */
+  /** The group's key range, if it is a shard. */
   bounds: PartBounds | undefined
-  /** What such a part knows of its cuts. */
+  /** The shard's split state. */
   cuts: PartCuts
   readonly members: Members
   appliedIndex: LogIndex
@@ -58,10 +58,10 @@ export type AppliedState = {
   transactions: number
 }
 
-/** Answers for this server's own proposals. They are given after the batch that holds the effects is complete. */
+/** Responses to this server's own proposals, sent once the engine batch with their effects is complete. */
 export type Answers = { readonly sequence: number; readonly result: Result<Answer> }[]
 
-/** Returns false if the slice ended before the command did: the same entry must be given again. */
+/** Returns false if the time slice ran out mid-command; the caller must pass the same entry again. */
 export function applyCommand(state: AppliedState, entry: Entry, slice: Slice, answers: Answers): boolean {
   const decoded = decodeCommand(entry.data)
   invariant(decoded.ok, 'log-entry-decodes', () => notUnderstood(entry, decoded))
@@ -79,9 +79,9 @@ export function applyCommand(state: AppliedState, entry: Entry, slice: Slice, an
 }
 
 /**
- * Applies a configuration together with its membership change, and returns the configuration. Even if the command is a
- * repetition, the change takes effect, because the configuration does in any case and the two must never differ. The
- * leader has checked both against exactly the state to which they are applied here.
+ * Applies a Raft configuration with its membership change, and returns the configuration. Even a duplicate command
+ * takes effect, because its configuration does and the two must never differ. The leader validated both against exactly
+ * this state.
  */
 export function applyConfig(state: AppliedState, entry: Entry, writer: EngineWriter, answers: Answers): Config {
   const { members, windows, options, environment } = state
@@ -108,23 +108,20 @@ export function applyConfig(state: AppliedState, entry: Entry, writer: EngineWri
   return config
 }
 
-/**
- * This cannot happen in a cluster that observes its level (base/levels.ts), because a server never receives entries
- * that it does not know.
- */
+/** Error text for an undecodable entry. The cluster feature level (base/levels.ts) should make this impossible. */
 function notUnderstood({ index }: Entry, decoded: Result<unknown>): string {
   const why = decoded.ok ? '' : decoded.error.message
   return `entry ${index} of the log is not understood: ${why}. If a newer version wrote it, install that version on this server: its data is whole`
 }
 
-/** Whether the command's effect is in the state already, by itself or by another attempt of its client's session. */
+/** Whether the command, or a retry of it in the same client session, is already applied. */
 export function isKnown({ windows, environment, options }: AppliedState, command: Command): boolean {
   if (!windows.isOpen(command)) return true
   if (command.session === undefined) return false
   return earlierResult(environment.engine, options.space, command.session, printOf(command)) !== undefined
 }
 
-/** For proposals whose effect arrived inside a snapshot: they were applied, but another server computed the answer. */
+/** The result for a proposal applied via a snapshot: it took effect, but this server has no response for it. */
 export function answerLost(): Result<Answer> {
   return err(
     failure('outcome-unknown', 'the write took effect, but this server caught up by snapshot and has no answer for it'),
@@ -137,7 +134,7 @@ function addAnswer({ options }: AppliedState, command: Command, result: Result<A
   }
 }
 
-/** Returns undefined if the slice ended before the command did. */
+/** Returns undefined if the time slice ran out mid-command. */
 function execute(state: AppliedState, command: Command, entry: Entry, slice: Slice): Result<Answer> | undefined {
   const { world, environment, options } = state
   const { session } = command
@@ -149,12 +146,11 @@ function execute(state: AppliedState, command: Command, entry: Entry, slice: Sli
       return earlier
     }
   }
-  // A membership change is normally an entry with a configuration. The leader writes it as a plain entry only if an
-  // earlier attempt has been applied. If the session no longer has the result of that attempt, the answer can only say
-  // that the change was made.
+  // A membership change is a plain entry only if an earlier attempt was applied. The session has dropped that attempt's
+  // result, so the response can only say that the change was made.
   if (command.kind === 'member') return err(failure('session-stale', 'the membership change was made before'))
   const operation = operationOf(command)
-  // The request was checked before it was proposed, so a failure here is a bug or damage.
+  // The request was validated before it was proposed, so a failure here is a bug or corruption.
   invariant(operation.ok, 'proposed-request-decodes', () => (operation.ok ? '' : operation.error.message))
   const leaderTerm = termOf(operation.value)
   if (leaderTerm !== undefined && leaderTerm !== entry.term) {
@@ -174,8 +170,8 @@ function execute(state: AppliedState, command: Command, entry: Entry, slice: Sli
 }
 
 /**
- * Carries out a command at its time, or at the highest one that was applied before, so that the time never goes back. A
- * new leader may not know the times of its last entries yet.
+ * Applies a timestamped command, clamping its time so that cluster time never goes back: a new leader may not know the
+ * times of its last entries yet.
  */
 function applyTimed(
   state: AppliedState,
@@ -200,7 +196,7 @@ function applyOperation(
   slice: Slice,
 ): Result<Answer> | undefined {
   const { alarms, auth, bounds, catalogue, cuts, members, store } = state
-  // A write that continues from an earlier slice was allowed when it began.
+  // A write resumed from an earlier time slice was authorized when it began.
   const isJudged = auth.isEnabled && store.isWhole()
   const refusal =
     (bounds !== undefined && store.isWhole() ? misplacedChange({ bounds, cuts }, operation) : undefined) ??

@@ -1,9 +1,9 @@
 /**
- * Questions about leases that this server asks the leader, mostly keep-alives. All questions of a turn are sent
- * together. If an answer is lost or the leader changes, they are sent again until their deadline, which is harmless.
+ * Queue of lease requests (mostly keep-alives) to the leader, batched per turn. They are idempotent, and are resent
+ * until their deadline if a response is lost or the leader changes.
  *
- * Promises: (1) each question is answered exactly once; (2) at most MAX_ASKS questions wait; (3) a server that refuses
- * is asked again only after a pause.
+ * Guarantees: (1) each request is answered exactly once; (2) at most `MAX_ASKS` are pending; (3) a rejected request is
+ * retried only after a pause.
  */
 import type { Failure, Result } from '../../base/index.ts'
 import { err, failure, ok } from '../../base/index.ts'
@@ -13,13 +13,13 @@ import type { WaitingRequests } from '../proposals/waiting.ts'
 
 const MAX_ASKS = 65_536
 
-/** What the leader knows of a lease. */
+/** A lease's granted TTL and remaining time, as reported by the leader. */
 export type LeaseTimes = { readonly grantedTtl: number; readonly remainingMs: number }
 
 type PendingAsk = LeaseAsk & {
   readonly deadlineMs: number
   readonly done: (result: Result<LeaseTimes | undefined>) => void
-  /** Undefined while it waits to be sent. */
+  /** Undefined until the lease request is sent. */
   sentMs: number | undefined
 }
 
@@ -30,22 +30,22 @@ export interface LeaseAsks extends WaitingRequests {
     done: (result: Result<LeaseTimes | undefined>) => void,
   ): void
   isWaiting(): boolean
-  /** Returns the next questions to send, as many as fit into one frame. They count as sent. */
+  /** Returns the next frame's worth of lease requests and marks them as sent. */
   take(nowMs: number): readonly LeaseAsk[]
-  /** Takes back questions that could not be sent. They are tried again after a pause. */
+  /** Requeues lease requests that could not be sent, to retry after a pause. */
   again(asks: readonly LeaseAsk[]): void
   answered(answer: LeaseAnswer): void
-  /** Sends all questions again, because another server leads. */
+  /** Requeues all lease requests after a leader change. */
   rewind(): void
 }
 
-/** If an answer has not come after `retryAfterMs`, it counts as lost and the question is sent again. */
+/** A lease request without a response after `retryAfterMs` is resent. */
 export function createLeaseAsks(retryAfterMs: number): LeaseAsks {
   const pending = new Map<number, PendingAsk>()
   let waiting: PendingAsk[] = []
   let paused: PendingAsk[] = []
   let next = 1
-  /** Both are lower bounds, because the questions with these times may have been answered already. */
+  /** Both are lower bounds: the requests that set them may have been answered since. */
   let nextDeadline = Number.POSITIVE_INFINITY
   let oldestSent = Number.POSITIVE_INFINITY
 

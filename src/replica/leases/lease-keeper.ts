@@ -1,15 +1,13 @@
 /**
- * Leases in a replica. Questions about leases go to the leader. If this server leads, it answers them, and proposes two
- * kinds of entries as time passes: revocations of expired leases, and checkpoints with the time left of long ones.
+ * Lease handling in a replica. Keep-alives and TTL queries go to the leader, which also proposes revocations of expired
+ * leases and checkpoints of long ones.
  *
- * Promises: (1) a server renews a lease, or tells its time, only after it has confirmed that it still led when it was
- * asked (one ReadIndex round for all questions of a turn) and has applied everything from before its term; (2) only
- * such a leader ends a lease, by an entry of its own term, which has no effect in any other term; (3) a renewal is
- * answered only after the log no longer contains a shorter time left; (4) one entry ends at most MAX_EXPIRING leases,
- * and about MAX_EXPIRING_KEYS keys at most, and only one such entry is under way at a time, so that a turn stays short
- * even if very many leases expire at once (about ten thousand leases a second; etcd: 1,000); (5) a new leader loads the
- * leases in portions of LOAD_PER_TURN.
- * Source: etcd 3.4 `lease/lessor.go`, `etcdserver/v3_server.go`.
+ * Guarantees: (1) the leader answers only after confirming its leadership (one ReadIndex round per turn) and applying
+ * all earlier terms; (2) an expiry entry has effect only in its proposer's term; (3) a renewal is acknowledged only
+ * after any shorter checkpoint is cleared from the log; (4) one expiry entry is in flight at a time, with at most
+ * `MAX_EXPIRING` leases and about `MAX_EXPIRING_KEYS` keys, so turns stay short (about 10,000 leases a second; etcd:
+ * 1,000); (5) a new leader loads `LOAD_PER_TURN` leases per turn. Source: etcd 3.4 `lease/lessor.go`,
+ * `etcdserver/v3_server.go`.
  */
 import type { Failure, MemberId, Result, Term } from '../../base/index.ts'
 import type { LeaseChange, MvccStore } from '../../mvcc/index.ts'
@@ -30,23 +28,17 @@ const LOAD_PER_TURN = 2_000
 const LOOKS_PER_TURN = 2_000
 /** How long to wait after a failed proposal. */
 const RETRY_MS = 500
-/**
- * The most questions about one lease that wait for the log. If there are more, the oldest is refused, because the
- * server that asked it repeats its questions.
- */
+/** Maximum renewals of one lease waiting on a log entry. Beyond that the oldest is rejected; its sender retries. */
 export const MAX_WAITING = 64
-/** How long a question of another member is kept. That member has a deadline of its own. */
+/** Timeout for confirming leadership before answering lease requests. The sender has its own deadline. */
 const CONFIRM_MS = 5_000
 
 export type LeaseKeeperEnvironment = {
   readonly group: Extract<PeerFrame, { type: 'leaseAsks' }>['group']
   readonly incarnation: bigint
-  /**
-   * How much longer a new leader lets every lease live, because it cannot know which keep-alives its
-   * predecessor answered.
-   */
+  /** A new leader extends every lease by this much: it cannot know which keep-alives its predecessor acknowledged. */
   readonly extendMs: number
-  /** An answer of the leader that has not come after this time counts as lost. */
+  /** Time after which an unanswered lease request to the leader is resent. */
   readonly retryAfterMs: number
   readonly now: () => number
   readonly store: () => MvccStore
@@ -55,15 +47,12 @@ export type LeaseKeeperEnvironment = {
   readonly transport: Pick<Transport, 'sendControl'>
   /** Proposes a command of this server. `done` is called once the outcome is known, or is certain to stay unknown. */
   readonly propose: (kind: CommandKind, bytes: Uint8Array, done: (result: Result<unknown>) => void) => void
-  /**
-   * Calls `done` once it is certain that this server still led after the call, and this server has applied everything
-   * that was committed then.
-   */
+  /** ReadIndex barrier: calls `done` once leadership is confirmed and the commit index of that time is applied. */
   readonly confirm: (deadlineMs: number, done: (result: Result<void>) => void) => void
   readonly wake: () => void
 }
 
-/** `nextDeadline` also includes the time at which `turn` has something to do. */
+/** Serves lease requests and expires leases. `nextDeadline` includes the next expiry or checkpoint. */
 export interface LeaseKeeper extends WaitingRequests {
   /**
    * Calls `done` exactly once, with undefined if there is no such lease. Failures: no-leader,
@@ -76,34 +65,31 @@ export interface LeaseKeeper extends WaitingRequests {
   ): void
   onAsks(from: MemberId, frame: Extract<PeerFrame, { type: 'leaseAsks' }>): void
   onAnswers(frame: Extract<PeerFrame, { type: 'leaseAnswers' }>): void
-  /** Drops the answers and times of the earlier term. Call it when the leader or the term has changed. */
+  /** Resets leader state and resends pending lease requests. Call when the leader or term changes. */
   onLeadership(): void
-  /** Sends questions again that may have been lost on their way to the leader. */
+  /** Resends lease requests that may have been lost on the way to the leader. */
   rewind(): void
-  /** Follows a change that the store has made to a lease. */
+  /** Updates the leader's expiry tracking after the store changes a lease. */
   onLease(change: LeaseChange): void
-  /** Gives waiting questions to the leader, which may be this server. */
+  /** Sends queued lease requests to the leader, which may be this server. */
   handOver(leader: MemberId, isSelf: boolean): void
   /**
-   * Ends expired leases and writes checkpoints that are due. `leads` is the term in which this server leads. It is
-   * undefined until everything from before that term is applied.
+   * Expires leases and writes due checkpoints. `leads` is this server's term as leader; undefined until all earlier
+   * terms are applied.
    */
   turn(leads: Term | undefined): void
 }
 
-/** What this server keeps only while it leads. */
+/** Lease state that exists only on the leader. */
 type LeadingLeases = {
   readonly term: Term
   readonly lessor: Lessor
-  /** The lease at which the next turn goes on to load stored leases. Undefined once all are loaded. */
+  /** Where loading of stored leases resumes next turn. Undefined once all are loaded. */
   loadFrom: { readonly after: bigint | undefined } | undefined
   isExpiring: boolean
   isCheckpointing: boolean
   retryMs: number
-  /**
-   * Renewals that wait until the log no longer has an earlier time left of their lease. The ids in `toClear` are not
-   * proposed yet.
-   */
+  /** Renewals waiting for their lease's checkpoint to be cleared. The ids in `toClear` are not yet proposed. */
   readonly clearing: Map<bigint, ((answer: LeaseReply) => void)[]>
   toClear: bigint[]
   /** Renewals of expired leases, which are answered once the lease is revoked. */
@@ -137,7 +123,7 @@ export function createLeaseKeeper(environment: LeaseKeeperEnvironment): LeaseKee
     onAsks(from, frame) {
       const { incarnation } = frame
       answerAll(keeper, frame.asks, (answers) => {
-        // If the answers are lost, the member asks again.
+        // If the response is lost, the member retries.
         transport.sendControl(from, { type: 'leaseAnswers', group, incarnation, answers })
       })
     },
@@ -176,7 +162,7 @@ export function createLeaseKeeper(environment: LeaseKeeperEnvironment): LeaseKee
       }
     },
     turn(leads) {
-      // Once the leases are no longer held, each of them begins again with its whole time, as after an election.
+      // When expiry resumes after cutover from etcd, every lease restarts with its full TTL, as after an election.
       if (leads === undefined || keeper.isHeld()) return resign(keeper)
       if (keeper.leading === undefined || keeper.leading.term !== leads) {
         resign(keeper)
@@ -216,7 +202,7 @@ function begin({ extendMs }: Keeper, term: Term): LeadingLeases {
   }
 }
 
-/** Refuses all questions that wait, because this server does not lead any more. */
+/** Drops the leader's lease state and rejects all waiting renewals. */
 function resign(keeper: Keeper): void {
   if (keeper.leading === undefined) return
   const { clearing, ending } = keeper.leading
@@ -224,7 +210,7 @@ function resign(keeper: Keeper): void {
   for (const waiting of [...clearing.values(), ...ending.values()]) for (const tell of waiting) tell(REFUSED)
 }
 
-/** Reads a slice of the stored leases. */
+/** Loads the next batch of stored leases into the lessor. */
 function load(keeper: Keeper, of: LeadingLeases): void {
   if (of.loadFrom === undefined) return
   let { after } = of.loadFrom
@@ -237,7 +223,7 @@ function load(keeper: Keeper, of: LeadingLeases): void {
   if (mayBeMore) keeper.wake()
 }
 
-/** Reads a lease that is asked for before its portion is loaded. */
+/** Loads a lease on demand if it is requested before its batch is loaded. */
 function known(keeper: Keeper, of: LeadingLeases, id: bigint, nowMs: number): void {
   if (of.loadFrom === undefined || of.lessor.find(id) !== undefined) return
   const lease = keeper.store().leases.get(id)
@@ -254,7 +240,7 @@ function timesOf(keeper: Keeper, of: LeadingLeases, id: bigint): LeaseReply {
   }
 }
 
-/** Lets a question wait for its lease. Returns whether it is the first one. */
+/** Queues a renewal under its lease id. Returns whether it is the first in that queue. */
 function waitIn(
   waiting: Map<bigint, ((answer: LeaseReply) => void)[]>,
   id: bigint,
@@ -298,7 +284,7 @@ function answerAsk(
   }
 }
 
-/** Answers after it is certain that this server still led when the questions arrived. */
+/** Answers lease requests after confirming that this server was still leader when they arrived. */
 function answerAll(keeper: Keeper, asked: readonly LeaseAsk[], tell: (answers: readonly LeaseAnswer[]) => void): void {
   keeper.confirm(keeper.now() + CONFIRM_MS, (confirmed) => {
     const at = keeper.leading
@@ -366,11 +352,10 @@ function checkpoint(keeper: Keeper, of: LeadingLeases): void {
   })
 }
 
-/** Lets the log forget earlier times left, so that renewals can be answered. */
+/** Proposes clearing lease checkpoints, so that the waiting renewals can be acknowledged. */
 function clear(keeper: Keeper, of: LeadingLeases): void {
   const ids = of.toClear
-  // A checkpoint that is under way could write the time left into the log again, after this entry has cleared it. So
-  // this waits for the end of the checkpoint.
+  // Wait for any checkpoint in flight: it could land after this entry and restore the remaining TTL.
   if (ids.length === 0 || of.isCheckpointing) return
   of.toClear = []
   const checkpoints = ids.map((id) => ({ id, remaining: 0 }))

@@ -1,43 +1,37 @@
 /**
- * Decides when leases expire. Only the leader does so, and it keeps the times in memory. A new leader therefore starts
- * every lease again, with the time that the last checkpoint noted or else with its whole time to live. It adds an
- * election timeout, because the leader before it may have renewed the lease a moment ago.
+ * The lessor tracks lease expiry, in the leader's memory only. A new leader restarts every lease from its last
+ * checkpoint or its full TTL, plus an election timeout, because its predecessor may have just renewed it.
  *
- * Promises: (1) no lease is named as expired before the time that its last renewal gave it; (2) one that has expired is
- * never renewed in the same term, because its revocation may be under way; (3) leases that are due are handed out in
- * portions.
- * Never: changes the store; reads a clock; decides anything if this server does not lead.
- * Source: etcd 3.4 `lease/lessor.go`.
+ * Guarantees: (1) no lease expires before the time its last renewal gave it; (2) an expired lease is never renewed in
+ * the same term, because its revocation may be in flight; (3) due leases are returned in bounded batches. Never:
+ * changes the store; reads a clock; runs on a follower. Source: etcd 3.4 `lease/lessor.go`.
  */
 import type { Lease, LeaseChange } from '../../mvcc/index.ts'
 import type { LeaseCheckpoint } from '../../wire/index.ts'
 import { createDeadlines } from '../upkeep/deadlines.ts'
 
-/**
- * How often the log notes the time left of a long lease, as etcd does with `--experimental-enable-lease-checkpoint`.
- */
+/** How often a long lease's remaining TTL is checkpointed, as with etcd's `--experimental-enable-lease-checkpoint`. */
 export const CHECKPOINT_INTERVAL_MS = 300_000
 
 const MS_PER_SECOND = 1_000
 
 type Entry = {
   readonly ttl: number
-  /** The time left that the log may have noted, in seconds; 0 if it has noted none. */
+  /** Remaining TTL in seconds that may have been checkpointed; 0 if none. */
   remaining: number
   expiryMs: number
   /** When the lease was last renewed, or granted. */
   renewedMs: number
   /**
-   * The earliest deadline that the queue has for this lease. A renewal does not touch the queue. When the deadline
-   * comes and the lease was renewed since, the lease is queued again for its new expiry.
+   * The lease's earliest deadline in the expiry queue. Renewals do not touch the queue: a renewed lease is requeued
+   * when the old deadline fires.
    */
   scheduledMs: number
 }
 
 /**
- * `wait`: the lease has expired and is about to be revoked. `clear`: the lease is renewed, and the time left that the
- * log has noted must be cleared before the caller is told, because a new leader would otherwise end the lease too
- * early.
+ * `wait`: the lease has expired and is about to be revoked. `clear`: renewed, but its checkpoint must be cleared before
+ * acknowledging, or a new leader would expire it early.
  */
 export type Renewal = 'renewed' | 'unknown' | 'wait' | 'clear'
 
@@ -45,7 +39,7 @@ export interface Lessor {
   size(): number
   /** Adds a stored lease. A lease that is known already stays as it is. */
   add(lease: Lease, nowMs: number): void
-  /** Follows a change that the store has made to a lease. */
+  /** Updates expiry tracking after the store changes a lease. */
   onChange(change: LeaseChange, nowMs: number): void
   renew(id: bigint, nowMs: number): Renewal
   /** Undefined if there is no such lease. */
@@ -54,15 +48,14 @@ export interface Lessor {
   nextExpiry(): number
   nextCheckpoint(): number
   /**
-   * Returns an expired lease, which the caller revokes. The same lease is returned again only after `retry`. Returns
-   * undefined if no lease has expired, or if `budget.looks` is used up. Each lease that is examined costs one look.
+   * Returns an expired lease for the caller to revoke, once unless `retry` is called. Undefined if there is none or
+   * `budget.looks` (one per lease examined) is used up.
    */
   takeExpired(nowMs: number, budget: { looks: number }): bigint | undefined
   /** Offers the lease to `takeExpired` again after this time, because its revocation may have failed. */
   retry(id: bigint, atMs: number): void
   /**
-   * Returns up to `most` leases whose time left should be noted in the log: long leases that nobody has renewed for a
-   * while. A lease that is kept alive needs no entries in the log.
+   * Returns up to `most` long, recently unrenewed leases to checkpoint. Leases that are kept alive need no log entries.
    */
   takeCheckpoints(
     nowMs: number,
@@ -109,7 +102,7 @@ export function createLessor(extendMs: number): Lessor {
           return
         }
         case 'revoked':
-          // Its entries among the deadlines are skipped when they are due.
+          // The revoked lease's queued deadlines are skipped when they fire.
           entries.delete(change.id)
           return
         default:
@@ -156,7 +149,7 @@ export function createLessor(extendMs: number): Lessor {
         const isIdle = nowMs - entry.renewedMs >= CHECKPOINT_INTERVAL_MS
         const remaining = Math.ceil((entry.expiryMs - nowMs) / MS_PER_SECOND)
         if (isIdle && remaining < entry.ttl && !mayNot(id)) {
-          // The proposal may reach the log even if it seems to fail, so the note counts from now on.
+          // Assume that the checkpoint is logged: a proposal may commit even if it appears to fail.
           entry.remaining = remaining
           taken.push({ id, remaining })
         }
