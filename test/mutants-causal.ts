@@ -4,7 +4,7 @@ import type { Mutant } from '../src/cli/lab/mutants.ts'
 const FOUND_BY = {
   test: {
     file: 'src/causal/model.test.ts',
-    name: 'copies show what the model says after any history, and end up equal',
+    name: 'replicas match the model after any history, and converge',
   },
 } as const
 
@@ -155,7 +155,7 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/causal/model.test.ts',
-      name: 'a copy that begins anew where there was another one hears from the others what they have',
+      name: 'a replica that replaces another on the same server catches up from its peers',
     },
   },
   {
@@ -164,7 +164,7 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/causal/exchange.ts', text: 'new Set([...peers(), ...known.keys()])', replacement: 'peers()' }],
     test: {
       file: 'src/causal/model.test.ts',
-      name: 'a copy goes on asking one that its catalogue did not list when they first spoke',
+      name: 'a replica keeps syncing with a peer that its catalogue did not list at first contact',
     },
   },
   {
@@ -238,7 +238,7 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/causal/model.test.ts',
-      name: 'a write on its way to the disk counts as one that the other copy lacks',
+      name: 'a write that is not yet durable counts as missing on the peer',
     },
   },
   {
@@ -279,7 +279,7 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/causal/comparisons.test.ts',
-      name: 'a cut between distant copies is followed by few comparisons',
+      name: 'a partition between distant replicas causes few full-state transfers',
     },
   },
   {

@@ -29,7 +29,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/causal/devices.test.ts',
-      name: 'a batch that cannot be taken is refused for good, and a later attempt is taken',
+      name: 'a rejected attempt stays fenced, and a later attempt is accepted',
     },
   },
   {

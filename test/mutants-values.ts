@@ -7,17 +7,17 @@ import type { Mutant } from '../src/cli/lab/mutants.ts'
 const WATCHES = {
   test: {
     file: 'src/causal/watches.test.ts',
-    name: 'a watcher that moves between copies always ends up with what they have',
+    name: 'a watcher that moves between replicas converges with them',
   },
 } as const
 const FRESHNESS = {
   test: {
     file: 'src/causal/freshness.test.ts',
-    name: 'a copy that says it is fresh enough has all that was acknowledged before',
+    name: 'a replica that claims freshness has every earlier acknowledged write',
   },
 } as const
 const EXPIRY = {
-  test: { file: 'src/causal/expiry.test.ts', name: 'no value ends before its time, and each one ends' },
+  test: { file: 'src/causal/expiry.test.ts', name: 'no value expires early, and every value expires' },
 } as const
 
 export const VALUES_MUTANTS: readonly Mutant[] = [
@@ -66,7 +66,7 @@ export const VALUES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/causal/arrivals.test.ts',
-      name: 'a copy passes on at once what a lost one has told nobody else',
+      name: 'a replica immediately relays writes that only it received from a lost peer',
     },
   },
   {

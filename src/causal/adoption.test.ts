@@ -1,4 +1,4 @@
-/** A copy that is sent all cells of another one, by a peer that is slow, wrong or gone, or while its engine is busy. */
+/** Receiving a full-state transfer from a slow, faulty or lost peer, or with a busy engine. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../base/index.ts'
@@ -14,7 +14,7 @@ function cells(sequence: number, some: readonly string[], isLast: boolean, strea
 
 const present = ({ machine }: Solo): string => ['a', 'b', 'c', 'x'].filter((name) => has(machine, name)).join('')
 
-/** Asserts that the comparison was given up just now: nothing of it is left, and the copy asks after a pause. */
+/** Asserts that the transfer was just aborted: nothing remains of it, and the replica retries after a delay. */
 function assertGivenUp(scene: Solo): void {
   const { machine, got, run } = scene
   assert.deepEqual([present(scene), writesOf(machine), machine.strain.open.size], ['', 0, 0])
@@ -25,7 +25,7 @@ function assertGivenUp(scene: Solo): void {
   assert.equal(got(2, 'ask').length, 1)
 }
 
-test('cells take effect all at once, and each message is confirmed so that more can come', () => {
+test('a full-state transfer is installed atomically, and each message is acknowledged', () => {
   const scene = solo(2, 0)
   const { say, got, run, machine } = scene
   for (const [sequence, name] of ['a', 'b'].entries()) say(1, cells(sequence, [name], false))
@@ -45,7 +45,7 @@ test('cells take effect all at once, and each message is confirmed so that more 
   assert.deepEqual([got(1, 'ask'), machine.complaints], [[], []])
 })
 
-test('messages that do not belong to the comparison that is under way are left out', () => {
+test('messages outside the current transfer are ignored', () => {
   const strays: readonly (readonly [number, CellsMessage])[] = [
     [2, cells(0, ['x'], true)],
     [2, cells(1, ['x'], true)],
@@ -64,7 +64,7 @@ test('messages that do not belong to the comparison that is under way are left o
   }
 })
 
-test('an answer that begins again replaces the one before', () => {
+test('a restarted transfer replaces the previous one', () => {
   const scene = solo(2, 0)
   scene.say(1, cells(0, ['x'], false))
   scene.say(1, cells(0, ['a'], true, 2))
@@ -72,7 +72,7 @@ test('an answer that begins again replaces the one before', () => {
   assert.deepEqual([present(scene), scene.machine.strain.open.size], ['a', 0])
 })
 
-test('a comparison that cannot succeed changes nothing, and the copy asks again after a pause', () => {
+test('a failed merge changes nothing and is retried after a delay', () => {
   const spoil: Record<string, (scene: Solo) => void> = {
     'cells out of order': ({ say }) => say(1, cells(0, ['b', 'a'], true)),
     'a cell twice': ({ say }) => say(1, cells(0, ['a', 'a'], true)),
@@ -102,7 +102,7 @@ test('a comparison that cannot succeed changes nothing, and the copy asks again 
   }
 })
 
-test('a sender that falls silent is waited for twice as long each time, up to two hours, until one succeeds', () => {
+test('the idle timeout doubles up to two hours, and resets after a success', () => {
   const scene = solo(2, 0)
   const { say, run, machine } = scene
   const assertPatience = (ms: number): void => {
@@ -123,7 +123,7 @@ test('a sender that falls silent is waited for twice as long each time, up to tw
   assertPatience(10_000)
 })
 
-test('a comparison waits for room in the engine however long that takes, and the copy takes writes meanwhile', () => {
+test('a merge waits out engine backpressure while the replica accepts writes', () => {
   const scene = solo(2, 0)
   const { say, run, got, machine } = scene
   const drains: (() => void)[] = []
@@ -140,7 +140,7 @@ test('a comparison waits for room in the engine however long that takes, and the
   assert.deepEqual([present(scene), writesOf(machine)], ['abcx', 39])
 })
 
-test('a comparison that was given up stays so if the engine has room afterwards', () => {
+test('an aborted merge stays aborted when the engine drains', () => {
   const scene = solo(2, 0)
   const drains: (() => void)[] = []
   scene.machine.strain.drains = drains
@@ -150,7 +150,7 @@ test('a comparison that was given up stays so if the engine has room afterwards'
   assertGivenUp(scene)
 })
 
-test('calls that come while the state is replaced wait for it, also if the sender is lost then', () => {
+test('calls wait while the merged state is installed, even if the sender disconnects', () => {
   for (const isWriting of [false, true]) {
     const scene = solo(2, 0)
     const { say, run, copy, machine, machines } = scene
@@ -160,7 +160,7 @@ test('calls that come while the state is replaced wait for it, also if the sende
     machines.cut(0, 1)
     put(machine, 'c')
     const found: unknown[] = []
-    // A read of a map reads its next cell when it has the one before.
+    // A map read issues each entry's read from the previous one's callback.
     copy.read(register('x'), () => copy.read(register('a'), (held) => found.push(held.ok && held.value.length)))
     copy.waitFor([{ run: 7n, number: 9 }], Number.POSITIVE_INFINITY, (lacking) => found.push(lacking))
     assert.deepEqual(found, [])
@@ -173,7 +173,7 @@ test('calls that come while the state is replaced wait for it, also if the sende
   }
 })
 
-test('a read with a bound is answered as soon as a comparison has brought what it waits for', () => {
+test('a bounded-staleness read completes as soon as a merge supplies the missing writes', () => {
   const { say, run, got, copy } = solo(1, 0)
   const late: unknown[] = []
   copy.within(0, (some) => late.push(some))
@@ -183,7 +183,7 @@ test('a read with a bound is answered as soon as a comparison has brought what i
   assert.deepEqual(late, [[]])
 })
 
-test('a large comparison leaves turns to the other spaces, and the values in it end in time', () => {
+test('a large merge yields to other spaces, and its values expire on time', () => {
   const { say, run, write, machine, machines } = solo(1, 0)
   const own = names(2_500)
   write(...own.map((name) => putOf(name, 1, 5_000)))
@@ -204,7 +204,7 @@ test('a large comparison leaves turns to the other spaces, and the values in it 
   assert.equal(records, 4, 'only the vector, the floor, the time and the cell that stays are stored')
 })
 
-test('a message with a key that is too long for the engine is left out as a whole', () => {
+test('a message with an oversized key is dropped entirely', () => {
   for (const length of [MAX_CELL_BYTES, MAX_CELL_BYTES + 1, 5_000]) {
     const key = new Uint8Array(length).fill(200)
     const compared = { ...cells(0, [], true), cells: [cellWith('a'), { ...cellWith('b'), key }] }
@@ -219,7 +219,7 @@ test('a message with a key that is too long for the engine is left out as a whol
   }
 })
 
-test('what a comparison has brought is passed on as cells and after a long pause, also after a restart', () => {
+test('merged writes are relayed as full state after a long delay, also after a restart', () => {
   for (const isRestarted of [false, true]) {
     const { say, run, got, write, machine, machines, idOf } = solo(2, 1_000)
     write(putOf('x'))
@@ -240,7 +240,7 @@ test('what a comparison has brought is passed on as cells and after a long pause
   }
 })
 
-test('every cell that only one of the two copies has is kept, however their keys lie among each other', () => {
+test('a merge keeps entries that only one side has, for any key interleaving', () => {
   const all = ['a', 'b', 'c', 'x']
   const subsets = Array.from({ length: 16 }, (_, bits) => all.filter((_name, i) => (bits >> i) % 2 === 1))
   for (const own of subsets)
@@ -257,7 +257,7 @@ test('every cell that only one of the two copies has is kept, however their keys
     }
 })
 
-test('a read that waits for a new state is refused if the copy closes, because neither state is whole', () => {
+test('a read waiting for the merged state is rejected if the replica closes', () => {
   const { say, copy } = solo(1, 0)
   const codes: unknown[] = []
   say(1, cells(0, ['a'], true))

@@ -1,4 +1,4 @@
-/** A copy waits for writes that a client made elsewhere, but not for long: it must answer also while it is cut off. */
+/** Read-your-writes: a replica waits for a client's writes from elsewhere, but only briefly, to stay available. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../base/index.ts'
@@ -16,13 +16,13 @@ function start(): Machines {
   return machines
 }
 
-/** Writes at this machine, and returns the name of the write. */
+/** Writes on this machine and returns the dot. */
 function write(machines: Machines, at: number): Dot {
   let name: Dot | undefined
   machines.all[at]?.copy?.write([{ type: 'add', cell: CELL, amount: 1n }], (result) => {
     if (result.ok) name = result.value
   })
-  // The disk takes less than a millisecond, and other machines are as far away.
+  // The disk takes under a millisecond, and peers are one millisecond away.
   machines.run(1)
   assert.ok(name)
   return name
@@ -30,7 +30,7 @@ function write(machines: Machines, at: number): Dot {
 
 type Waited = { lacking: readonly Dot[]; forMs: number }
 
-/** Lets the copy at this machine wait for writes, in a call that may take this long. */
+/** Waits for `writes` on this machine, with a call deadline of `callMs`. */
 function wait(machines: Machines, at: number, writes: readonly Dot[], callMs = 10_000): Waited {
   const sinceMs = machines.nowMs
   let waited: Waited | undefined
@@ -42,7 +42,7 @@ function wait(machines: Machines, at: number, writes: readonly Dot[], callMs = 1
   return waited
 }
 
-test('a copy waits until the writes of the others are here', () => {
+test('a replica waits for writes made on other replicas', () => {
   const machines = start()
   const writes = [write(machines, 0), write(machines, 1)]
   const { lacking, forMs } = wait(machines, 2, writes)
@@ -51,7 +51,7 @@ test('a copy waits until the writes of the others are here', () => {
   assert.deepEqual(wait(machines, 2, writes), { lacking: [], forMs: 0 })
 })
 
-test('a copy that is cut off goes on after half a second, and before the call is over', () => {
+test('a partitioned replica stops waiting after 500 ms, and before the call deadline', () => {
   const machines = start()
   const before = write(machines, 0)
   machines.run(1_000)
@@ -63,7 +63,7 @@ test('a copy that is cut off goes on after half a second, and before the call is
   assert.deepEqual(wait(machines, 2, [after], 0), { lacking: [after], forMs: 0 })
 })
 
-test('a copy passes on at once what a lost one has told nobody else', () => {
+test('a replica immediately relays writes that only it received from a lost peer', () => {
   const machines = start()
   machines.cut(0, 2)
   const name = write(machines, 0)
@@ -74,7 +74,7 @@ test('a copy passes on at once what a lost one has told nobody else', () => {
   assert.ok(forMs < 50, `${forMs} ms`)
 })
 
-test('only so many calls wait, and a copy that closes lets all of them go', () => {
+test('the number of waiting calls is bounded, and closing releases them all', () => {
   const machines = start()
   machines.cut(0, 1)
   machines.cut(0, 2)

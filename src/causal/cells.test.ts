@@ -1,4 +1,4 @@
-/** The keys of cells: each is read back as it was made, and intervals have exactly the cells that they promise. */
+/** CRDT entry keys round-trip, and key ranges contain exactly the intended entries. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -18,7 +18,7 @@ const keyOf = ({ place: of, element }: { readonly place: ValueName; readonly ele
 
 const nameOf = ({ type, name, map }: ValueName): string => [type, toHex(name), toHex(map)].join()
 
-test('a key is read back as the place that it was made for', () => {
+test('entry keys round-trip', () => {
   const property = fc.property(cell, ({ place: of, element }) => {
     const found = placeOfCell(keyOf({ place: of, element }))
     assert.ok(found !== undefined)
@@ -30,7 +30,7 @@ test('a key is read back as the place that it was made for', () => {
     assert.equal(placeOfCell(Uint8Array.from(key)), undefined, key.join())
 })
 
-test('the elements of a set are those between its bounds, from any of them on', () => {
+test('the key range of a set contains exactly its elements, from any start', () => {
   const property = fc.property(cell, cell, bytes, (one, other, after) => {
     const set = { ...one.place, type: 'set' as const }
     const isIn = (key: Uint8Array, from?: Uint8Array): boolean => {
@@ -47,11 +47,11 @@ test('the elements of a set are those between its bounds, from any of them on', 
   fc.assert(property, { seed: SEED, numRuns: 3_000 })
 })
 
-test('whoever wants a name, or all names with a beginning, wants exactly the cells with one of its prefixes', () => {
+test('the prefixes for a name or name prefix match exactly the selected entries', () => {
   const wanted = fc.record({ name: bytes, map: bytes, prefix: fc.boolean() })
   const property = fc.property(wanted, cell, ({ name, map, prefix }, { place: of, element }) => {
     const key = keyOf({ place: of, element })
-    // Outside of maps, a map is found by its own name.
+    // At the top level, a map is selected by its own name.
     const own = map.length === 0 && of.map.length > 0 ? of.map : of.name
     const isThere = map.length === 0 || compareBytes(of.map, map) === 0
     const isNamed = prefix ? startsWith(own, name) : compareBytes(own, name) === 0

@@ -1,4 +1,4 @@
-/** A copy closes when its space is deleted or moved, while its server and the engine go on for the other spaces. */
+/** Closing a replica, as when its space is deleted or moved, while the server and engine keep running. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../base/index.ts'
@@ -9,7 +9,7 @@ import type { CausalCopy } from './types.ts'
 
 const UNKNOWN = { run: 7n, number: 1 }
 
-/** Begins each kind of call that can wait. `expect` returns the function that must be called exactly once. */
+/** Starts every kind of call that can wait. `expect` returns a callback that must be called exactly once. */
 function callAll(copy: CausalCopy, expect: (what: string) => () => void, isClosed: () => boolean): void {
   copy.write([putOf('mine', 5, 3)], expect('write'))
   copy.read(register('mine'), expect('read'))
@@ -23,7 +23,7 @@ function callAll(copy: CausalCopy, expect: (what: string) => () => void, isClose
     copy.watch({ prefixes: [EMPTY], after, withExisting: true }, { tell, end: expect('watch') })
 }
 
-/** Closes a copy after this many steps of a story in which two copies compare. Returns whether they had done so. */
+/** Closes a replica after `turns` steps of an anti-entropy run. Returns whether the sync had completed. */
 function closeAfter(turns: number, keepEntries: number): boolean {
   const machines = begin(2, keepEntries)
   const [machine, other] = machines.all as readonly [Machine, Machine]
@@ -64,13 +64,13 @@ function closeAfter(turns: number, keepEntries: number): boolean {
   return hasCompared
 }
 
-test('a copy that closes at any moment answers every call once, frees what it holds, and does nothing more', () => {
+test('closing at any point completes each call once, frees all resources and stops all activity', () => {
   let turns = 0
   for (let more = 10; more > 0; turns++) if (closeAfter(turns, 0)) more--
   for (; turns > 0; turns -= 3) closeAfter(turns, 1_000)
 })
 
-test('a closed copy refuses every call at once', () => {
+test('a closed replica rejects every call immediately', () => {
   const machines = begin(2, 0)
   const copy = machines.all[0]?.copy as CausalCopy
   copy.close()

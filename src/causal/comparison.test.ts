@@ -1,4 +1,4 @@
-/** A copy that sends all its cells to peers that lack more than its log has. */
+/** Sending the full state to peers that cannot catch up from the log. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Solo } from './scene.testkit.ts'
@@ -6,7 +6,7 @@ import { names, putOf, register, solo, upTo } from './scene.testkit.ts'
 
 const NOTHING = { type: 'ask', vector: new Map<bigint, number>() } as const
 
-/** Returns a copy with this many cells, two of which fill a message, and with an empty log. */
+/** A replica with an empty log and `count` entries, two of which fill a message. */
 function filled(peers: number, count: number): Solo {
   const scene = solo(peers, 0)
   scene.write(...names(count).map((name) => putOf(name, 140_000)))
@@ -17,7 +17,7 @@ function filled(peers: number, count: number): Solo {
 
 const sequences = ({ got }: Solo, place = 1): readonly number[] => got(place, 'cells').map(({ sequence }) => sequence)
 
-test('cells go in messages of a bounded size, and only four of them before the peer has taken some', () => {
+test('messages are bounded in size, with at most four unacknowledged', () => {
   const scene = filled(1, 15)
   const { say, got, copy, machine } = scene
   say(1, NOTHING)
@@ -48,7 +48,7 @@ test('cells go in messages of a bounded size, and only four of them before the p
   assert.equal(machine.strain.open.size, 0)
 })
 
-test('a message that finds no room is sent later, and none is left out or sent twice', () => {
+test('a message blocked by backpressure is sent later, exactly once', () => {
   const scene = filled(1, 5)
   scene.machines.fill(0, 1, true)
   scene.say(1, NOTHING)
@@ -60,7 +60,7 @@ test('a message that finds no room is sent later, and none is left out or sent t
   )
 })
 
-test('a copy is not deleted while it sends its cells, also if another one has all of them', () => {
+test('a replica cannot be deleted during a transfer, even if a peer has all its writes', () => {
   const { say, copy, idOf, machines, machine } = filled(2, 10)
   say(2, { type: 'ask', vector: copy.vector })
   assert.deepEqual([copy.canGo([idOf(2)]), copy.canGo([idOf(1)])], [true, false])
@@ -70,7 +70,7 @@ test('a copy is not deleted while it sends its cells, also if another one has al
   assert.deepEqual([copy.canGo([idOf(2)]), machine.strain.open.size], [true, 0])
 })
 
-test('two peers are sent the cells at once, and a third one as soon as there is room', () => {
+test('two transfers run concurrently, and a third starts when one completes', () => {
   const scene = filled(3, 10)
   for (const place of [1, 2, 3]) scene.say(place, NOTHING)
   scene.run(3_000)
@@ -86,7 +86,7 @@ test('two peers are sent the cells at once, and a third one as soon as there is 
   )
 })
 
-test('the log keeps what follows the cells until their receiver has asked again, is away or was deleted', () => {
+test('the log is retained after the snapshot until the receiver asks again, disconnects or is deleted', () => {
   const ends: Record<string, (scene: Solo) => void> = {
     asked: ({ say, copy }) => say(1, { type: 'ask', vector: copy.vector }),
     away: ({ machines }) => machines.cut(0, 1),
@@ -115,7 +115,7 @@ test('the log keeps what follows the cells until their receiver has asked again,
     }
 })
 
-test('a peer that is listed again in time is still sent the rest', () => {
+test('a transfer continues if its peer is listed again in time', () => {
   const scene = filled(1, 10)
   const { say, got, machine, copy, run, idOf } = scene
   say(1, NOTHING)
@@ -129,7 +129,7 @@ test('a peer that is listed again in time is still sent the rest', () => {
   assert.deepEqual(sequences(scene), [4, 5])
 })
 
-test('a question that has crossed the beginning of its answer does not begin it again', () => {
+test('a sync request that crosses the start of a transfer does not restart it', () => {
   for (const isConfirmed of [true, false]) {
     const scene = filled(1, 10)
     const { say, got, run } = scene
@@ -139,7 +139,7 @@ test('a question that has crossed the beginning of its answer does not begin it 
     if (isConfirmed) say(1, { type: 'more', stream, taken: 0 })
     run(9_000)
     assert.deepEqual(sequences(scene), [])
-    // A copy of version 0.2.0 confirms nothing, and may have ignored the answer.
+    // Version 0.2.0 sends no acknowledgement, and may have ignored the transfer.
     run(2_000)
     assert.deepEqual(sequences(scene), isConfirmed ? [] : [0, 1, 2, 3])
     run(30_000)
@@ -147,7 +147,7 @@ test('a question that has crossed the beginning of its answer does not begin it 
   }
 })
 
-test('the answer begins again at once for a peer that has given it up, was away or has begun anew', () => {
+test('a transfer restarts at once for a peer that aborted, reconnected or was reset', () => {
   const events: readonly ((scene: Solo, stream: number) => void)[] = [
     ({ say }, stream) => say(1, { type: 'more', stream, taken: 0 }),
     ({ machines }) => {

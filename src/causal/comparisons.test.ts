@@ -1,7 +1,4 @@
-/**
- * Comparisons that are disturbed: their source dies or stops, values end meanwhile, or the log is cut too early
- * or never.
- */
+/** Full-state anti-entropy with a failing source, expiring values, and early or absent log compaction. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Machine, Machines } from './machine.testkit.ts'
@@ -9,7 +6,7 @@ import { createMachines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
 import { begin, has, put, writesOf } from './scene.testkit.ts'
 
-/** Writes so much that a comparison takes many messages. */
+/** Writes enough for a transfer to span many messages. */
 function fill(machines: Machines, place: number): void {
   for (let i = 0; i < 20; i++) {
     put(machines.all[place], `large ${i}`, 100_000)
@@ -18,7 +15,7 @@ function fill(machines: Machines, place: number): void {
   machines.run(2_000)
 }
 
-test('a new copy goes on with another source if the first one dies', () => {
+test('a new replica switches to another source if the first dies', () => {
   for (const dead of [1, 2])
     for (const afterMs of [2, 8]) {
       const machines = begin(3, 0)
@@ -34,7 +31,7 @@ test('a new copy goes on with another source if the first one dies', () => {
     }
 })
 
-test('a new copy takes everything over from one of the others alone', () => {
+test('a new replica takes the full state from only one peer', () => {
   const machines = begin(5, 0)
   fill(machines, 1)
   const before = machines.all.map(({ compared }) => compared)
@@ -46,7 +43,7 @@ test('a new copy takes everything over from one of the others alone', () => {
   )
 })
 
-test('a copy does not wait for the rest of an answer that its sender has ended', () => {
+test('a replica does not wait for a transfer that its sender has cancelled', () => {
   const machines = begin(3, 20)
   for (const [a, b] of [
     [0, 1],
@@ -76,7 +73,7 @@ test('a copy does not wait for the rest of an answer that its sender has ended',
   assert.ok((machines.all[2]?.disk.entries.length ?? 0) < 50, 'its log is cut')
 })
 
-test('distant copies that both write stop comparing soon', () => {
+test('distant replicas that both write soon stop full-state transfers', () => {
   const machines = begin(2, 100)
   machines.entriesAtOnce = 100
   machines.slow(0, 1, 100)
@@ -97,7 +94,7 @@ test('distant copies that both write stop comparing soon', () => {
   assert.equal(compared(), before)
 })
 
-test('a cut between distant copies is followed by few comparisons', () => {
+test('a partition between distant replicas causes few full-state transfers', () => {
   for (const ms of [50, 300]) {
     const machines = createMachines(3, 100, drawsOf(1), () => undefined)
     machines.entriesAtOnce = 1_000
@@ -125,7 +122,7 @@ test('a cut between distant copies is followed by few comparisons', () => {
   }
 })
 
-test('values that end still do so if such a value was written while the copy compared', () => {
+test('values still expire if one with a TTL was written during a merge', () => {
   const machines = begin(2, 0)
   const [back, other] = machines.all
   machines.cut(0, 1)
@@ -149,7 +146,7 @@ test('values that end still do so if such a value was written while the copy com
   )
 })
 
-test('the log is cut also if the server restarts often', () => {
+test('the log is compacted despite frequent restarts', () => {
   const machines = begin(1, 100)
   const [machine] = machines.all
   for (let start = 0; start < 10; start++) {

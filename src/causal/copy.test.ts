@@ -6,7 +6,7 @@ import { cellOf, elementsOf } from './cells.ts'
 import { createMachines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
 
-test('a page of a set has few elements however short they are, and the pages together have all of them', () => {
+test('set pages are bounded even for short elements, and together cover the set', () => {
   const machines = createMachines(1, 0, drawsOf(1), () => undefined)
   machines.run(1_000)
   const copy = machines.all[0]?.copy

@@ -1,4 +1,4 @@
-/** What a copy answers to the batches of devices. `src/edge` tests this together with real devices. */
+/** A replica's responses to offline clients' batches. `src/edge` tests this with real clients. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../base/index.ts'
@@ -14,7 +14,7 @@ const ADD = plain({ type: 'add', cell: HITS, amount: 1n })
 
 type Push = Partial<DeviceBatch> & { readonly at?: number; readonly waitMs?: number }
 
-/** Sends a batch, which adds 1 unless it is told otherwise, and returns the answer or the code of the failure. */
+/** Pushes a batch (by default an increment of 1) and returns the response or the failure code. */
 function push(machines: Machines, { at = 0, waitMs = 20, ...rest }: Push): DeviceAnswer | string {
   const devices = machines.all[at]?.copy?.devices
   const usual = { device: utf8('phone'), person: 'ann', number: 1, digest: utf8('d'), attempt: 1, operations: [ADD] }
@@ -31,7 +31,7 @@ const behind = (known: number, isWhole = true, lacking: readonly unknown[] = [])
   ({ type: 'behind', known, isWhole, lacking }) as const
 const hits = ({ all }: Machines): bigint => sumOf(heldAt(all[0], HITS))
 
-test('a batch takes effect once, and gets the same answer wherever and however often it is sent', () => {
+test('a batch is idempotent across retries and replicas', () => {
   const machines = begin(2, 1_000)
   for (const number of [1, 2]) {
     const first = push(machines, { number })
@@ -47,7 +47,7 @@ test('a batch takes effect once, and gets the same answer wherever and however o
   assert.equal(hits(machines), 3n)
 })
 
-test('a device with the id of another one is told so, and changes nothing', () => {
+test('a client with a duplicate id is rejected and changes nothing', () => {
   const machines = begin(1, 1_000)
   for (const number of [1, 2]) push(machines, { number })
   for (const other of [{ number: 1 }, { number: 2, digest: utf8('e') }, { number: 3, person: 'bob' }])
@@ -55,7 +55,7 @@ test('a device with the id of another one is told so, and changes nothing', () =
   assert.equal(hits(machines), 2n)
 })
 
-test('a batch that cannot be taken is refused for good, and a later attempt is taken', () => {
+test('a rejected attempt stays fenced, and a later attempt is accepted', () => {
   const refusals: readonly (readonly [Push, unknown])[] = [
     [{ number: 3 }, behind(1)],
     [{ operations: [] }, behind(1)],
@@ -74,7 +74,7 @@ test('a batch that cannot be taken is refused for good, and a later attempt is t
   assert.deepEqual(push(begin(1, 1_000), { number: 2 }), behind(0))
 })
 
-test('a copy that is cut off takes new batches, and says that it cannot know about others', () => {
+test('a partitioned replica accepts new batches, and reports uncertainty about others', () => {
   const machines = begin(2, 1_000)
   const { door } = machines.all[0]?.copy?.devices ?? assert.fail()
   machines.cut(0, 1)
@@ -89,7 +89,7 @@ test('a copy that is cut off takes new batches, and says that it cannot know abo
   assert.equal(isAlone(push(begin(1, 1_000), {})), false, 'a space with one copy has no other to wait for')
 })
 
-test('a batch is answered once a second copy has it, without waiting for a third or for later writes', () => {
+test('a batch is acknowledged once a second replica has it, without waiting for a third or for later writes', () => {
   const machines = begin(3, 1_000)
   machines.slow(0, 1, 100)
   machines.slow(0, 2, 400)
@@ -100,7 +100,7 @@ test('a batch is answered once a second copy has it, without waiting for a third
   assert.equal(typeOf(push(machines, { waitMs: 2 })), 'taken')
 })
 
-test('a batch waits for what its device has seen elsewhere, and replaces only that and its own earlier writes', () => {
+test('a batch waits for its causal context, and overwrites only that and its own earlier writes', () => {
   const machines = begin(2, 1_000)
   machines.slow(0, 1, 100)
   const [here, there] = machines.all
@@ -128,7 +128,7 @@ test('a batch waits for what its device has seen elsewhere, and replaces only th
   assert.deepEqual(answer.results.slice(1, 3), [{ refusal: 'not yours' }, { name: held[1]?.dot }])
 })
 
-test('a device is remembered for a year', () => {
+test('the record of an offline client is kept for a year', () => {
   const machines = begin(1, 1_000)
   push(machines, {})
   const cell = new Uint8Array([4, ...utf8('phone')])
@@ -136,7 +136,7 @@ test('a device is remembered for a year', () => {
   assert.equal(Math.round(days), 366)
 })
 
-test('a batch that finds no room fails and can be sent again', () => {
+test('a batch rejected on a full disk can be retried', () => {
   const machines = begin(1, 1_000)
   const { copy } = machines.all[0] as Machine
   copy?.onLogFull(true)

@@ -13,7 +13,7 @@ const CELL = cellOf({ type: 'counter', name: utf8('views'), map: EMPTY })
 function scene(): {
   readonly machines: Machines
   readonly write: (place: number) => void
-  /** For how long each copy has lacked something, as the one in this place knows it. It comes first. */
+  /** Each replica's lag in ms as seen from `place`, that replica first. */
   readonly behindOf: (place: number) => readonly number[]
 } {
   const machines = createMachines(3, 1_000, drawsOf(1), () => undefined)
@@ -26,7 +26,7 @@ function scene(): {
   }
 }
 
-test('copies that reach each other know without asking that none is far behind, also while all of them write', () => {
+test('connected replicas report low lag without polling, also under writes', () => {
   const { machines, write, behindOf } = scene()
   for (let i = 0; i < 300; i++) {
     for (const place of [0, 1, 2]) write(place)
@@ -37,7 +37,7 @@ test('copies that reach each other know without asking that none is far behind, 
   for (const place of [0, 1, 2]) assert.deepEqual(behindOf(place), [0, 0, 0])
 })
 
-test('the others know for how long a copy that is cut off has lacked their writes, until it has them', () => {
+test('peers report the lag of a partitioned replica until it catches up', () => {
   const { machines, write, behindOf } = scene()
   for (const other of [0, 1]) machines.cut(2, other)
   machines.run(10_000)
@@ -52,7 +52,7 @@ test('the others know for how long a copy that is cut off has lacked their write
   for (const place of [0, 1, 2]) assert.deepEqual(behindOf(place), [0, 0, 0])
 })
 
-test('a copy does not lag behind what another one has lost with its disk', () => {
+test('writes lost with the disk of a peer do not count as lag', () => {
   const { machines, write, behindOf } = scene()
   machines.slow(0, 1, 50)
   machines.slow(0, 2, 50)
@@ -63,7 +63,7 @@ test('a copy does not lag behind what another one has lost with its disk', () =>
   for (const place of [0, 1, 2]) assert.deepEqual(behindOf(place), [0, 0, 0])
 })
 
-/** Returns what each copy lacks, and for how many whole seconds it has been behind and away. */
+/** Formats each replica's missing changes, and its lag and downtime in whole seconds. */
 const briefly = (copies: readonly CopyDistance[]): readonly string[] =>
   copies
     .map(({ lacks, behindMs, awayMs }) => [lacks, behindMs, awayMs])
@@ -71,7 +71,7 @@ const briefly = (copies: readonly CopyDistance[]): readonly string[] =>
       [lacks, ...times.map((ms = 0) => (ms === 0 ? 0 : Math.round(ms / 1_000) || 'short'))].join(' '),
     )
 
-test('a copy tells how many changes each one lacks and since when, and for how long it has been away', () => {
+test('a replica reports missing changes, lag and downtime for each replica', () => {
   const { copy, say, run, write, machines, machine, idOf } = solo(2, 1_000)
   run(5_000)
   write(putOf('a'), putOf('b'))
@@ -98,12 +98,12 @@ test('a copy tells how many changes each one lacks and since when, and for how l
   say(1, { type: 'have', number: 99, vector: upTo(50) })
   run(1_000)
   assert.equal(briefly(copy.distances())[0], '9 1 0')
-  // Nobody can catch up with a copy that was deleted.
+  // A deleted replica's writes no longer count as missing.
   machine.unlisted = idOf(1)
   assert.deepEqual(briefly(copy.distances()), ['0 0 0', '43 47 6'])
 })
 
-test('a peer that was not heard from since the start has been away since then', () => {
+test('a peer not heard from since startup counts as down since then', () => {
   const { run, machines, machine } = solo(1, 1_000)
   run(5_000)
   machines.restart(0)
@@ -112,7 +112,7 @@ test('a peer that was not heard from since the start has been away since then', 
   assert.deepEqual(briefly(machine.copy?.distances() ?? []), ['0 0 0', ' 0 2'])
 })
 
-test('a measurement asks the peers that are connected, and waits a second at most for what they have', () => {
+test('measuring lag polls connected peers and waits at most a second', () => {
   const { copy, say, got, run, machines } = solo(2, 1_000)
   const measured: (readonly string[])[] = []
   const measure = (writes: number): void => {

@@ -1,4 +1,4 @@
-/** When exactly values end, also at a copy that restarts, is short of room, or got them from another one. */
+/** Exact expiry times, also across restarts, backpressure and replication. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { CausalMessage } from '../wire/index.ts'
@@ -14,7 +14,7 @@ function assertEndsIn({ machine, run }: Solo, name: string, ms: number, slackMs 
   assert.ok(!has(machine, name), `${name} ends late`)
 }
 
-test('each value ends at its own time, whatever was written before or after it', () => {
+test('each value expires at its own time, regardless of other writes', () => {
   const scene = solo(0, 1_000)
   for (const [name, ttlMs] of Object.entries({ last: 25_000, first: 100, kept: 200, longer: 300 }))
     scene.write(putOf(name, 1, ttlMs))
@@ -28,7 +28,7 @@ test('each value ends at its own time, whatever was written before or after it',
   assert.ok(scene.machine.strain.batches < 30, 'a copy that waits for an end does little')
 })
 
-test('a restart gives a value ten seconds more at most, and never less', () => {
+test('a restart extends a TTL by at most ten seconds and never shortens it', () => {
   for (const beforeMs of [1_000, 35_000]) {
     const scene = solo(0, 1_000)
     scene.run(100_000)
@@ -39,7 +39,7 @@ test('a restart gives a value ten seconds more at most, and never less', () => {
   }
 })
 
-test('a value from a peer ends a second later than there, and peers are told how long it has left', () => {
+test('a replicated value expires a second after its origin, and peers receive the remaining TTL', () => {
   const change = changeOf(1, 'a')
   const value = { dot: change.dot, timeMs: 1, bytes: new Uint8Array(0), shares: [], endsMs: 5_000 }
   const cells = [{ key: change.cell, held: [value] }, cellWith('b', 2)]
@@ -69,7 +69,7 @@ test('a value from a peer ends a second later than there, and peers are told how
   }
 })
 
-test('a value that is overdue is still sent as one that ends', () => {
+test('an overdue value is still replicated with a TTL', () => {
   const { write, run, copy, say, got } = solo(1, 1_000)
   write(putOf('a', 1, 10))
   copy.onLogFull(true)
@@ -81,14 +81,14 @@ test('a value that is overdue is still sent as one that ends', () => {
   assert.equal(effect?.type === 'put' && effect.endsMs, 1)
 })
 
-test('many values that end together are removed in entries of a bounded size', () => {
+test('mass expiry is split into log entries of bounded size', () => {
   const scene = solo(0, 1_000)
   scene.write(...names(1_200).map((name) => putOf(name, 1, 100)))
   assertEndsIn(scene, 'n01199', 100)
   assert.equal(scene.machine.disk.entries.length, 1 + 3)
 })
 
-test('values end within a second after the disk or the engine has room again', () => {
+test('values expire within a second after disk or engine backpressure clears', () => {
   for (const isCompared of [false, true])
     for (const lack of ['disk', 'engine']) {
       const { write, run, say, copy, machine } = solo(1, 1_000)
@@ -108,7 +108,7 @@ test('values end within a second after the disk or the engine has room again', (
     }
 })
 
-test('an addition counts for its time and at most an eighth longer, and those that end together share a value', () => {
+test('an increment outlives its TTL by at most an eighth, and those expiring together share a value', () => {
   const { write, run, machine } = solo(0, 1_000)
   const cell = register('hits')
   write({ type: 'add', cell, amount: 1_000n, ttlMs: 60_000 })

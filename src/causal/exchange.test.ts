@@ -1,4 +1,4 @@
-/** What copies that are slightly behind ask and are answered, and that little is sent twice. */
+/** Delta anti-entropy between slightly lagging replicas, with few duplicates. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { assertAtRest } from './machine.testkit.ts'
@@ -11,7 +11,7 @@ const changes = (...numbers: readonly number[]) =>
 const numbersAt = ({ got }: Solo, place: number): readonly (readonly number[])[] =>
   got(place, 'changes').map((message) => message.changes.map(({ dot }) => dot.number))
 
-test('each change reaches each copy once, however far apart they are', () => {
+test('each change reaches each replica once, at any latency', () => {
   for (const ms of [1, 400]) {
     const machines = begin(3, 1_000)
     for (const place of [0, 1, 2]) {
@@ -32,7 +32,7 @@ test('each change reaches each copy once, however far apart they are', () => {
   }
 })
 
-test('a peer is sent own writes at once, only those that it lacks, and one answer for each question', () => {
+test('local writes are sent at once, only if missing, in one response per request', () => {
   const scene = solo(1, 1_000)
   const { say, run, write, copy, machines } = scene
   machines.entriesAtOnce = 1e9
@@ -49,7 +49,7 @@ test('a peer is sent own writes at once, only those that it lacks, and one answe
   assert.deepEqual(numbersAt(scene, 1), [[3, 4]])
 })
 
-test('the log is read only from where the peer is', () => {
+test('the log is read only from the position of the peer', () => {
   const scene = solo(1, 1_000)
   const { say, run, write, copy, machines } = scene
   machines.entriesAtOnce = 1
@@ -63,7 +63,7 @@ test('the log is read only from where the peer is', () => {
   }
 })
 
-test('changes of others are passed on after a pause, also those that come during it, and never to their sender', () => {
+test('remote changes are relayed after a delay, including later arrivals, and never to their sender', () => {
   const scene = solo(2, 1_000)
   const { say, run } = scene
   say(1, changes(1))
@@ -81,7 +81,7 @@ test('changes of others are passed on after a pause, also those that come during
   assert.deepEqual([numbersAt(scene, 2), numbersAt(scene, 1)], [[[2]], []])
 })
 
-test('a copy asks the sender again once it has the answer on its disk, and tells the others soon after', () => {
+test('a replica asks the sender again once the deltas are durable, and updates other peers soon after', () => {
   const { say, run, got, copy, machine } = solo(2, 1_000)
   say(1, changes(1, 2))
   copy.askAgain()
@@ -95,7 +95,7 @@ test('a copy asks the sender again once it has the answer on its disk, and tells
   assert.deepEqual([machine.disk.entries.length, got(2, 'ask').length, machine.complaints], [1, 1, []])
 })
 
-test('after changes with a gap, or without room on the disk, a copy pauses before it asks again', () => {
+test('a replica backs off after a causal gap or a full disk', () => {
   for (const isFull of [false, true]) {
     const { say, run, got, copy, machine } = solo(1, 1_000)
     copy.onLogFull(isFull)
@@ -108,7 +108,7 @@ test('after changes with a gap, or without room on the disk, a copy pauses befor
   }
 })
 
-test('what a peer has said counts only while it is connected and listed', () => {
+test('the version vector of a peer counts only while it is connected and listed', () => {
   const forget: readonly ((scene: Solo) => void)[] = [
     ({ machines }) => machines.cut(0, 1),
     ({ machine, copy, idOf }) => {
@@ -118,7 +118,7 @@ test('what a peer has said counts only while it is connected and listed', () => 
     ({ machine, copy, idOf, say }) => {
       machine.unlisted = idOf(1)
       copy.look()
-      // The deleted copy has said this, and the one that is listed next is empty.
+      // This comes from the deleted replica; its successor is empty.
       say(1, changes(1))
       machine.unlisted = undefined
       copy.look()
@@ -138,7 +138,7 @@ test('what a peer has said counts only while it is connected and listed', () => 
   }
 })
 
-test('a copy can go if those that stay have its writes together', () => {
+test('a replica can be deleted once the remaining ones together have its writes', () => {
   const { say, run, copy, idOf } = solo(2, 1_000)
   say(1, changes(1))
   say(2, { type: 'changes', changes: [changeOf(1, 'other', 8n)] })
@@ -149,7 +149,7 @@ test('a copy can go if those that stay have its writes together', () => {
   )
 })
 
-test('a peer is asked when it is listed, connects or begins anew, and not otherwise', () => {
+test('a peer gets a sync request only when it is listed, connects or is reset', () => {
   const { say, got, copy, machine, machines, idOf } = solo(1, 1_000)
   const asks = (act: () => void): number => {
     act()
@@ -168,7 +168,7 @@ test('a peer is asked when it is listed, connects or begins anew, and not otherw
   assert.deepEqual(story.map(asks), [0, 0, 0, 1, 1, 0, 0, 0, 1])
 })
 
-test('a peer whose connection was lost is not answered until it asks again', () => {
+test('a reconnected peer gets no response until it asks again', () => {
   const scene = solo(1, 1_000)
   scene.machines.cut(0, 1)
   scene.machines.heal(0, 1)
@@ -180,7 +180,7 @@ test('a peer whose connection was lost is not answered until it asks again', () 
   assert.deepEqual(numbersAt(scene, 1), [[1]])
 })
 
-test('a peer is sent all cells if the log is cut while it is read', () => {
+test('a peer gets the full state if the log is compacted during the read', () => {
   const { say, run, write, got, machine } = solo(1, 1_000)
   write(putOf('a'))
   run(1_000)

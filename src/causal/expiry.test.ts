@@ -1,7 +1,4 @@
-/**
- * Values with a time to live under random histories: none ends before its time, whatever happens to the copies, and all
- * end at last without leaving anything behind.
- */
+/** Property test of TTLs: no value expires early under any fault, and all eventually expire without residue. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -46,7 +43,7 @@ const steps: fc.Arbitrary<readonly Step[]> = fc.array(
   { minLength: 5, maxLength: 50, size: 'max' },
 )
 
-/** Undefined while the copy takes over another state, for which reads wait. */
+/** Undefined while reads wait for a merged state to be installed. */
 function read(machine: Machine, cell: Uint8Array): { readonly count: number; readonly sum: bigint } | undefined {
   let found: { readonly count: number; readonly sum: bigint } | undefined
   machine.copy?.read(cell, (held) => {
@@ -55,7 +52,7 @@ function read(machine: Machine, cell: Uint8Array): { readonly count: number; rea
   return found
 }
 
-/** `cell` is undefined for an addition to the counter. */
+/** `cell` is undefined for a counter increment. */
 type Owed = { readonly at: number; readonly untilMs: number; readonly cell: Uint8Array | undefined }
 
 function tell(history: readonly Step[], first: number, keepEntries: number): void {
@@ -112,7 +109,7 @@ function tell(history: readonly Step[], first: number, keepEntries: number): voi
   for (const machine of machines.all) assertAtRest(machine)
 }
 
-test('no value ends before its time, and each one ends', () => {
+test('no value expires early, and every value expires', () => {
   fc.assert(fc.property(steps, fc.nat(2 ** 30), fc.constantFrom(0, 3, 1_000), tell), {
     numRuns,
     seed: SEED,

@@ -1,6 +1,5 @@
 /**
- * Reads with a bound under random histories: if a copy says that it has everything that others had some time ago, then
- * it has all that was acknowledged before.
+ * Property test of bounded staleness: a replica that claims freshness has every write acknowledged before the bound.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -29,7 +28,7 @@ const steps: fc.Arbitrary<readonly Step[]> = fc.array(
     { weight: 10, arbitrary: fc.record({ type: fc.constant('write' as const), at }) },
     { weight: 8, arbitrary: fc.record({ type: fc.constant('read' as const), at, ms: fc.constantFrom(0, 5, 500) }) },
     {
-      // Most answers are under way for two milliseconds, and other writes must fall into that time.
+      // Most probes take two milliseconds, and other writes must fall within that window.
       weight: 12,
       arbitrary: fc.record({ type: fc.constant('run' as const), forMs: fc.constantFrom(0, 1, 1, 1, 2, 2, 60, 400) }),
     },
@@ -43,7 +42,7 @@ type Counts = { fresh: number; stale: number }
 
 function tell(history: readonly Step[], first: number, keepEntries: number, counts: Counts): void {
   const machines = createMachines(3, keepEntries, drawsOf(first), () => undefined)
-  /** What each machine had when it acknowledged a write. */
+  /** Each machine's version vector when it acknowledged a write. */
   let acknowledged: { readonly atMs: number; readonly at: number; readonly vector: Vector }[] = []
   const read = (machine: Machine, ms: number): void => {
     const { copy, life } = machine
@@ -71,7 +70,7 @@ function tell(history: readonly Step[], first: number, keepEntries: number, coun
         })
       else if (step.type === 'crash') machines.restart(step.at)
       else {
-        // What only this disk had is lost with it.
+        // Unreplicated writes are lost with the disk.
         acknowledged = acknowledged.filter((write) => write.at !== step.at)
         machines.restart(step.at, () => ({ base: undefined, entries: [], files: new Map() }))
       }
@@ -90,7 +89,7 @@ function tell(history: readonly Step[], first: number, keepEntries: number, coun
   assert.equal(fresh, 3, 'all copies that reach each other can answer')
 }
 
-test('a copy that says it is fresh enough has all that was acknowledged before', () => {
+test('a replica that claims freshness has every earlier acknowledged write', () => {
   const counts: Counts = { fresh: 0, stale: 0 }
   fc.assert(
     fc.property(steps, fc.nat(2 ** 30), fc.constantFrom(0, 3, 1_000), (history, first, keepEntries) =>
@@ -101,7 +100,7 @@ test('a copy that says it is fresh enough has all that was acknowledged before',
   assert.ok(counts.fresh > numRuns && counts.stale > 0, JSON.stringify(counts))
 })
 
-test('reads share one question to each peer, and one that came after the question needs another', () => {
+test('reads share one probe per peer, and a later read needs a new one', () => {
   const { copy, say, got, run, machine } = solo(1, 1_000)
   const fresh: number[] = []
   const read = (ms: number): void => copy.within(ms, (late) => void (late.length === 0 && fresh.push(ms)))
@@ -123,11 +122,11 @@ test('reads share one question to each peer, and one that came after the questio
   say(1, { type: 'have', number: second, vector: upTo(1) })
   run(490)
   read(500)
-  // The reads have left no timer. The only one looks whether the disk hangs, for a second after a write.
+  // The reads left no timer. The remaining one is the write stall timer.
   assert.deepEqual([fresh, questions(), machine.timers.size], [[0, 500], [], 1])
 })
 
-test('a read names a silent peer after a second, and one that is away at once', () => {
+test('a read reports a silent peer after a second, and a disconnected one at once', () => {
   const { copy, say, got, run, machines, idOf } = solo(2, 1_000)
   const late: unknown[] = []
   const read = (): void => copy.within(0, (some) => void late.push(some))
@@ -140,7 +139,7 @@ test('a read names a silent peer after a second, and one that is away at once', 
   run(2)
   assert.deepEqual(late.splice(0), [[idOf(2)]])
   got(2, 'what')
-  // The question that got no answer is asked again.
+  // The unanswered probe is repeated.
   read()
   for (const place of [1, 2]) answer(place)
   assert.deepEqual(late.splice(0), [[]])
@@ -153,7 +152,7 @@ test('a read names a silent peer after a second, and one that is away at once', 
     assert.deepEqual(late.splice(0), [[idOf(2)], [idOf(2)]])
     machines.heal(0, 2)
     answer(1)
-    // The peer may have lost what it had said before.
+    // The peer may have lost the writes it reported earlier.
     read()
     answer(2)
     assert.deepEqual(late.splice(0), [[]])

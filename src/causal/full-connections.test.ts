@@ -1,4 +1,4 @@
-/** Copies whose connections have no room for a while, whose disks are full, and that are asked for more than they can write. */
+/** Replicas under backpressure: full send buffers, full disks and write overload. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../base/index.ts'
@@ -24,7 +24,7 @@ function start(): Machines {
 
 const copyAt = (machines: Machines, place: number): CausalCopy => (machines.all[place] as Machine).copy as CausalCopy
 
-/** Writes at this copy, and notes the answer: `ok`, or the code of the failure. */
+/** Writes on this replica and records `ok` or the failure code. */
 function write(machines: Machines, place: number, answers: string[] = []): void {
   copyAt(machines, place).write([{ type: 'add', cell: CELL, amount: 1n }], (result) =>
     answers.push(result.ok ? 'ok' : result.error.code),
@@ -36,7 +36,7 @@ const areEqual = (machines: Machines): boolean =>
     machines.all.every((other) => covers(copy?.vector ?? new Map(), other.copy?.vector ?? new Map())),
   )
 
-test('what found no room in a connection is sent once there is some, whatever it was', () => {
+test('every message blocked by backpressure is sent after the drain', () => {
   for (const untilMs of [0, 40, 3_000]) {
     const machines = start()
     for (const [a, b] of LINKS) machines.fill(a, b, true)
@@ -53,13 +53,13 @@ test('what found no room in a connection is sent once there is some, whatever it
     for (const [a, b] of LINKS) machines.fill(a, b, false)
     machines.run(500)
     assert.deepEqual(late, [[]], 'the read has everything')
-    // A question that found no room is asked again after a second.
+    // A blocked sync request is retried after a second.
     machines.run(1_000)
     assert.ok(areEqual(machines), `full for ${untilMs} ms more`)
   }
 })
 
-test('a question that found no room is asked again, also if nothing else happens', () => {
+test('a blocked sync request is retried without further activity', () => {
   const machines = createMachines(2, 1_000, drawsOf(2), () => undefined)
   machines.run(1_000)
   machines.cut(0, 1)
@@ -72,7 +72,7 @@ test('a question that found no room is asked again, also if nothing else happens
   assert.ok(areEqual(machines))
 })
 
-test('a comparison goes on at once when its connection has room again', () => {
+test('a full-state transfer resumes as soon as its connection drains', () => {
   const machines = createMachines(2, 0, drawsOf(3), () => undefined)
   machines.run(1_000)
   machines.cut(0, 1)
@@ -82,7 +82,7 @@ test('a comparison goes on at once when its connection has room again', () => {
     machines.run(100)
   }
   machines.heal(0, 1)
-  // The questions are on their way, and their answers find no room.
+  // The requests are in flight, and their responses will hit a full buffer.
   machines.run(0.5)
   machines.fill(0, 1, true)
   machines.run(20)
@@ -92,7 +92,7 @@ test('a comparison goes on at once when its connection has room again', () => {
   assert.ok(machines.all.some(({ compared }) => compared > 0))
 })
 
-test('a write is confirmed by as many copies as have it, and nobody is waited for in vain', () => {
+test('acknowledgements count the replicas that have a write, without needless waiting', () => {
   const confirmed = (machines: Machines, copies: number): readonly [copies: number | undefined, forMs: number] => {
     const sinceMs = machines.nowMs
     let answer: readonly [number, number] | undefined
@@ -107,7 +107,7 @@ test('a write is confirmed by as many copies as have it, and nobody is waited fo
     const [count, forMs] = confirmed(machines, copies)
     assert.ok(count === Math.min(3, copies) && forMs < 20, `${count} copies after ${forMs} ms`)
   }
-  // The other two are so far away that their word does not come in time.
+  // The other two replicas are too distant to acknowledge in time.
   for (const [a, b] of LINKS) machines.slow(a, b, 700)
   assert.deepEqual(confirmed(machines, 3), [1, 1_001])
   for (const [a, b] of LINKS) machines.slow(a, b, 1)
@@ -117,7 +117,7 @@ test('a write is confirmed by as many copies as have it, and nobody is waited fo
   assert.ok(two === 2 && soonMs < 20, `${two} copies after ${soonMs} ms`)
   machines.cut(0, 2)
   assert.deepEqual(confirmed(machines, 2), [1, 1])
-  // Whoever waits is told when the others vanish, and when this copy closes.
+  // Waiters are released when peers disconnect or the replica closes.
   for (const end of ['cut', 'close'] as const) {
     const others = start()
     others.slow(0, 1, 400)
@@ -136,7 +136,7 @@ test('a write is confirmed by as many copies as have it, and nobody is waited fo
   }
 })
 
-test('every write is answered, also if there are too many, the disk is full, or the copy closes', () => {
+test('every write gets a response, also on overload, a full disk or close', () => {
   const machines = start()
   const answers: string[] = []
   const counted = (): Record<string, number> => {
@@ -155,7 +155,7 @@ test('every write is answered, also if there are too many, the disk is full, or 
   machines.run(1_000)
   assert.deepEqual(counted(), { ok: MOST })
   write(machines, 0, answers)
-  // The first one is on its way to the disk, and the second one waits.
+  // The first write is in flight to the disk, and the second is queued.
   machines.run(0)
   write(machines, 0, answers)
   copy.close()

@@ -1,4 +1,4 @@
-/** Counters near the largest sum that 64 bits hold. */
+/** Counters near the int64 limits. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../base/index.ts'
@@ -10,7 +10,7 @@ const MOST = 2n ** 63n - 1n
 const cell = utf8('c')
 const add = (amount: bigint) => ({ type: 'add', cell, amount }) as const
 
-/** A counter to which these runs have added. */
+/** A counter with these per-actor subtotals. */
 const counter = (...sums: readonly bigint[]): readonly Held[] => [
   {
     dot: { run: 1n, number: 1 },
@@ -20,11 +20,11 @@ const counter = (...sums: readonly bigint[]): readonly Held[] => [
   },
 ]
 
-/** Whether run 1 may make these operations. */
+/** Whether actor 1 may apply these operations. */
 const takes = (held: readonly Held[], ...operations: Parameters<ReturnType<typeof createDraft>['refusal']>[1]) =>
   createDraft(() => held, new Map([[1n, 1]])).refusal(1n, operations, 0) === undefined
 
-test('an addition is taken up to the limit, and refused beyond it', () => {
+test('increments are accepted up to the int64 limit and rejected beyond it', () => {
   assert.ok(takes(counter(MOST - 5n), add(5n)))
   assert.ok(!takes(counter(MOST - 5n), add(6n)))
   assert.ok(takes(counter(5n - MOST), add(-6n)))
@@ -32,19 +32,19 @@ test('an addition is taken up to the limit, and refused beyond it', () => {
   assert.ok(takes([], add(MOST)))
 })
 
-test('operations of one request are judged one after the other', () => {
+test('the operations of a request are validated in order', () => {
   assert.ok(!takes([], add(MOST), add(1n)))
   assert.ok(takes([], add(MOST), add(-1n), add(1n)))
   assert.ok(takes(counter(MOST), { type: 'remove', cell }, add(MOST)))
   assert.ok(takes(counter(MOST), { type: 'remove', cell }))
 })
 
-test('what one run has added stays in range too, because it is stored with 64 bits', () => {
+test('the subtotal of each actor must also fit in int64', () => {
   assert.ok(!takes(counter(MOST, -MOST), add(1n)))
   assert.ok(takes(counter(MOST, -MOST), add(-1n)))
 })
 
-test('copies that pass the limit together are at the limit, and every step back is taken', () => {
+test('concurrent overflow clamps to the limit, and steps back are accepted', () => {
   const held = counter(MOST, MOST)
   assert.equal(sumOf(held), MOST)
   assert.ok(!takes(held, add(1n)))

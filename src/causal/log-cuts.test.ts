@@ -1,4 +1,4 @@
-/** How much of its log a copy keeps: enough for peers that are slightly behind, and never more than a bound. */
+/** Log retention: enough for slightly lagging peers, and always bounded. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { logIndex } from '../base/index.ts'
@@ -12,7 +12,7 @@ import { store } from './writes.ts'
 
 const MIB = 1_048_576
 
-/** Stores entries of this size, and returns the number of those that the log has after each, and the number of cuts. */
+/** Writes `count` entries; returns the log length after each, and the number of compactions. */
 function keptOf(count: number, sizeBytes: number, keepEntries: number): { kept: number[]; cuts: number } {
   const [kept, cuts] = [[] as number[], [0]]
   const writer = { put() {} } as Partial<EngineWriter>
@@ -36,7 +36,7 @@ function keptOf(count: number, sizeBytes: number, keepEntries: number): { kept: 
   return { kept, cuts: cuts.length - 1 }
 }
 
-test('the log keeps as many entries as it was told to, and is cut by an eighth of them at a time', () => {
+test('the log retains keepEntries entries and is compacted an eighth at a time', () => {
   const { kept, cuts } = keptOf(480, 100, 80)
   assert.deepEqual([Math.min(...kept.slice(80)), Math.max(...kept), cuts], [80, 89, 40])
   assert.deepEqual(keptOf(3, 100, 0).kept, [0, 0, 0])
@@ -44,12 +44,12 @@ test('the log keeps as many entries as it was told to, and is cut by an eighth o
   assert.ok(Math.min(...many) >= 900 && Math.max(...many) <= 2_000, `${Math.min(...many)} to ${Math.max(...many)}`)
 })
 
-test('the log keeps about 64 MiB of large entries, however many it may keep', () => {
+test('the log retains about 64 MiB of large entries, regardless of keepEntries', () => {
   const { kept, cuts } = keptOf(225, MIB, 10_000)
   assert.deepEqual([Math.min(...kept.slice(65)), Math.max(...kept), cuts], [65, 72, 20])
 })
 
-test('after a restart the entries from before go once every peer has them, or if there are too many', () => {
+test('entries from before a restart are compacted once all peers have them or there are too many', () => {
   for (const peersHaveThem of [true, false]) {
     const { write, run, machine, machines, idOf } = solo(2, 10)
     for (let i = 0; i < 8; i++) write(putOf('a'))
@@ -69,7 +69,7 @@ test('after a restart the entries from before go once every peer has them, or if
   }
 })
 
-test('a copy whose log does not follow its state says so, and goes on from the state', () => {
+test('a replica whose log does not match its state warns and continues from the state', () => {
   const { write, run, machine, machines, got, idOf } = solo(1, 10)
   write(putOf('a'))
   run(1_000)
@@ -79,7 +79,7 @@ test('a copy whose log does not follow its state says so, and goes on from the s
   assert.deepEqual([has(machine, 'a'), machine.complaints, got(1, 'cells').length], [true, ['copy-behind'], 1])
 })
 
-test('a copy that restarts often while a peer is away keeps twice as many entries at most', () => {
+test('with frequent restarts and a peer down, the log stays within twice keepEntries', () => {
   const { run, machine, machines } = solo(1, 10)
   for (let start = 0; start < 30; start++) {
     machine.copy?.write([putOf('a')], () => undefined)

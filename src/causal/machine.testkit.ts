@@ -1,7 +1,6 @@
 /**
- * Copies on machines that are nothing but memory, so that thousands of histories take seconds: a clock, connections
- * that keep their order and can be cut, and a disk that a crash sets back to what was durable, that can be lost, and of
- * which an earlier image can come back. The copies and their engine are the real ones.
+ * Lightweight in-memory harness for real CRDT replicas and engines, fast enough for thousands of histories. It fakes
+ * the clock, ordered connections that can be partitioned, and disks that can crash, be lost or roll back.
  */
 import assert from 'node:assert/strict'
 import type { GroupId, LogIndex, MemberId, Result } from '../base/index.ts'
@@ -23,7 +22,7 @@ export const OPTIONS: Omit<CopyOptions, 'keepEntries'> = {
 }
 
 type Base = { readonly index: LogIndex }
-/** What is durable. Arrays and files are replaced and never changed, so that an image of it stays as it was. */
+/** Durable state. Its contents are replaced, never mutated, so an image of it stays valid. */
 type Disk = { base: Base | undefined; entries: readonly LogEntry[]; files: ReadonlyMap<string, Uint8Array> }
 
 export type Machine = {
@@ -32,16 +31,16 @@ export type Machine = {
   copy: CausalCopy | undefined
   engine: Engine | undefined
   life: number
-  /** How often it took over what another copy has, by a comparison. */
+  /** Number of full-state merges. */
   compared: number
-  /** A copy that its catalogue does not list. */
+  /** A peer missing from this machine's catalogue. */
   unlisted: MemberId | undefined
   strain: Strain
-  /** The timers of its copy that have neither rung nor been cancelled. */
+  /** The replica's pending timers. */
   readonly timers: Set<Timer>
-  /** What its copies have told of stalls. */
+  /** Arguments of its replicas' `onStall` calls. */
   readonly stalls: (number | undefined)[]
-  /** The events that it has logged as warnings or errors. */
+  /** Events logged as warnings or errors. */
   readonly complaints: string[]
 }
 
@@ -50,38 +49,38 @@ export type Sent = { readonly from: MemberId; readonly to: MemberId; readonly me
 export interface Machines {
   readonly all: readonly Machine[]
   readonly nowMs: number
-  /** The clock for a program beside the machines. Its timers only ring while `isAlive`. */
+  /** A clock for a client process. Its timers fire only while `isAlive`. */
   clock(isAlive: () => boolean): World['clock']
   readonly random: World['random']
-  /** The log gives at most so many entries at once. Few, so that most answers are only a part of what is asked for. */
+  /** Maximum entries per log read. Small, so that most reads are partial. */
   entriesAtOnce: number
-  /** Hears of each message that a connection takes. */
+  /** Called for each message sent. */
   onSent: (sent: Sent) => void
   /** Called after each step of any machine. */
   onTurn: () => void
-  /** Does what is due within this time. */
+  /** Runs all tasks due within `forMs`. */
   run(forMs: number): void
   cut(a: number, b: number): void
   heal(a: number, b: number): void
-  /** Whether the connection between the two has no room from now on. Both are told when there is some again. */
+  /** Marks the connection's send buffer as full or not. Clearing it calls `onDrain` on both ends. */
   fill(a: number, b: number, isFull: boolean): void
-  /** Messages between the two take so long from now on, and not a millisecond. */
+  /** Sets the latency between two machines (default 1 ms). */
   slow(a: number, b: number, ms: number): void
-  /** Ends a machine and starts it again on its disk, or on what `disk` makes of it. */
+  /** Crashes and restarts a machine; `disk` may alter its disk first. */
   restart(place: number, disk?: (disk: Disk) => Partial<Disk>): void
-  /** The copy is deleted, and another one begins on the same machine. Nobody is told. */
+  /** Replaces the replica with an empty one on the same machine, without notifying peers. */
   renew(place: number): void
 }
 
 type Task = { readonly atMs: number; readonly order: number; readonly run: () => void }
 
-/** Asserts that a copy with nothing to do holds nothing in its engine, and has no timer that would wake its server. */
+/** Asserts that an idle replica holds no engine resources and has no pending timers. */
 export function assertAtRest({ id, strain, timers }: Machine): void {
   assert.deepEqual([...strain.open.values()], [], `what copy ${id} holds open`)
   assert.equal(timers.size, 0, `the timers of copy ${id}`)
 }
 
-/** Returns a clock whose timers are in the set for as long as they wait. */
+/** Wraps a clock to track its pending timers in `timers`. */
 export function listing(clock: World['clock'], timers: Set<Timer>): World['clock'] {
   return {
     ...clock,
@@ -93,7 +92,7 @@ export function listing(clock: World['clock'], timers: Set<Timer>): World['clock
   }
 }
 
-/** `onEntry` hears of each entry before it is written. */
+/** `onEntry` is called before each log entry is written. */
 export function createMachines(
   count: number,
   keepEntries: number,

@@ -1,7 +1,6 @@
 /**
- * Random histories of an available space against a simple model: writes at any copy, cut connections, crashes, logs
- * that are cut early, lost disks, logs that have lost their end to damage, and images of disks that come back.
- * SKEIN_SEED and SKEIN_SEEDS choose others.
+ * Model-based test of the CRDT replicas, with partitions, crashes, early compaction, lost disks, corrupt log tails and
+ * disk rollbacks. Override with `SKEIN_SEED` and `SKEIN_SEEDS`.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -35,7 +34,7 @@ type Step =
   | { readonly type: 'run'; readonly forMs: number }
   | { readonly type: 'cut' | 'heal'; readonly at: number; readonly other: number }
   | { readonly type: 'crash' | 'lose' | 'save' | 'setBack'; readonly at: number }
-  /** The last entries of the log are damaged, and a start takes them for a write that a crash has torn. */
+  /** Corrupts the log's tail, which recovery treats as a torn write. */
   | { readonly type: 'tear'; readonly at: number; readonly entries: number }
 
 const at = fc.nat(2)
@@ -66,7 +65,7 @@ function operationOf(cell: Uint8Array, isRemoval: boolean, number: number): Oper
   return { type: 'put', cell, timeMs: number, bytes: utf8(`v${number}`) }
 }
 
-/** Undefined while the copy takes over another state, for which reads wait. */
+/** Undefined while reads wait for a merged state to be installed. */
 function heldIn(machine: Machine, cell: Uint8Array): readonly Held[] | undefined {
   let found: readonly Held[] | undefined
   machine.copy?.read(cell, (result) => (found = result.ok ? result.value : undefined))
@@ -83,9 +82,9 @@ const textOf = (cell: Uint8Array, held: readonly Held[]): string =>
 
 function tell(history: readonly Step[], first: number, keepEntries: number): void {
   const model = createModel()
-  /** Acknowledged writes that are on a disk which has lost nothing since. */
+  /** Acknowledged writes on a disk that has lost nothing since. */
   let owed: readonly Dot[] = []
-  /** What each machine has on its disk, as far as the test has looked. */
+  /** Last observed durable version vector of each machine. */
   const onDisk = new Map<Machine, Vector>()
   const images = new Map<number, Partial<Machine['disk']>>()
   const machines: Machines = createMachines(3, keepEntries, drawsOf(first), (machine, { data }) => {
@@ -107,7 +106,7 @@ function tell(history: readonly Step[], first: number, keepEntries: number): voi
   })
   const known = new Set<string>()
   const runs = new Map<Machine, Dot>()
-  /** The last write that each machine has begun since its start. */
+  /** Each machine's latest started write in this incarnation. */
   const newest = new Map<Machine, Dot>()
   const check = (): void => {
     for (const machine of machines.all) {
@@ -135,7 +134,7 @@ function tell(history: readonly Step[], first: number, keepEntries: number): voi
     if (step.type === 'save') return void images.set(step.at, { ...machine.disk })
     newest.delete(machine)
     if (step.type === 'crash') return machines.restart(step.at)
-    // What only this disk had is lost with it.
+    // Unreplicated writes are lost with the disk.
     onDisk.delete(machine)
     owed = owed.filter((dot) => Array.from(onDisk.values()).some((vector) => includes(vector, dot)))
     runs.delete(machine)
@@ -171,15 +170,15 @@ function tell(history: readonly Step[], first: number, keepEntries: number): voi
     )
 }
 
-test('copies show what the model says after any history, and end up equal', () => {
+test('replicas match the model after any history, and converge', () => {
   fc.assert(fc.property(steps, fc.nat(2 ** 30), fc.constantFrom(0, 3, 1_000), tell), {
     numRuns,
     seed: SEED,
   })
 })
 
-test('a copy that begins anew where there was another one hears from the others what they have', () => {
-  // Logs keep nothing, so that the new copy has to compare.
+test('a replica that replaces another on the same server catches up from its peers', () => {
+  // No log retention, so the new replica needs a full-state transfer.
   const machines = createMachines(3, 0, drawsOf(1), () => undefined)
   machines.run(10)
   for (let number = 0; number < 5; number++) {
@@ -192,7 +191,7 @@ test('a copy that begins anew where there was another one hears from the others 
   for (const { id } of others) assert.ok(begun?.copy?.hasAllOf(id))
 })
 
-test('a copy goes on asking one that its catalogue did not list when they first spoke', () => {
+test('a replica keeps syncing with a peer that its catalogue did not list at first contact', () => {
   const machines = createMachines(2, 0, drawsOf(1), () => undefined)
   const [one, other] = machines.all as readonly [Machine, Machine]
   const write = (number: number): void => {
@@ -211,7 +210,7 @@ test('a copy goes on asking one that its catalogue did not list when they first 
   assert.equal(textOf(CELLS[0] as Uint8Array, heldIn(one, CELLS[0] as Uint8Array) ?? []), 'v5')
 })
 
-test('a write on its way to the disk counts as one that the other copy lacks', () => {
+test('a write that is not yet durable counts as missing on the peer', () => {
   const machines = createMachines(2, 0, drawsOf(1), () => undefined)
   machines.run(1_000)
   const [{ copy }, other] = machines.all as readonly [Machine, Machine]
@@ -227,12 +226,12 @@ test('a write on its way to the disk counts as one that the other copy lacks', (
   assert.equal(isHeld(), true)
 })
 
-test('a copy takes no change that builds on a write which it lacks', () => {
+test('a replica rejects a change whose causal dependency is missing', () => {
   const cell = CELLS[0] as Uint8Array
   const first = createDraft(() => [], new Map())
   const [before, after] = [1n, 2n].map((run) => first.write(run, operationOf(cell, false, Number(run)), 0))
   assert.ok(before && after)
-  // It would keep the first value beside the second one, because it would get it later.
+  // Otherwise the overwritten value would arrive later and survive next to its successor.
   const other = createDraft(() => [], new Map())
   assert.deepEqual(
     [after, before, after].map((change) => other.take(change)),

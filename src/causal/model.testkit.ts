@@ -1,7 +1,6 @@
 /**
- * What a cell of an available space must hold, from the writes alone: no logs, no messages, no versions. A write is
- * remembered with the values that were there for its server. Whoever has a set of writes sees the values that none of
- * them replaced.
+ * Reference model of the CRDTs, without logs or messages. Each write records the values it observed; a set of writes
+ * yields the values that none of them overwrote.
  */
 import { latin1 } from '../base/index.ts'
 import type { Change, Vector } from '../wire/index.ts'
@@ -12,14 +11,14 @@ type Written = {
   readonly type: 'put' | 'add' | 'remove'
   readonly value: string
   readonly amount: bigint
-  /** The values that this write replaced or removed, or the counter's life to which it adds. */
+  /** The dots this write overwrote or removed, or the counter generation it increments. */
   readonly seen: readonly string[]
 }
 
 export interface Model {
-  /** A server takes a write. `vector` is what it had before. */
+  /** Records a write; `vector` is its replica's version vector before it. */
   write(change: Change, vector: Vector): void
-  /** What a cell shows to whoever has these writes: its values in order, or the sum of a counter. */
+  /** Expected content of an entry at a version vector: its sorted values, or a counter's sum. */
   shown(cell: Uint8Array, vector: Vector): string
   readonly cells: ReadonlySet<string>
 }
@@ -33,7 +32,7 @@ export function createModel(): Model {
     const { run, number } = runs.get(dot) as { readonly run: bigint; readonly number: number }
     return (vector.get(run) ?? 0) >= number
   }
-  /** The writes whose values are there. Of a counter these are the beginnings of its lives. */
+  /** The surviving writes; for a counter, those that started its live generations. */
   const alive = (cell: string, vector: Vector): readonly Written[] => {
     const here = writes.filter((one) => one.cell === cell && has(vector, one))
     const gone = new Set(here.flatMap((one) => (one.type === 'add' ? [] : one.seen)))

@@ -1,9 +1,9 @@
-/** What the random histories of available spaces are drawn from. SKEIN_SEED chooses others. */
+/** Seed of the CRDT property tests. Override with `SKEIN_SEED`. */
 import { SEED as PROPERTY_SEED } from '../base/property-seed.testkit.ts'
 
 export const SEED: number = Number(process.env['SKEIN_SEED'] ?? PROPERTY_SEED)
 
-/** Numbers in [0, 1) that follow from a seed. */
+/** Seeded generator of numbers in [0, 1). */
 export function drawsOf(first: number): () => number {
   let state = first
   return () => {

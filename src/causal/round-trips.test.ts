@@ -1,4 +1,4 @@
-/** How far away other copies are, which decides how long the exchange with them pauses. */
+/** RTT measurement, which scales the anti-entropy delays. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../base/index.ts'
@@ -7,7 +7,7 @@ import type { CopyEnvironment } from './types.ts'
 
 const [NEAR, FAR] = [memberId(1n), memberId(2n)] as const
 
-test('the longest time to a connected copy is known, and asked for no more often than necessary', () => {
+test('the longest RTT to a connected peer is tracked with no unnecessary probes', () => {
   let nowMs = 0
   let outcome: 'sent' | 'full' = 'sent'
   let asked = 0

@@ -1,4 +1,4 @@
-/** Short words for stories about copies, and a copy whose peers are played by the test. */
+/** Helpers for CRDT replica tests, including a single replica with scripted peers. */
 import assert from 'node:assert/strict'
 import { EMPTY, utf8 } from '../base/index.ts'
 import type { CausalMessage, Cell, Change, Held, Vector } from '../wire/index.ts'
@@ -11,7 +11,7 @@ import type { CausalCopy } from './types.ts'
 
 export const register = (name: string): Uint8Array => cellOf({ type: 'register', name: utf8(name), map: EMPTY })
 
-/** Returns names whose order is that of their numbers. */
+/** Zero-padded names that sort numerically. */
 export const names = (count: number, prefix = 'n'): readonly string[] =>
   Array.from({ length: count }, (_, i) => prefix + String(i).padStart(5, '0'))
 
@@ -41,7 +41,7 @@ export function begin(count: number, keepEntries: number): Machines {
   return machines
 }
 
-/** The vector of a copy that has this many writes of a run that the test plays. */
+/** A version vector with `number` writes of a scripted actor. */
 export const upTo = (number: number, run = 7n): Vector => new Map([[run, number]])
 
 export function changeOf(number: number, name: string, run = 7n): Change {
@@ -58,16 +58,16 @@ export type Solo = {
   readonly machine: Machine
   readonly copy: CausalCopy
   readonly run: (forMs: number) => void
-  /** The peer in this place says something to the copy, which is in place 0. */
+  /** Delivers a message from peer `place` to the replica under test (place 0). */
   readonly say: (place: number, message: CausalMessage) => void
-  /** Returns the messages of this type that the copy has sent to the peer since the last such call. */
+  /** Takes the messages of this type sent to the peer since the last call. */
   readonly got: <T extends CausalMessage['type']>(place: number, type: T) => Extract<CausalMessage, { type: T }>[]
-  /** Writes these operations in one entry of the log, and waits for that. */
+  /** Writes the operations as one log entry and waits until it is durable. */
   readonly write: (...operations: readonly Operation[]) => void
   readonly idOf: (place: number) => Machine['id']
 }
 
-/** Returns a copy that is connected with empty peers. From now on they say only what the test makes them say. */
+/** Creates a replica connected to empty peers that send only what the test scripts. */
 export function solo(peers: number, keepEntries: number): Solo {
   const machines = begin(1 + peers, keepEntries)
   const [machine, ...others] = machines.all as readonly [Machine, ...Machine[]]

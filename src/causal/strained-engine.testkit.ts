@@ -1,6 +1,6 @@
 /**
- * Gives the engine in memory the limits of an engine on a disk, and counts what a copy holds open in it. A server has
- * only a few snapshots and restores for all its spaces, so one that is never closed harms all of them.
+ * Wraps the in-memory engine with a disk engine's limits and tracks open handles. Snapshots and restores are scarce and
+ * shared, so one leak harms all of a server's spaces.
  */
 import assert from 'node:assert/strict'
 import { compareBytes, err, failure, ok } from '../base/index.ts'
@@ -10,12 +10,12 @@ export type Strain = {
   isUnderPressure: boolean
   refusesRestores: boolean
   failsCommits: boolean
-  /** If it is set, restores have no room after each pair, and those who wait for room wait here. */
+  /** If set, restores signal backpressure after each pair, and drain callbacks collect here. */
   drains: (() => void)[] | undefined
   /** The cursors, snapshots and restores that are open. */
   readonly open: Map<object, 'cursor' | 'snapshot' | 'restore'>
   batches: number
-  /** The number of pairs that cursors have stepped to. */
+  /** Number of cursor steps. */
   steps: number
 }
 

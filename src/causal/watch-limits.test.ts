@@ -1,4 +1,4 @@
-/** What exactly watchers are told, and that many watchers, slow ones and large spaces cost bounded time and memory. */
+/** Exact watch events, and bounded time and memory with many watchers, slow watchers and large spaces. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, text, utf8 } from '../base/index.ts'
@@ -10,11 +10,11 @@ import type { Watching, WatchNews, WatchSpec } from './watch-types.ts'
 type Watch = Watching & {
   hasRoom: boolean
   readonly news: WatchNews[]
-  /** Returns what was told since the last call: the names of cells, `reset`, and `whole` for each vector. */
+  /** Events since the last call: entry names, `reset`, and `whole` for each version vector. */
   told(): readonly string[]
 }
 
-/** Watches the registers whose names begin with one of these. */
+/** Watches the registers with these name prefixes. */
 function watch({ copy }: Solo, beginnings: readonly string[], spec: Partial<WatchSpec> = {}): Watch {
   const prefixes = beginnings.map((one) => register(one).subarray(0, -2))
   const news: WatchNews[] = []
@@ -35,7 +35,7 @@ function watch({ copy }: Solo, beginnings: readonly string[], spec: Partial<Watc
   return own
 }
 
-test('each watcher is told its own cells and no others, until it closes', () => {
+test('each watcher receives only its own entries, until it closes', () => {
   const scene = solo(0, 1_000)
   scene.write(putOf('a0'))
   const all = [['a'], ['a'], ['b'], ['ab', 'c'], ['abcdefg']].map((beginnings) => watch(scene, beginnings))
@@ -57,7 +57,7 @@ test('each watcher is told its own cells and no others, until it closes', () => 
   assert.deepEqual([again.told(), closed.told()], [['whole', 'a', 'ab', 'whole'], []])
 })
 
-test('a watcher of one name is told of that one, and not of longer or shorter ones', () => {
+test('an exact-name watch ignores longer and shorter names', () => {
   const scene = solo(0, 1_000)
   const one = watch(scene, [], { prefixes: prefixesOf({ name: utf8('ab'), map: EMPTY, prefix: false }) })
   scene.run(1)
@@ -65,7 +65,7 @@ test('a watcher of one name is told of that one, and not of longer or shorter on
   assert.deepEqual(one.told(), ['whole', 'ab', 'whole'])
 })
 
-test('a watch of what exists is told every cell once, in steps of a bounded size', () => {
+test('an initial scan sends every entry once, in bounded batches', () => {
   const scene = solo(0, 1_000)
   const [small, large] = [names(2_100, 'b'), names(9, 'd')]
   scene.write(...['a', ...small, 'c', 'e'].map((name) => putOf(name)), ...large.map((name) => putOf(name, 100_000)))
@@ -78,7 +78,7 @@ test('a watch of what exists is told every cell once, in steps of a bounded size
   assert.deepEqual([one.told(), scene.machine.strain.open.size], [['reset', ...large, ...small, 'whole'], 0])
 })
 
-test('a watcher without room is told nothing until it has some, and then all that has changed', () => {
+test('a blocked watcher receives nothing until it resumes, then all changes', () => {
   for (const count of [3, 256, 600]) {
     const scene = solo(0, 1_000)
     const one = watch(scene, ['n'])
@@ -95,7 +95,7 @@ test('a watcher without room is told nothing until it has some, and then all tha
   }
 })
 
-test('the copy remembers few cells for a watcher without room, which begins anew if the log has lost the rest', () => {
+test('a blocked watcher buffers few keys, and is reset if the log lost the rest', () => {
   for (const count of [256, 257]) {
     const scene = solo(0, 0)
     const one = watch(scene, ['n'])
@@ -113,7 +113,7 @@ test('the copy remembers few cells for a watcher without room, which begins anew
   }
 })
 
-test('a watcher that comes back is told only what it has missed, also of writes that come while the log is read', () => {
+test('a resumed watcher receives only what it missed, including writes during catch-up', () => {
   const scene = solo(1, 1_000)
   scene.write(putOf('n seen'))
   const [own = 0n] = scene.copy.vector.keys()
@@ -133,7 +133,7 @@ test('a watcher that comes back is told only what it has missed, also of writes 
   assert.deepEqual([told.indexOf('whole'), closed.told()], [told.length - 1, []])
 })
 
-test('a watcher that comes back and has missed nothing is only told so', () => {
+test('a resumed watcher that missed nothing gets only a progress notification', () => {
   const scene = solo(0, 1_000)
   scene.write(putOf('n'))
   const one = watch(scene, ['n'], { after: scene.copy.vector })
@@ -141,7 +141,7 @@ test('a watcher that comes back and has missed nothing is only told so', () => {
   assert.deepEqual(one.told(), ['whole'])
 })
 
-test('a watcher that has seen more elsewhere waits a second for that, and else begins anew', () => {
+test('a watcher ahead of the replica waits a second, then is reset', () => {
   for (const end of ['arrives', 'never', 'closed', 'compared']) {
     const scene = solo(1, 1_000)
     const one = watch(scene, ['n'], { after: upTo(2) })
@@ -163,7 +163,7 @@ test('a watcher that has seen more elsewhere waits a second for that, and else b
   }
 })
 
-test('a comparison that fails holds watches up for a moment, and does not make them begin anew', () => {
+test('a failed merge pauses watches without resetting them', () => {
   const scene = solo(1, 1_000)
   scene.write(putOf('n1'))
   const [old, one] = [watch(scene, ['n']), watch(scene, ['n'], { withExisting: true })]
@@ -173,7 +173,7 @@ test('a comparison that fails holds watches up for a moment, and does not make t
   assert.deepEqual([old.told(), one.told()], [['whole'], ['reset', 'n1', 'whole']])
 })
 
-test('a watcher whose cells do not change is told how far it is, so that it can go on before the log is cut', () => {
+test('an idle watcher gets progress notifications, so it can resume despite compaction', () => {
   const scene = solo(0, 80)
   const [idle, busy] = [watch(scene, ['a']), watch(scene, ['n'])]
   for (const name of names(35)) scene.write(putOf(name))
@@ -181,7 +181,7 @@ test('a watcher whose cells do not change is told how far it is, so that it can 
   assert.deepEqual([reached(idle), reached(busy).length], [[10, 20, 30], 35])
 })
 
-test('a copy takes ten thousand watchers, and tells only a thousand of them in one turn', () => {
+test('a replica accepts 10,000 watchers and notifies at most 1,000 per turn', () => {
   const scene = solo(0, 1_000)
   const crowd = Array.from({ length: 1_010 }, () => watch(scene, ['n']))
   scene.run(1)
@@ -209,7 +209,7 @@ test('a copy takes ten thousand watchers, and tells only a thousand of them in o
   assert.equal(open(), true)
 })
 
-test('a watcher is told that it has everything only after the last of several steps', () => {
+test('a watcher gets a version vector only after the last catch-up step', () => {
   const scene = solo(0, 1_000)
   const one = watch(scene, ['n'])
   one.hasRoom = false

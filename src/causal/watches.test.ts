@@ -1,6 +1,6 @@
 /**
- * Watches under random histories: whoever is told that it has everything knows exactly what the copy has. The watcher
- * moves from copy to copy, reads slowly at times, and copies crash, lose their disks and compare with each other.
+ * Property test of watches: a caught-up watcher mirrors its replica exactly, despite failover, slow reads, crashes,
+ * disk losses and full-state merges.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -20,7 +20,7 @@ const NONE = utf8('')
 const CELLS: readonly Uint8Array[] = ['a', 'ab', 'b', 'c'].map((name) =>
   cellOf({ type: 'register', name: utf8(name), map: NONE }),
 )
-/** The keys of the registers `a` and `ab` begin with this. */
+/** Common key prefix of the registers `a` and `ab`. */
 const PREFIX = (CELLS[0] as Uint8Array).subarray(0, 2)
 
 type Step =
@@ -52,7 +52,7 @@ const steps: fc.Arbitrary<readonly Step[]> = fc.array(
 
 type Known = Map<string, string>
 
-/** Undefined while the copy takes over another state, for which reads wait. */
+/** Undefined while reads wait for a merged state to be installed. */
 function shown(copy: CausalCopy): Known | undefined {
   const known: Known = new Map()
   let reads = 0
@@ -68,7 +68,7 @@ function shown(copy: CausalCopy): Known | undefined {
 const inOrder = (known: Known): Known => new Map([...known].sort(([a], [b]) => (a < b ? -1 : 1)))
 const textOf = (held: Cell['held']): string => held.map(({ bytes }) => latin1(bytes)).join()
 
-/** A client that keeps a mirror of what it watches. */
+/** A client that mirrors the watched entries. */
 function createMirror(machineOf: () => Machine): {
   readonly follow: () => void
   readonly leave: () => void
@@ -92,7 +92,7 @@ function createMirror(machineOf: () => Machine): {
     for (const { key, held } of cells)
       if (held.length === 0) known.delete(latin1(key))
       else known.set(latin1(key), textOf(held))
-    // What it knows now belongs to no vector yet, so it cannot go on elsewhere.
+    // The mirror matches no version vector yet, so it cannot resume elsewhere.
     if (whole === undefined) vector = undefined
     if (whole !== undefined) {
       counts.whole++
@@ -111,7 +111,7 @@ function createMirror(machineOf: () => Machine): {
     known,
     counts,
     leave,
-    /** Goes on at the machine's present copy, if it has another one than before. */
+    /** Resumes the watch if the machine's replica has changed. */
     follow() {
       const next = machineOf().copy
       if (next === copy) return
@@ -174,7 +174,7 @@ function tell(history: readonly Step[], first: number, keepEntries: number): voi
   for (const machine of machines.all) assertAtRest(machine)
 }
 
-test('a watcher that moves between copies always ends up with what they have', () => {
+test('a watcher that moves between replicas converges with them', () => {
   fc.assert(fc.property(steps, fc.nat(2 ** 30), fc.constantFrom(0, 3, 1_000), tell), {
     numRuns,
     seed: SEED,

@@ -1,4 +1,4 @@
-/** What a copy does once with each write, whenever its server ends. */
+/** The CRDT write path: each write is applied and acknowledged once, across crashes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Result, utf8 } from '../base/index.ts'
@@ -13,7 +13,7 @@ import { changeOf, has, heldAt, putOf, register, solo } from './scene.testkit.ts
 const cell = cellOf({ type: 'register', name: utf8('title'), map: new Uint8Array() })
 const put = { type: 'put', cell, timeMs: 0, bytes: utf8('Oslo') } as const
 
-/** Runs until the first copy has answered a write. */
+/** Runs until the first replica has acknowledged a write. */
 function write(machines: Machines, answers: boolean[]): void {
   machines.run(100)
   machines.all[0]?.copy?.write([put], ({ ok }) => answers.push(ok))
@@ -21,7 +21,7 @@ function write(machines: Machines, answers: boolean[]): void {
   assert.deepEqual(answers, [true])
 }
 
-test('a draft takes each change once, and in order', () => {
+test('a draft applies each change once and in order', () => {
   const made = createDraft(() => [], new Map())
   const changes = [1, 2].flatMap(() => made.write(1n, { type: 'add', cell, amount: 1n }, 0) ?? [])
   const [first, second] = changes
@@ -33,7 +33,7 @@ test('a draft takes each change once, and in order', () => {
   )
 })
 
-test('a write is there after a crash that follows its answer at once', () => {
+test('a write survives a crash right after its acknowledgement', () => {
   const machines = createMachines(1, 1_000, drawsOf(1), () => undefined)
   write(machines, [])
   machines.restart(0)
@@ -46,7 +46,7 @@ test('a write is there after a crash that follows its answer at once', () => {
   )
 })
 
-test('a write is answered once, also if the copy closes afterwards', () => {
+test('a write is acknowledged once, even if the replica then closes', () => {
   const machines = createMachines(1, 1_000, drawsOf(1), () => undefined)
   const answers: boolean[] = []
   write(machines, answers)
@@ -55,7 +55,7 @@ test('a write is answered once, also if the copy closes afterwards', () => {
   assert.deepEqual(answers, [true])
 })
 
-test('writes wait while the engine is under pressure, up to 32 MiB of them, and then share entries of 1 MiB', () => {
+test('up to 32 MiB of writes queue under engine backpressure, then are batched into 1 MiB entries', () => {
   const { copy, machine, run, say } = solo(1, 1_000)
   const large = putOf('a', 400_000)
   for (let round = 1; round <= 2; round++) {
@@ -64,7 +64,7 @@ test('writes wait while the engine is under pressure, up to 32 MiB of them, and 
     const answers: unknown[] = []
     const write = (): void => copy.write([large], (result) => answers.push(result.ok || result.error.code))
     for (let i = 0; i < 82; i++) write()
-    // What peers send counts as well.
+    // Changes from peers count towards the limit too.
     const effect = { type: 'put', timeMs: 0, bytes: large.bytes } as const
     say(1, { type: 'changes', changes: [{ ...changeOf(round, 'b'), effect }] })
     write()
@@ -77,7 +77,7 @@ test('writes wait while the engine is under pressure, up to 32 MiB of them, and 
   }
 })
 
-test('a copy tells of a second in which it could store nothing, and of its end, but not of shorter times', () => {
+test('a replica reports the start and end of write stalls of a second or more', () => {
   const { copy, machine, run, write } = solo(0, 1_000)
   const hang = (isHanging: boolean): void => {
     machine.strain.isUnderPressure = isHanging
@@ -97,7 +97,7 @@ test('a copy tells of a second in which it could store nothing, and of its end, 
   assert.deepEqual(machine.stalls, [])
 })
 
-test('a write that changes nothing is answered without a name, and costs no entry', () => {
+test('a no-op write returns no dot and adds no log entry', () => {
   const { copy, machine, run } = solo(0, 1_000)
   const answers: unknown[] = []
   const most = { type: 'add', cell, amount: 2n ** 63n - 1n } as const
@@ -111,7 +111,7 @@ test('a write that changes nothing is answered without a name, and costs no entr
   assert.deepEqual(answers.at(-1), heldAt(machine, register('b'))[0]?.dot, 'the name is that of the last change')
 })
 
-test('an operation that says what it has seen replaces, removes or adds to only that', () => {
+test('an operation with a causal context affects only the values it observed', () => {
   const [first, second, gone] = [1, 2, 9].map((number) => ({ run: 1n, number })) as [Dot, Dot, Dot]
   const after = (...operations: readonly Operation[]): readonly Held[] => {
     const draft = createDraft(() => [], new Map())
@@ -140,7 +140,7 @@ test('an operation that says what it has seen replaces, removes or adds to only 
   assert.deepEqual([sumOf(after({ ...add, seen: [] })), after({ ...add, seen: [gone] })], [1n, []])
 })
 
-test('every copy shows the same value first: the latest, and of equally late ones that with the highest name', () => {
+test('all replicas order concurrent values alike: by timestamp, then by dot', () => {
   const valueOf = (timeMs: number, run: bigint, number: number): Held => {
     return { dot: { run, number }, timeMs, bytes: utf8(''), shares: [] }
   }
@@ -150,7 +150,7 @@ test('every copy shows the same value first: the latest, and of equally late one
       assert.deepEqual(shownFirst([...order.slice(i), ...order.slice(0, i)]), shown)
 })
 
-test('a copy knows by how much it has grown, so that a quota holds between two measurements', () => {
+test('a replica tracks its growth, so that quotas hold between measurements', () => {
   const { copy, write } = solo(0, 1_000)
   const grown = (operation: Operation): number => {
     const before = copy.grownBytes
@@ -167,7 +167,7 @@ test('a copy knows by how much it has grown, so that a quota holds between two m
   assert.equal(copy.grownBytes, 0)
 })
 
-test('a write that is made in the answer to another one is written, whatever that one has changed', () => {
+test('a write issued from the callback of another is applied, even after a no-op', () => {
   for (const first of [put, { type: 'remove', cell } as const]) {
     const { copy, machine, run } = solo(0, 1_000)
     copy.write([first], () => copy.write([putOf('next')], () => undefined))
@@ -176,7 +176,7 @@ test('a write that is made in the answer to another one is written, whatever tha
   }
 })
 
-test('keys and the cost of each operation count towards what may wait, whoever sends them', () => {
+test('keys and per-operation overhead count towards the write queue limit, from any source', () => {
   for (const [count, keyBytes] of [
     [17_300, 1_900],
     [530_000, 1],

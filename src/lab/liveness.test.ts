@@ -1,7 +1,4 @@
-/**
- * Tests that a healthy majority must make progress while other servers are broken, and that a cluster without progress
- * is found.
- */
+/** Tests that the liveness check passes with a healthy quorum and detects a cluster without progress. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { yieldMacrotask } from '../world/node/index.ts'
@@ -10,7 +7,7 @@ import { createBudget } from './faults/budget.ts'
 import { judgeProgress } from './liveness.ts'
 import { runScenario, SCENARIOS } from './scenarios.ts'
 
-/** Returns the problems that the check finds in a cluster. If `isCut` is true, its servers do not hear each other. */
+/** Runs the liveness check. With `isCut`, all servers are partitioned from each other. */
 async function judged(seed: number, isCut: boolean): Promise<{ problems: readonly string[]; up: number }> {
   const simulation = createSimulation({ seed, yieldMacrotask })
   const cluster = createSimCluster(simulation, 5, { electionTimeoutMs: 300 })
@@ -27,17 +24,17 @@ async function judged(seed: number, isCut: boolean): Promise<{ problems: readonl
   })
 }
 
-test('a majority goes on whatever is wrong with the rest, which is mended afterwards', async () => {
+test('a quorum makes progress under any minority fault, which is then healed', async () => {
   for (let seed = 1; seed <= 4; seed++) assert.deepEqual(await judged(seed, false), { problems: [], up: 5 })
 })
 
-test('livelock: servers that are well and agree on nothing', async () => {
+test('healthy servers that commit nothing are reported as a livelock', async () => {
   const { problems } = await judged(1, true)
   assert.deepEqual(problems.map(checkOf), ['livelock'])
   assert.match(problems[0] ?? '', /S\d, S\d, S\d are well and a majority.*while S\d, S\d are not/)
 })
 
-test('who is being removed is gone for the judge: of three servers no other is kept down beside it', async () => {
+test('a member being removed uses up the fault budget of a three-server cluster', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const cluster = createSimCluster(simulation, 3, { electionTimeoutMs: 300 })
   const nemesis = startNemesis({ seed: 1, simulation, cluster, clients: [] }, [])
@@ -59,8 +56,8 @@ test('who is being removed is gone for the judge: of three servers no other is k
   })
 })
 
-test('a slow leader is no slower than the timeouts of its servers allow', async () => {
-  // This seed failed once: its servers wait 300 ms for a write, and the slow links of their leader took 400.
+test('latency added to a leader stays within the server timeouts', async () => {
+  // Regression seed: a 300 ms request timeout, with leader links that took 400 ms.
   const clash = SCENARIOS.find(({ name }) => name === 'clash')
   assert.ok(clash !== undefined)
   assert.deepEqual((await runScenario(clash, clash.draw(10), { yieldMacrotask })).problems, [])

@@ -1,4 +1,4 @@
-/** Tests that servers are seen at each moment, and that faults wait for it. */
+/** Tests that trigger points are detected and that faults wait for them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { yieldMacrotask } from '../world/node/index.ts'
@@ -7,7 +7,7 @@ import type { RaftStanding, RaftStart, Ready } from '../raft/index.ts'
 import { type Fault, scenarioOf } from './index.ts'
 import { createMoments, MOMENTS } from './moments.ts'
 
-/** Returns when the first server is paused, in a run with only this fault. */
+/** Returns when the first server gets paused, in a run with only that fault. */
 async function pausedAt(when: Fault['when']): Promise<number> {
   const clash = scenarioOf('clash')
   assert.ok(clash !== undefined)
@@ -28,14 +28,14 @@ async function pausedAt(when: Fault['when']): Promise<number> {
   return atMs
 }
 
-test('a fault waits for its moment; where nobody comes to it, it comes later all the same', async () => {
+test('a fault waits for its trigger point, and fires later anyway if none is reached', async () => {
   const duringWrite = await pausedAt({ moment: 'write', afterMs: 0.25 })
   assert.ok(duringWrite > 1_000.25 && duringWrite < 1_400, String(duringWrite))
   assert.equal(await pausedAt({ moment: 'conflict', afterMs: 0 }), 1_400)
   assert.equal(await pausedAt(undefined), 1_000)
 })
 
-test('each moment is recognised by what a server does, and heard once', () => {
+test('each trigger point is detected and reported once', () => {
   const moments = createMoments()
   const observer = moments.observer('S1')
   const seen: string[] = []

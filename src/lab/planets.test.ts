@@ -4,7 +4,7 @@ import { createSimulation } from './index.ts'
 import { PLANETS, settleOn } from './planets.ts'
 import type { LinkProfile } from './sim/link.ts'
 
-test('who comes later stands at the next place, as far from everybody as that is', () => {
+test('a late joiner gets the next site and its latencies', () => {
   const simulation = createSimulation({ seed: 1 })
   const place = settleOn('regions', simulation, ['S1', 'S2'], ['client'])
   const profile = (from: number, to: number): LinkProfile => PLANETS.regions.profile(from, to)

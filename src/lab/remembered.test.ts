@@ -5,7 +5,7 @@ import { toldByServers } from './remembered.ts'
 import type { SimServer } from './sim-server.ts'
 import { EPOCH_MS } from './sim/clock.ts'
 
-test('a run is told in simulated time, by what the servers that still run remember of all', () => {
+test('the event history is merged from the running servers, in simulated time', () => {
   const about = (
     by: string,
     run: string,

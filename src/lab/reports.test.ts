@@ -1,11 +1,11 @@
-/** Tests when the lab may compare a server's status with what it has seen of the server. */
+/** Tests when a server's status may be compared with the observed state. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connectClient } from '../client/index.ts'
 import { yieldMacrotask } from '../world/node/index.ts'
 import { createSimCluster, createSimulation } from './index.ts'
 
-test('writes of a space are no moments of the home group, whose commits a status names', async () => {
+test('writes in a space do not fire the trigger points of the home group', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints, moments, homeMoments } = createSimCluster(simulation, 3)
   const heard: string[] = []

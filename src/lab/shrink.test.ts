@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { type Case, drawPlan, type FaultPlan, shrink } from './index.ts'
 import { reduce } from './reduce.ts'
 
-test('what a failure needs is what is left, in its order', async () => {
+test('delta debugging keeps exactly the needed items, in order', async () => {
   const items = Array.from({ length: 1_000 }, (_, i) => i)
   for (const needed of [[], [0], [999], [17, 400, 401, 990], items.slice(0, 30)]) {
     let runs = 0
@@ -34,7 +34,7 @@ const FAULTS: FaultPlan = [
 const GIVEN: Case = { seed: 1, plan: FAULTS, workload: { servers: 5, clients: 3, durationMs: 10_000 } }
 const ALL = ['a', 'b', 'c'].flatMap((client) => Array.from({ length: 50 }, (_, i) => `${client}:${i}`))
 
-/** Fails while S2 crashes within the run, with at least three servers, after two certain operations of two clients. */
+/** Fails if S2 crashes during the run, there are three or more servers, and two specific operations ran. */
 function fails({ plan, workload: { servers, durationMs, only = ALL } }: Case): boolean {
   const isCrashed = plan.some(
     ({ kind, atMs, params }) => kind === 'crash' && atMs === 2_000 && params.targets.includes(1) && durationMs > atMs,
@@ -42,7 +42,7 @@ function fails({ plan, workload: { servers, durationMs, only = ALL } }: Case): b
   return isCrashed && servers >= 3 && only.includes('a:7') && only.includes('c:31')
 }
 
-test('a case is left with what it fails by', async () => {
+test('a case shrinks to what its failure needs', async () => {
   const steps = new Set<string>()
   let runs = 0
   const small = await shrink(GIVEN, ALL, {
@@ -63,7 +63,7 @@ test('a case is left with what it fails by', async () => {
   assert.ok(runs < 400, `${runs} runs`)
 })
 
-test('a search goes on where an earlier one was ended, and comes to the same end', async () => {
+test('interrupted shrinking resumes and reaches the same result', async () => {
   const tried = new Set<string>()
   let most = 0
   let runs = 0
@@ -90,11 +90,11 @@ test('a search goes on where an earlier one was ended, and comes to the same end
   }
   assert.ok(calls > 3, `${calls} calls`)
   assert.deepEqual([given.plan.length, given.workload.servers, given.workload.only], [1, 3, ['a:7', 'c:31']])
-  // The attempt at which a search was ended may have been cut short, so only that one is repeated.
+  // Only the interrupted attempt may be repeated.
   assert.ok(seen.length - new Set(seen).size <= calls)
 })
 
-test('a search that is ended keeps the smallest that failed', async () => {
+test('interrupted shrinking keeps the smallest failing case', async () => {
   let runs = 0
   const small = await shrink(GIVEN, ALL, {
     attempt(given) {
@@ -108,7 +108,7 @@ test('a search that is ended keeps the smallest that failed', async () => {
   assert.ok(fails(small) && small.workload.durationMs < GIVEN.workload.durationMs)
 })
 
-test('what can go only once something else has gone goes as well', async () => {
+test('shrinking repeats, to remove what depends on an earlier removal', async () => {
   const names = ALL.map((name) => `a-client-with-a-long-name-${name}`)
   const [fault] = FAULTS
   assert.ok(fault !== undefined)

@@ -21,7 +21,7 @@ function startWith(hardState: HardState): RaftStart {
   return { hardState, snapshot, configEntries: [], termRuns: [], lastIndex: ZERO, applied: ZERO }
 }
 
-/** Returns a Ready in which the server votes in term 2. */
+/** A Ready that grants a vote in term 2. */
 function voteFor(to: (typeof OTHERS)[number]): Ready {
   const vote = { type: 'voteReply', from: SELF, to, term: term(2), preVote: false, granted: true } as const
   return {
@@ -39,10 +39,7 @@ function voteFor(to: (typeof OTHERS)[number]): Ready {
   }
 }
 
-/**
- * Lets a server vote for one candidate, crash, start with `found` on its disk, and vote for another candidate. Returns
- * the problems that the checks report.
- */
+/** Votes, crashes, restarts with `found` on disk, and votes for another candidate. Returns the violations. */
 function votesTwice(isPersisted: boolean, found: HardState): readonly string[] {
   const problems: string[] = []
   const inside = createInside((problem) => problems.push(problem))
@@ -59,17 +56,17 @@ function votesTwice(isPersisted: boolean, found: HardState): readonly string[] {
   return problems
 }
 
-test('a vote that a crash took before it was on disk never left: another one in its term is no second vote', () => {
+test('a vote lost before it was persisted does not make the next one a double vote', () => {
   assert.deepEqual(votesTwice(false, NO_VOTE), [])
 })
 
-test('a vote that was on disk binds its server after a crash, whether it was reported durable or not', () => {
+test('a persisted vote is binding after a crash, whether or not it was reported durable', () => {
   const onDisk: HardState = { term: term(2), vote: OTHERS[0], commit: ZERO }
   for (const isPersisted of [false, true])
     assert.match(votesTwice(isPersisted, onDisk).join('\n'), /^raft votes: S1 votes in term 2 for 3, after 2$/)
 })
 
-test('a server that forgets a vote that was durable is found out at its start and at its next vote', () => {
+test('a lost durable vote is detected at restart and at the next vote', () => {
   const told = votesTwice(true, NO_VOTE).join('\n')
   assert.match(told, /raft promises: S1 starts with .* its disk had/)
   assert.match(told, /raft votes: S1 votes in term 2 for 3, after 2/)

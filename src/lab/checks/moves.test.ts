@@ -1,4 +1,4 @@
-/** Tests which moves of copies the check accepts, for a catalogue that is written without any server. */
+/** Tests which replica moves the invariant accepts, using a hand-built catalogue. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, logIndex, memberId, spaceId } from '../../base/index.ts'
@@ -22,13 +22,13 @@ type Case = {
   readonly state: SpaceCopy['state']
   readonly awayMs?: number
   readonly reason?: SpaceCopy['reason']
-  /** The server of the copy is given away by the newest entry, which the new leader has not applied. */
+  /** The latest entry, not yet applied by the new leader, replaces the replica's server. */
   readonly isGivenAway?: boolean
-  /** Other servers have applied another placement, of which the leader has not heard. */
+  /** Other servers have applied a placement that the leader has not seen. */
   readonly isOvertaken?: boolean
 }
 
-/** Lets a leader replace a copy, and returns the problems that the check reports. */
+/** Has a leader replace a replica, and returns the violations. */
 function replaced({
   state,
   awayMs = 0,
@@ -80,7 +80,7 @@ function replaced({
     nowMs: () => 0,
   }
   const moves = createMoves({ tell: (problem) => problems.push(problem), ...options })
-  /** Lets a server hear of entries. The check reads no other parts of a Ready and of the server's standing. */
+  /** Feeds entries to an observer, with only the fields that the invariant reads. */
   const comes = (observer: ReplicaObserver, entries: readonly object[], config: Config = VOTERS): void =>
     observer.ready({ entries } as unknown as Ready, { role: 'leader', term: 1, config } as unknown as RaftStanding)
   const leader = moves.observer()
@@ -107,7 +107,7 @@ function replaced({
   return problems
 }
 
-test('a copy that still joins may move once its server was away for 15 seconds, and others only later', () => {
+test('a joining replica may move after 15 seconds of downtime, others only later', () => {
   assert.deepEqual(replaced({ state: 'joining', awayMs: 15_100 }), [])
   assert.deepEqual(replaced({ state: 'stays', awayMs: 600_000 }), [])
   const early = /copy 48 on 2 goes because of "away", and that is not so/
@@ -115,13 +115,13 @@ test('a copy that still joins may move once its server was away for 15 seconds, 
   assert.match(replaced({ state: 'stays', awayMs: 15_100 }).join('\n'), early)
 })
 
-test('a copy goes from a server whose place is given away, also if the new leader has yet to learn of that', () => {
+test('a replica may leave a server being replaced, even before the new leader has applied that', () => {
   assert.deepEqual(replaced({ state: 'stays', reason: 'drained', isGivenAway: true }), [])
   const untrue = /copy 48 on 2 goes because of "drained", and that is not so/
   assert.match(replaced({ state: 'stays', reason: 'drained' }).join('\n'), untrue)
 })
 
-test('a leader that is cut off needs no reason for a placement that can have no effect', () => {
+test('a no-op placement by a partitioned leader needs no justification', () => {
   assert.deepEqual(replaced({ state: 'stays', reason: 'created', isOvertaken: true }), [])
   assert.match(replaced({ state: 'stays', reason: 'created' }).join('\n'), /goes because of "created"/)
 })

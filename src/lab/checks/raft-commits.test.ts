@@ -11,9 +11,8 @@ const AFTER: Config = { ...simple, voters: [S1, S2, NEW] }
 const JOINT: Config = { ...AFTER, votersOutgoing: [S1, S2, OLD], autoLeave: true }
 
 /**
- * Checks a leader, S1, that had committed index 1 and commits up to `commit`. All four logs have entries 1 to 3 of term
- * 1, with the joint configuration at 2. `durable` says how much of them is on each disk. Returns the problems that the
- * check reports.
+ * Returns the violations when leader S1 advances its commit index from 1 to `commit`. All four logs have entries 1 to 3
+ * of term 1, with the joint configuration at 2; `durable` is each one's durable index.
  */
 function told(
   durable: { readonly [name in 'S1' | 'S2' | 'OLD' | 'NEW']: number },
@@ -52,12 +51,12 @@ function told(
   return problems
 }
 
-test('what a leader commits is durable at both halves of a joint configuration', () => {
+test('a committed entry is durable on both halves of a joint configuration', () => {
   assert.deepEqual(told({ S1: 3, S2: 3, OLD: 0, NEW: 0 }, 3, JOINT), [])
   assert.match(told({ S1: 0, S2: 3, OLD: 0, NEW: 3 }, 3, JOINT).join('\n'), /^raft commit-rule: .* without a quorum/)
 })
 
-test('after the joint configuration has committed, the new half alone counts what is above it', () => {
+test('once the joint configuration has committed, later entries need only the new half', () => {
   assert.deepEqual(told({ S1: 2, S2: 3, OLD: 0, NEW: 3 }, 3, AFTER), [])
   assert.match(
     told({ S1: 1, S2: 3, OLD: 0, NEW: 3 }, 3, AFTER).join('\n'),

@@ -3,10 +3,7 @@ import { test } from 'node:test'
 import { createFacts } from './facts.ts'
 import { checkComplete } from './raft-elections.ts'
 
-/**
- * Lets a server begin to lead in this term without an entry that was committed in term 3. Returns the problems that the
- * check reports.
- */
+/** Returns the violations when a server becomes leader in `term` without an entry committed in term 3. */
 function told(term: number): readonly string[] {
   const problems: string[] = []
   const facts = createFacts()
@@ -19,7 +16,7 @@ function told(term: number): readonly string[] {
   return problems
 }
 
-test('a leader has what was committed before its term, and need not have what a later leader committed', () => {
+test('a leader needs the commits of earlier terms, but not those of later ones', () => {
   assert.deepEqual(told(4), ['S1 leads in term 4 without entry 2 of 1'])
   assert.deepEqual(told(2), [])
 })

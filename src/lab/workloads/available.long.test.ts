@@ -5,10 +5,10 @@ import { runScenario } from '../scenarios.ts'
 import { AVAILABLE } from './available.ts'
 import { passSeeds } from './seeds.testkit.ts'
 
-/** How many answers a run must have on average. Some seeds take all servers down again and again. */
+/** Minimum average responses per run. Some seeds repeatedly take all servers down. */
 const ANSWERS = 150
 
-test('available spaces under faults: every copy takes writes, and all end up equal', async () => {
+test('available spaces under faults: every replica accepts writes, and all converge', async () => {
   const { seeds, tally } = await passSeeds({
     scenario: 'available',
     count: 6,
@@ -19,7 +19,7 @@ test('available spaces under faults: every copy takes writes, and all end up equ
   assert.ok((tally['setBack'] ?? 0) > 0, 'no server was set back to an old image of its disk')
 })
 
-test('spaces are whole without a copy on a server whose place is promised to another machine', async () => {
+test('a space counts as fully replicated without a server that is being replaced', async () => {
   const { problems } = await runScenario(AVAILABLE, AVAILABLE.draw(91), { yieldMacrotask })
   assert.deepEqual(problems, [])
 })

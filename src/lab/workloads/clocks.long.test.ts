@@ -4,7 +4,7 @@ import { yieldMacrotask } from '../../world/node/index.ts'
 import { runScenario, scenarioOf } from '../index.ts'
 import { passSeeds } from './seeds.testkit.ts'
 
-test('no answer is old while the clocks that clients trust are as wrong as they may be', async () => {
+test('lease reads are never stale while clock drift is within bounds', async () => {
   await passSeeds({
     scenario: 'clocks',
     count: 3,
@@ -13,7 +13,7 @@ test('no answer is old while the clocks that clients trust are as wrong as they 
   })
 })
 
-test('if the clock of a leader stands still, only clients that trust it get old answers', async () => {
+test('a frozen leader clock makes only lease reads stale', async () => {
   const frozen = scenarioOf('frozen')
   assert.ok(frozen !== undefined)
   const { seed, plan, workload } = frozen.draw(1)

@@ -5,10 +5,10 @@ import { runScenario } from '../scenarios.ts'
 import { DEVICES } from './devices.ts'
 import { passSeeds } from './seeds.testkit.ts'
 
-/** How many writes the devices of a run must have made on average. */
+/** Minimum average writes by offline clients per run. */
 const WRITES = 150
 
-test('devices under faults of servers: nothing is lost or counts twice, and all show the same', async () => {
+test('offline clients under server faults: no write is lost or duplicated, and all converge', async () => {
   const { seeds, tally } = await passSeeds({
     scenario: 'devices',
     count: 4,
@@ -18,7 +18,7 @@ test('devices under faults of servers: nothing is lost or counts twice, and all 
   assert.ok((tally['written'] ?? 0) >= WRITES * seeds, `${tally['written']} writes in ${seeds} runs`)
 })
 
-test('what was on a lost disk alone is sent again by its devices', async () => {
+test('offline clients resend writes that were only on a lost disk', async () => {
   const { workload } = DEVICES.draw(2020)
   const { problems, tally } = await runScenario(
     DEVICES,

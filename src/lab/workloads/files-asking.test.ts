@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { err, failure, ok, utf8 } from '../../base/index.ts'
 import { askSurely } from './files-asking.ts'
 
-/** What becomes of each attempt. The last one repeats. */
+/** Outcome of each attempt; the last one repeats. */
 type Fate = number | 'lost' | 'unreachable'
 
 async function endOf(method: 'GET' | 'PUT', fates: Fate[]): Promise<unknown> {
@@ -23,8 +23,8 @@ async function endOf(method: 'GET' | 'PUT', fates: Fate[]): Promise<unknown> {
   )
 }
 
-test('a refused signature is not taken for the fate of a write whose earlier attempt may have taken effect', async () => {
-  // Seed 533000 of `files` failed like this.
+test('a 403 is not final if an earlier attempt may have taken effect', async () => {
+  // Regression: seed 533000 of `files`.
   assert.equal(await endOf('PUT', ['lost', 'unreachable', 403, 200]), 200)
   assert.equal(await endOf('PUT', [503, 403]), 'outcome-unknown')
   assert.equal(await endOf('PUT', ['unreachable', 403]), 403)

@@ -1,12 +1,9 @@
-/**
- * Runs the first seeds of the long scenarios, so that a gross mistake shows at once. The tests `*.long.test.ts` run
- * more.
- */
+/** Smoke test: runs the first seeds of the long scenarios. The other `*.long.test.ts` files run more. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { passSeeds } from './seeds.testkit.ts'
 
-/** For each scenario the number of seeds, and the fewest answers that a run must have to prove anything. */
+/** Per scenario, the number of seeds and the minimum responses for a meaningful run. */
 const SCENARIOS = {
   kv: [2, 50],
   watch: [1, 20],

@@ -4,7 +4,7 @@ import { connectClient } from '../../client/index.ts'
 import { yieldMacrotask } from '../../world/node/index.ts'
 import { createSimCluster, createSimulation } from '../index.ts'
 
-test('a server that replaces a lost member may join although the first server that it asks has not heard of it', async () => {
+test('a replacement member can join even if the first server it contacts does not know it yet', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const cluster = createSimCluster(simulation, 5, { electionTimeoutMs: 300 })
   const [behind, second, third, fourth, lost] = cluster.servers

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { passSeeds } from './seeds.testkit.ts'
 
-test('one to seven servers under faults keep what they acknowledged', async () => {
+test('one to seven servers keep acknowledged writes under faults', async () => {
   await passSeeds({
     scenario: 'kv',
     count: 20,

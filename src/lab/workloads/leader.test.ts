@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { passSeeds } from './seeds.testkit.ts'
 
-test('a leader that is cut off steps down, a server that comes back deposes nobody, and reads need no write', async () => {
+test('a partitioned leader steps down, a returning server causes no election, and reads need no write', async () => {
   await passSeeds({
     scenario: 'leader',
     count: 4,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { passSeeds } from './seeds.testkit.ts'
 
-test('leases under faults end neither early nor late, and take their keys along', async () => {
+test('leases under faults expire neither early nor late, and delete their keys', async () => {
   const { seeds, tally } = await passSeeds({
     scenario: 'lease',
     count: 4,

@@ -12,8 +12,8 @@ test('locks under faults: a worker that has lost the lock never writes the fence
   })
   const { answered = 0, overlaps = 0, losses = 0 } = tally
   if (seeds < 5) return
-  // A lock whose tokens nobody compares does not exclude, and the seeds must show that.
+  // The seeds must show that a lock without fencing does not guarantee mutual exclusion.
   assert.ok(overlaps > 0 && losses > 0, 'the seeds show what they are to show')
-  // The holder is cut off for seconds on purpose. In between, the others must get their turn.
+  // The holder is partitioned for seconds on purpose; others must acquire the lock in between.
   assert.ok(answered > 2 * seeds, `held ${answered} times in ${seeds} seeds`)
 })

@@ -1,6 +1,6 @@
 /**
- * Tests clusters that lose more than they can bear. If a server can notice the loss, no answer may be wrong. If none
- * can, the checks must find it.
+ * Tests intolerable data loss: if servers can detect it, no response may be wrong; otherwise the checkers must detect
+ * it.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -13,16 +13,16 @@ async function run(scenario: Scenario | undefined, seed: number, expects = scena
   return runScenario(judged, scenario.draw(seed, { clients: 2 }), { yieldMacrotask })
 }
 
-test('disks that lie about what they have synced: clients see that what was acknowledged is gone', async () => {
+test('checkers detect acknowledged writes lost by disks that fake fsync', async () => {
   assert.deepEqual((await run(scenarioOf('lying'), 2)).problems, [])
 })
 
-test('a check that does not find a loss is a problem', async () => {
+test('an undetected loss fails the run', async () => {
   const { problems } = await run(scenarioOf('lost'), 1, ['linearizable'])
   assert.match(problems.join(), /^blind: /)
 })
 
-test('a check need not find anything if an edited plan loses nothing, or nothing that was acknowledged', async () => {
+test('checkers need not fail if an edited plan loses no acknowledged write', async () => {
   const lying = scenarioOf('lying')
   assert.ok(lying !== undefined)
   // No check has this name.
@@ -36,7 +36,7 @@ test('a check need not find anything if an edited plan loses nothing, or nothing
   assert.doesNotMatch(await problemsOf({ workload: { ...workload, only: [] } }), /blind/)
 })
 
-test('servers that find damage on their disks stay out, however many they are, and no answer is wrong', async () => {
+test('any number of servers with detected corruption stay out, and no response is wrong', async () => {
   const { problems, faults } = await run(scenarioOf('lost'), 2)
   assert.deepEqual(problems, [])
   assert.ok((faults['flipped-bits'] ?? 0) + (faults['misdirected-writes'] ?? 0) > 0)

@@ -5,10 +5,10 @@ import { runScenario } from '../scenarios.ts'
 import { manyFiles } from './many-files.ts'
 import { FIRST_SEED, passSeeds, setNumber } from './seeds.testkit.ts'
 
-/** SKEIN_FILES=100000 asks at the real size. */
+/** `SKEIN_FILES=100000` runs at full scale. */
 const FILES = setNumber('SKEIN_FILES', 100)
 
-test('many files outlive a day', { skip: FILES !== undefined }, async () => {
+test('many objects survive a simulated day', { skip: FILES !== undefined }, async () => {
   await passSeeds({
     scenario: 'many-files',
     count: 1,
@@ -19,7 +19,7 @@ test('many files outlive a day', { skip: FILES !== undefined }, async () => {
   })
 })
 
-test('as many files as SKEIN_FILES says outlive a day', { skip: FILES === undefined }, async () => {
+test('SKEIN_FILES objects survive a simulated day', { skip: FILES === undefined }, async () => {
   const scenario = manyFiles(FILES ?? 0)
   const { problems, tally, events } = await runScenario(scenario, scenario.draw(FIRST_SEED), { yieldMacrotask })
   console.log(JSON.stringify({ ...tally, events }))

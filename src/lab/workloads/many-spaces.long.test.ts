@@ -2,12 +2,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { passSeeds } from './seeds.testkit.ts'
 
-/**
- * Some seeds take all servers down again and again, so that few operations are answered: the sum must show something.
- */
+/** Minimum average responses per run. Some seeds repeatedly take all servers down. */
 const ANSWERS = 40
 
-test('spaces under faults: each is as good as a cluster that has no other', async () => {
+test('spaces under faults do not affect each other', async () => {
   const { seeds, tally } = await passSeeds({
     scenario: 'spaces',
     count: 5,

@@ -1,9 +1,9 @@
-/** Members that come and go under faults: nothing that was acknowledged is lost, and all end up the same. */
+/** Membership changes under faults: no acknowledged write is lost, and all replicas converge. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { passSeeds } from './seeds.testkit.ts'
 
-test('members come and go under faults, and nothing acknowledged is lost', async () => {
+test('membership changes under faults lose no acknowledged write', async () => {
   const { seeds, tally } = await passSeeds({
     scenario: 'members',
     count: 4,

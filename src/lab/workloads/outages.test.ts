@@ -3,12 +3,10 @@ import { test } from 'node:test'
 import { yieldMacrotask } from '../../world/node/index.ts'
 import { runScenario, scenarioOf } from '../index.ts'
 
-/**
- * With these seeds the first server, which leads, is lost after the workload, to see whether the others make progress.
- */
+/** Seeds in which the liveness check fails the leader after the workload. */
 const LOSE_THE_LEADER_LATER = [18, 20, 22]
 
-test('what clients of an outage saw has nothing of the faults that follow every workload', async () => {
+test('the outage tally excludes the faults of the liveness check', async () => {
   const scenario = scenarioOf('outages')
   assert.ok(scenario !== undefined)
   for (const seed of LOSE_THE_LEADER_LATER) {

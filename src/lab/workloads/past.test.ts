@@ -4,8 +4,8 @@ import { yieldMacrotask } from '../../world/node/index.ts'
 import { runScenario } from '../scenarios.ts'
 import { PAST } from './past.ts'
 
-test('servers whose disks are all full tell of the outage of an available space too', async () => {
-  // This is what is left of seed 39001001, which failed once.
+test('an outage of an available space is recorded even if all disks are full', async () => {
+  // Regression: shrunk from seed 39001001.
   const params = { targets: [2, 0, 1], spareBytes: 23_607, copiesOnWrite: false }
   const plan = [{ kind: 'full-disk', atMs: 1_500, untilMs: 4_500, params }] as const
   const given = { ...PAST.draw(39_001_001, { durationMs: 4_500 }), plan }

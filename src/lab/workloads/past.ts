@@ -1,6 +1,6 @@
 /**
- * Servers remember when nothing could be written, and must have it right. Beside each server there are clients that write to it all the
- * time, one to each space. So the truth is known from what clients saw: a space has an outage while none of them is answered.
+ * Checks the servers' outage history against what clients saw. Each server has one client per space writing
+ * continuously; a space is in an outage while none of them succeeds.
  */
 import { SkeinError } from '../../base/index.ts'
 import { askForText, type Client, connectClient } from '../../client/index.ts'
@@ -15,9 +15,9 @@ import { drawCase, type Scenario } from '../scenario.ts'
 import { EPOCH_MS } from '../sim/clock.ts'
 import { drawsOf } from '../sim/draws.ts'
 
-/** A server that is alone has nobody who remembers what it could not write down on a full disk. */
+/** No single-server clusters: with a full disk, no peer would record its outage. */
 const SIZES = [3, 5, 3] as const
-/** The second one has copies on three servers, and leaders of its own. The third one is available, and has no leader. */
+/** `orders` is a strong space with its own Raft group; `carts` is an available space, without a leader. */
 const SPACES = ['default', 'orders', 'carts'] as const
 const AVAILABLE = 'carts'
 const DURATION_MS = 12_000
@@ -30,27 +30,29 @@ const LEAST_MS = 1_000
 const MARGIN_MS = 300
 
 /**
- * Clocks that leap or stand still make all times wrong. And what only the network between a client and a server does is no outage, but looks
- * like one to the client beside that server.
+ * Excluded faults: clock leaps and freezes corrupt all timestamps, and client-side network faults look like outages but
+ * are not.
  */
 const NEVER: ReadonlySet<FaultKind> = new Set<FaultKind>([
   ...(['clock-leap', 'clock-drift', 'clock-freeze', 'unaware-leader', 'rivals'] as const),
-  // If few servers are left, a wrong wall clock may count.
+  // With few servers left, a wrong wall clock can become the median.
   ...(['wall-jump', 'wall-offset', 'wall-strobe'] as const),
   ...(['cut-client', 'slow-reader'] as const),
 ])
 
-/** With these faults the servers go on knowing each other's clocks. */
+/** Faults under which servers keep their estimates of each other's clocks. */
 const WITH_CLOCKS: ReadonlySet<FaultKind> = new Set<FaultKind>([
   ...(['isolate', 'cut-pair', 'ring', 'bridge', 'reset-connections', 'broken-frames'] as const),
   ...(['lost-messages', 'late-messages', 'repeated-messages', 'slow-links', 'slow-disk', 'stalled-disk'] as const),
 ])
-/** In so many cases one server has a wrong wall clock, from a second to a year away, which the others outvote. */
+/** In one of this many seeds, one wall clock is off by a second to a year, and is outvoted by the others. */
 const CLOCK_CASES = 4
 const YEAR_MS = 365 * 86_400_000
 const CLOCK_SET_MS = 1_500
 
-/** Sets the clock of one server. It must have heard from the others before, and nobody may be without them later. */
+/**
+ * Skews one server's wall clock after it has heard from its peers, and drops faults that would erase clock estimates.
+ */
 function withWrongClock(seed: number, plan: readonly Fault[]): readonly Fault[] {
   const draws = drawsOf(seed, 'past', 'clock')
   const byMs = Math.round(1_000 * (YEAR_MS / 1_000) ** draws.fraction(1)) * (draws.fraction(2) < 0.5 ? -1 : 1)
@@ -58,12 +60,12 @@ function withWrongClock(seed: number, plan: readonly Fault[]): readonly Fault[] 
   return [clock, ...plan.filter(({ kind }) => WITH_CLOCKS.has(kind))]
 }
 
-/** A server that has lost its power has heard everything from the others again by then. */
+/** Time for a server to relearn the event history from its peers after a power loss. */
 const TOLD_AGAIN_MS = 2_000
 
 /**
- * Servers never sync what they remember, because they tell each other. So the power of only one may fail at a time. Others are killed, which
- * their files survive.
+ * Allows only one power loss at a time, because the event history is replicated but never fsynced. Other crashes become
+ * process kills.
  */
 function withPower(plan: readonly Fault[], servers: number): readonly Fault[] {
   let wholeMs = 0
@@ -120,13 +122,13 @@ export const PAST: Scenario = {
 
 type WitnessNotes = {
   readonly space: string
-  /** The servers that clients try. Those that join later are not among them. */
+  /** The servers that clients call; excludes those that join later. */
   readonly tried: readonly SimServer[]
   readonly acknowledgedMs: number[]
   readonly unseenMs: number[]
 }
 
-/** Writes to one server again and again, and notes when it was answered, and when no server lived that could have answered anybody. */
+/** Writes to one server continuously. Records acknowledgement times, and times at which no server was running. */
 async function write(
   stage: Stage,
   server: SimServer,
@@ -162,7 +164,7 @@ function writerOf(client: Client, space: string): (name: string, value: string) 
   return async (name, value) => strong.put(name, value)
 }
 
-/** All witnesses ask for the space, and one of them gets it. */
+/** Creates the space; all clients race to do so. */
 async function make(stage: Stage, client: Client, space: string): Promise<void> {
   for (let isThere = false; stage.running && !isThere;) {
     isThere = await client.spaces.create(space, { kind: space === AVAILABLE ? 'available' : 'strong' }).then(
@@ -173,7 +175,7 @@ async function make(stage: Stage, client: Client, space: string): Promise<void> 
   }
 }
 
-/** Asks all servers for their past, and returns the outages of each space in simulated time. */
+/** Merges all servers' event histories and returns each space's outages, in simulated time. */
 async function outagesAccordingTo(
   { simulation, problems }: Stage,
   members: readonly SimServer[],

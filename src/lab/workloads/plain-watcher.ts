@@ -1,6 +1,6 @@
 /**
- * A watcher that speaks etcd's plain protocol: it has one stream to one server, and takes every message as it comes.
- * Skein's own client skips events that it has had already, so it would hide that a server repeats some.
+ * A raw etcd watch client: one stream to one server, without deduplication. Skein's client drops duplicate events,
+ * which would hide a server that repeats them.
  */
 import { createServerConnection, type OpenStream, type WatchEvent } from '../../client/index.ts'
 import { utf8 } from '../../base/index.ts'
@@ -11,16 +11,16 @@ import type { WatchSegment } from '../../histories/index.ts'
 const DIAL_MS = 1_000
 
 export type PlainWatch = {
-  /** Everything that the server tells, in its order. */
+  /** All events received, in order. */
   readonly segment: WatchSegment
-  /** The revision at which another watch has to go on. */
+  /** The revision from which to resume. */
   readonly next: () => number
-  /** Resolves when the stream has ended, with the revision before which the history is gone; 0 if it is not. */
+  /** Resolves when the stream closes, with the compact revision, or 0 if it was not compacted. */
   readonly ended: Promise<number>
   stop(): void
 }
 
-/** Watches everything from `k` to `l`, from a revision on. */
+/** Watches the key range [`k`, `l`) from revision `from`. */
 export function watchPlainly(world: World, address: string, watcher: string, from: number): PlainWatch {
   const connection = createServerConnection(world, address, undefined, DIAL_MS)
   const decode = createWatchDecoder()

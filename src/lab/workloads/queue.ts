@@ -1,21 +1,20 @@
 /**
- * Clients push jobs, some for later or with few attempts. Others take them, and fail or complete them, with a result
- * that is written in the completing transaction. At the end every job that was acknowledged has one result, or has
- * failed as often as it may. None was begun before its delay had passed, or more often than it may.
+ * Job queue workload: clients push jobs, some delayed or with few attempts, and workers fail them or complete them
+ * transactionally with a result. Every acknowledged job must end with one result or in the dead-letter queue, and never
+ * start early or too often.
  */
 import { type Client, codecs, type Job, type JobQueue } from '../../client/index.ts'
 import { SkeinError } from '../../base/index.ts'
 import type { Sketch, Turn } from './sketch.ts'
 
-/** The options with which a job was pushed. */
 type PushedOptions = { readonly notBeforeMs: number; readonly attempts: number }
 
 type State = {
   readonly asked: Map<string, PushedOptions>
   readonly acknowledged: Set<string>
-  /** How far most servers' clocks were ahead whenever a job was pushed or taken. */
+  /** The median server clock's offset, sampled at each push and take. */
   readonly aheadMs: number[]
-  /** One item for each time that a worker took the job, with the time that had really passed. */
+  /** Each delivery of a job, with the true simulated time. */
   readonly begun: { readonly id: string; readonly atMs: number }[]
   /** How many results each job has at the end. */
   readonly results: Map<string, number>
@@ -24,17 +23,14 @@ type State = {
 
 const LONGEST_DELAY_MS = 2_000
 const MOST_ATTEMPTS = 3
-/**
- * A client knows the servers' time only as exactly as their answers take to arrive, and clocks drift apart until it
- * asks again.
- */
+/** Tolerance for a client's estimate of cluster time, due to network latency and clock drift. */
 const INEXACT_MS = 700
-/** How long the last worker waits for a job that another worker still holds, or that is not due. */
+/** Timeout of the final worker's take, while jobs are still leased or delayed. */
 const PATIENCE_MS = 1_000
 
 const queueOf = (client: Client): JobQueue<string> => client.queue('jobs', codecs.text)
 
-/** Completes a job and writes its result. If that happens twice, the version of the result's key shows it. */
+/** Completes a job and writes its result; the result key's version reveals a double completion. */
 async function complete(client: Client, job: Job<string>): Promise<void> {
   await job.complete(client.with({ codec: codecs.text }).op.put(`result/${job.value}`, String(job.token)))
 }
@@ -78,7 +74,7 @@ export const QUEUE: Sketch<State> = {
       try {
         await complete(client, await queue.take({ ttlSeconds: 5, timeoutMs: PATIENCE_MS }))
       } catch (error) {
-        // A worker that was lost keeps its job until its lease ends.
+        // A dead worker keeps its job until its lease expires.
         if (!(error instanceof SkeinError && error.code === 'timed-out' && error.retryable)) throw error
       }
     }
@@ -87,7 +83,7 @@ export const QUEUE: Sketch<State> = {
     for await (const { key, version } of written.scan()) results.set(key, version)
   },
   judge({ asked, acknowledged, aheadMs, begun, results, dead }) {
-    // If the clocks of most servers leap, nobody can know that a delay is not over yet.
+    // If most servers' clocks leap, delayed jobs may legitimately start early by that much.
     const leapsMs = aheadMs.length > 0 ? Math.max(...aheadMs) - Math.min(...aheadMs) : 0
     const mostEarlyMs = INEXACT_MS + leapsMs
     const done = [...results]

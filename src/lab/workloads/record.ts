@@ -1,26 +1,22 @@
-/**
- * Records what clients saw as lines of the format `skein`. The lab's checkers of recorded histories judge them, and
- * other checkers can do so too.
- */
+/** Records client operations as a history in the `skein` line format, for the lab's checkers or external ones. */
 import { checkHistory, type CheckHistoryOptions, type ModelName } from '../../histories/index.ts'
 import { isUnknown } from './sketch.ts'
 
 export interface Record {
   /**
-   * Calls `ask`, and records its beginning and its end. The answer is what `ask` resolves with; if that is undefined,
-   * the operation certainly did not take place.
+   * Records the invocation and completion of `ask`. A result of undefined means that the operation definitely failed.
    */
   run(operation: Asked, ask: () => Promise<unknown>): Promise<void>
   readonly lines: readonly string[]
 }
 
 export type Asked = {
-  /** The name of the process, which asks one thing at a time. */
+  /** The logical process, which has one operation in flight at a time. */
   readonly process: string
   readonly f: string
   readonly key?: string
   readonly value: unknown
-  /** True for an operation that says nothing if it has no answer. */
+  /** True for reads, whose unknown outcome can be recorded as a failure. */
   readonly isRead?: boolean
 }
 
@@ -44,8 +40,8 @@ export function createRecord(): Record {
 }
 
 /**
- * Returns the problems of a record, each beginning with the name in `check`. An undecided history is a problem as well:
- * the workload should have made it smaller.
+ * Checks a history against a model and prefixes problems with `check`. An undecided result fails too: the workload
+ * should keep histories small.
  */
 export function judgeRecord(
   check: string,

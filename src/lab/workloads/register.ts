@@ -1,7 +1,6 @@
 /**
- * Clients read, write and compare-and-set registers, each for a while. There are few values, so that different writes
- * write equal ones, and the checker has to search for the write that a read saw. After Jepsen's workload of the same
- * name.
+ * Jepsen's register workload: read, write and compare-and-set. Few distinct values, so that the checker must search for
+ * the write that each read saw.
  */
 import type { View } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
@@ -9,15 +8,13 @@ import { createRecord, judgeRecord, type Record } from './record.ts'
 import type { Sketch, Turn } from './sketch.ts'
 
 const VALUES = 5
-/**
- * How many operations each client makes on one register. The more there are, the longer the checker may have to search.
- */
+/** Operations per client on each register. More make the linearizability check slower. */
 const EACH = 10
 
-/** What a register needs of the space that it is in. */
+/** The client operations that the register workload needs. */
 export type Registers = Pick<View<number>, 'get' | 'put' | 'when' | 'op' | 'txn'>
 
-/** Reads, writes, or compares and sets the register under this key. */
+/** Performs a random read, write or compare-and-set on the key. */
 export async function useRegister(
   { id, fraction, integer }: Pick<Turn, 'id' | 'fraction' | 'integer'>,
   view: Registers,
@@ -39,7 +36,7 @@ export async function useRegister(
   return record.run({ ...asked, f: 'cas', value: [expected, value] }, async () => {
     const is = view.when(key).value.equals(expected)
     const { succeeded } = await view.txn().if(is).do(view.op.put(key, value)).commit()
-    // A refusal is an answer: it says that the register held another value.
+    // A failed comparison is a result too: the register held another value.
     return succeeded ? [expected, value] : false
   })
 }

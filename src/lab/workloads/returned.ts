@@ -1,7 +1,7 @@
 /**
- * The key-value scenario while servers come back that others have given up, or that have lost something. One was
- * removed while it was down, and all who know that have restarted since: they must still tell it, and it must stop for
- * good. Another one finds its log damaged, and must not take that for the traces of a crash.
+ * The key-value scenario with returning servers. One was removed while down, and all its peers have since restarted:
+ * they must still reject it, and it must stop permanently. Another has a corrupt WAL, which it must not mistake for a
+ * torn write.
  */
 import type { Fault, FaultPlan } from '../faults/fault.ts'
 import { withMildFaults } from '../faults/mild.ts'
@@ -13,7 +13,7 @@ const SHAPE = { servers: 5, clients: 2, durationMs: 4_000, mayJoin: true } as co
 /** By then the cluster has a leader. */
 const FIRST_FAULT_MS = 600
 const REMOVED_AFTER_MS = 300
-/** The others restart after this time, when the cluster has agreed on the removal. */
+/** Delay until the other servers restart, by when the removal has committed. */
 const RESTART_AFTER_MS = 1_000
 const BACK_AFTER_MS = 1_300
 const DOWN_MS = 100

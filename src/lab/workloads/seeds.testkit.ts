@@ -1,13 +1,15 @@
-/** Runs a few seeds of a scenario. Each must pass, and some are run twice and must leave the same trace. */
+/** Runs several seeds of a scenario. All must pass, and some are rerun to check determinism. */
 import assert from 'node:assert/strict'
 import { yieldMacrotask } from '../../world/node/index.ts'
 import { type Case, runScenario, type ScenarioRun, scenarioOf, verifyRun, type Workload } from '../index.ts'
 
-/** The first seed and their number can be set, to look for more: SKEIN_SEED=17 SKEIN_SEEDS=100. */
+/** Override the first seed and the count to search further: `SKEIN_SEED=17 SKEIN_SEEDS=100`. */
 export const FIRST_SEED: number = setNumber('SKEIN_SEED', 0) ?? 1
 const SEEDS = setNumber('SKEIN_SEEDS', 1)
 
-/** A mistyped number is refused, because the test would run other seeds, or none, and pass. */
+/**
+ * Reads an integer environment variable. A typo throws, since the test would otherwise pass on the wrong seeds or none.
+ */
 export function setNumber(name: string, least: number): number | undefined {
   const text = process.env[name]
   if (text === undefined) return undefined
@@ -21,15 +23,15 @@ export function setNumber(name: string, least: number): number | undefined {
 
 export type Seeds = {
   readonly scenario: string
-  /** How many seeds there are if SKEIN_SEEDS is not set. */
+  /** Number of seeds, unless `SKEIN_SEEDS` is set. */
   readonly count: number
   readonly repeatEvery: number
   readonly changes?: Partial<Workload>
-  /** Asserts that a run shows something. */
+  /** Asserts that the run was not vacuous. */
   readonly shows: (run: ScenarioRun, seed: number) => void
 }
 
-/** Returns how many runs there were, and the sums of what they counted. */
+/** Runs the seeds and returns their count and summed tallies. */
 export async function passSeeds(
   options: Seeds,
 ): Promise<{ readonly seeds: number; readonly tally: Readonly<Record<string, number>> }> {

@@ -1,14 +1,11 @@
 /**
- * Clients add elements to a set, and read it. Every read must have all elements that had been acknowledged when it
- * began, and none that nobody added. So it shows lost writes, late ones, and stale reads. After Jepsen's workload
- * `set-full`.
+ * Jepsen's `set-full` workload: a read must contain every element acknowledged before it started, and none that was
+ * never added. This detects lost writes, late writes and stale reads.
  */
 import { type Client, codecs } from '../../client/index.ts'
 import type { Sketch } from './sketch.ts'
 
-/**
- * `owed` has what had been acknowledged when the read began, and `asked` what anybody had tried to add when it ended.
- */
+/** `owed`: elements acknowledged when the read started. `asked`: elements attempted when it completed. */
 type Read = Readonly<Record<'owed' | 'found' | 'asked', ReadonlySet<string>>> & { readonly by: string }
 
 type State = { readonly asked: Set<string>; readonly acknowledged: Set<string>; readonly reads: Read[] }

@@ -1,7 +1,6 @@
 /**
- * Makes a scenario from a few lines: what a client does in one operation, and how to judge what all clients saw. The
- * rest is the same for all: a cluster on some planet, clients that go on through every fault, and a cluster that must
- * answer after everything was mended.
+ * Template for simple scenarios, which supply one client operation and a checker. It provides the cluster and topology,
+ * clients that keep going through faults, and a final availability check after healing.
  */
 import { SkeinError } from '../../base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
@@ -12,58 +11,51 @@ import { drawPlanet, PLANETS } from '../planets.ts'
 import { runCase, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 
-/** One operation of one client. */
+/** Context of one client operation. */
 export type Turn = {
   readonly client: Client
-  /** Unique in a run: `client2-17`. */
+  /** Operation id, unique in a run, such as `client2-17`. */
   readonly id: string
-  /** The number of the client's operation, from 1. */
+  /** Sequence number of the client's operation, from 1. */
   readonly number: number
-  /** A random number in [0, 1). It depends only on the seed, the operation and the item, which is at most 30. */
+  /** A random number in [0, 1), determined by the seed, the operation and `item` (at most 30). */
   readonly fraction: (item: number) => number
-  /** A random whole number in [0, below). */
+  /** A random integer in [0, below). */
   readonly integer: (item: number, below: number) => number
-  /** Resolves after this much simulated time. */
+  /** Sleeps in simulated time. */
   readonly sleep: (ms: number) => Promise<void>
-  /** Returns the time by the clock of the client's machine. */
+  /** The client machine's wall clock. */
   readonly wallMs: () => number
-  /** The time that has really passed in the simulated world, which no machine knows. */
+  /** True elapsed simulated time, which no machine can observe. */
   readonly passedMs: () => number
-  /**
-   * How far most servers' clocks are ahead of that time, measured from a fixed moment. It changes if most of them leap.
-   */
+  /** Offset of the median server wall clock from simulated time. It changes if most clocks leap. */
   readonly aheadMs: () => number
 }
 
-/** `Given` is what `begin` is told about the run. */
+/** A scenario template. `Given` is the argument list of `begin`. */
 export type Sketch<State, Given extends readonly unknown[] = readonly []> = {
   readonly name: string
   readonly summary: string
-  /** Options of all servers, for the seed if they differ. */
+  /** Options for all servers, optionally per seed. */
   readonly server?: Partial<ServerOptions> | ((seed: number) => Partial<ServerOptions>)
-  /** Returns the state of a run, which holds all that operations and the judge know of it. */
+  /** Creates the run's state, shared by operations and the checker. */
   begin(...given: Given): State
   /** Runs once, before the first operation. */
   prepare?(client: Client, state: State, sleep: (ms: number) => Promise<void>): Promise<void>
-  /**
-   * Does one operation. If there is no answer, it notes what may have happened, and rejects with the client's error.
-   */
+  /** Performs one operation. On failure it records the possible outcomes and rethrows the client's error. */
   act(turn: Turn, state: State): Promise<void>
-  /**
-   * Runs after everything was mended, with a client that must be answered. All `servers` run, and must do so at its
-   * end.
-   */
+  /** Runs after all faults have healed; calls must succeed. All `servers` are up, and must be left up. */
   settle(
     client: Client,
     state: State,
     sleep: (ms: number) => Promise<void>,
     servers: readonly SimServer[],
   ): Promise<void>
-  /** Returns what went wrong, in words for people. Each problem begins with the name of a check: `sum: …`. */
+  /** Returns the problems found, each prefixed with a check name, as in `sum: …`. */
   judge(state: State): readonly string[]
-  /** Counts what a test wants to be sure of, if there is anything. */
+  /** Counters with which tests verify that a run exercised something. */
   tally?(state: State): Readonly<Record<string, number>>
-  /** Returns what clients saw as lines of the format `skein`, if the scenario records that. */
+  /** Returns the client history in the `skein` line format, if recorded. */
   lines?(state: State): readonly string[]
 }
 
@@ -76,7 +68,7 @@ const TIMEOUT_MS = 3_000
 const SETTLE_MS = 30_000
 const ITEMS = 32
 const ASK_EVERY_MS = 20
-/** How many problems are reported, because one mistake often shows many times. */
+/** Maximum problems to report, since one bug often shows many times. */
 const SHOWN_PROBLEMS = 5
 
 export function scenarioFrom<State>(sketch: Sketch<State, readonly [stage: Stage]>): Scenario {
@@ -117,7 +109,7 @@ export function scenarioFrom<State>(sketch: Sketch<State, readonly [stage: Stage
   }
 }
 
-/** Returns a function for all clients. Its first call begins to prepare the run, and every call waits for that. */
+/** Memoizes `prepare`: the first client starts it, and all await it. */
 function once(stage: Stage, prepare: (client: Client) => Promise<void>): () => Promise<void> {
   let prepared: Promise<void> | undefined
   const begin = async (): Promise<void> => {
@@ -133,7 +125,7 @@ function middleClock(servers: readonly SimServer[]): number {
   return clocks[Math.floor(clocks.length / 2)] ?? 0
 }
 
-/** Works as one client until the run ends, and returns how many operations were answered. */
+/** Runs one client until the run stops, and returns its number of successful operations. */
 async function work(stage: Stage, name: string, draws: Draws, act: (turn: Turn) => Promise<void>): Promise<number> {
   const { simulation, cluster } = stage
   const { world } = simulation.process(name)
@@ -176,7 +168,7 @@ async function settle({ simulation, cluster, problems }: Stage, act: (client: Cl
   client.close()
 }
 
-/** Whether an operation that failed with this error may have taken effect, or may still do so. */
+/** Whether the error leaves the outcome unknown: the operation may have taken effect, or may yet. */
 export function isUnknown(error: unknown): boolean {
   return error instanceof SkeinError && (error.code === 'outcome-unknown' || error.code === 'timed-out')
 }

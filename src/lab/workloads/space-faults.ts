@@ -1,25 +1,22 @@
-/** Faults that make copies of spaces move, besides all others: servers that stay away, are drained, or die for good. */
+/** Extra faults that force replica moves: long downtime, drains and disk losses. */
 import type { Fault, FaultPlan } from '../faults/fault.ts'
 import type { Moment } from '../moments.ts'
 import { type Draws, drawsOf } from '../sim/draws.ts'
 
 const FIRST_MS = 2_500
-/**
- * How long a server stays away: enough for copies to be made again elsewhere, and for some servers to come back while
- * that is under way.
- */
+/** Downtime range: long enough to trigger re-replication, with some servers returning in the middle of it. */
 const AWAY_MS = [1_500, 6_000] as const
 const LOST_MS = 500
 const DRAINED_MS = 2_500
-/** In which share of the seeds each fault is planned. */
+/** Fraction of seeds that include each fault. */
 const WITH_ABSENCE = 0.6
 const WITH_DRAIN = 0.5
 const WITH_LOSS = 0.3
-/** The most crashes that hit a server when it has just come to a step of a move. */
+/** Maximum crashes aimed at the steps of a replica move. */
 const MOST_INTERRUPTIONS = 4
 const STEPS: readonly Moment[] = ['regroups', 'regrouped', 'joint', 'gives-state', 'takes-state']
 const DOWN_MS = 1_000
-/** How many random numbers one planned crash takes. */
+/** Random draws per planned crash. */
 const DRAWS = 6
 
 export function drawSpaceFaults(seed: number, servers: number, untilMs: number): FaultPlan {

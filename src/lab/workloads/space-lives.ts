@@ -1,7 +1,7 @@
 /**
- * A space that one client makes, uses, moves and deletes, again and again. Each life must begin empty, and have
- * everything that was acknowledged in it until the client deletes it. A server that has not heard of a deletion yet may
- * answer for the life before. Its answers name that life, so they say nothing about the present one.
+ * Workload in which one client repeatedly creates, uses, moves and deletes a space. Each generation must start empty
+ * and keep its acknowledged writes. A lagging server may answer for the previous generation; its cluster id reveals
+ * that, and the response is ignored.
  */
 import { SkeinError, text, utf8 } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -12,26 +12,26 @@ const KEY = 'value'
 const MOST_COPIES = 4
 
 export interface SpaceLives {
-  /** The next step: makes the space, writes, reads, moves, resizes or deletes it. Rejects as the client does. */
+  /** Randomly creates, writes, reads, moves, resizes or deletes the space. Client errors are rethrown. */
   act(turn: Turn): Promise<void>
-  /** Reads once more when everything is mended. */
+  /** Final read after healing. */
   settle(client: Client): Promise<void>
   readonly problems: readonly string[]
 }
 
 export function createSpaceLives(name: string): SpaceLives {
   const problems: string[] = []
-  /** Writes without an answer. They may take effect at any time, also in a later life. */
+  /** Writes with an unknown outcome. They may take effect at any time, even in a later generation. */
   const open = new Set<string>()
-  /** Whether a deletion has had no answer. It too may take effect in a later life. */
+  /** Whether a deletion had an unknown outcome, and so may still hit a later generation. */
   let mayVanish = false
   let stage: 'absent' | 'present' | 'ending' = 'absent'
   let acknowledged: string | undefined
-  /** The cluster id in the answers of the present life. */
+  /** Cluster id of the space's current generation. */
   let life: bigint | undefined
 
   const create = async (client: Client, copies: number): Promise<void> => {
-    // An earlier attempt without an answer may have made it.
+    // An earlier attempt with an unknown outcome may have created it.
     const made = await client.spaces.create(name, { copies }).catch(except('space-exists'))
     const known = made ?? (await client.spaces.list()).find((space) => space.name === name)
     stage = 'present'
@@ -76,7 +76,7 @@ export function createSpaceLives(name: string): SpaceLives {
     problems.push(`space-content: ${name} has ${value ?? 'nothing'}, and ${acknowledged ?? 'nothing'} was acknowledged`)
   }
 
-  /** Moves a copy of the space to a server without one, if there is such a server. */
+  /** Moves a replica to a server without one, if there is any. */
   const move = async (client: Client, integer: Turn['integer']): Promise<void> => {
     const [home, ...spaces] = await client.spaces.list()
     const copies = spaces.find((space) => space.name === name)?.copies ?? []
@@ -110,7 +110,7 @@ export function createSpaceLives(name: string): SpaceLives {
   }
 }
 
-/** Takes a refusal with this code for success. */
+/** Returns a catch handler that ignores errors with this code. */
 function except(code: string): (error: unknown) => undefined {
   return (error) => {
     if (error instanceof SkeinError && error.code === code) return undefined

@@ -1,7 +1,4 @@
-/**
- * Draws cases of scenarios with spaces: their copies must have reasons to move, and servers far away need time to make
- * the first ones.
- */
+/** Generates cases for scenarios with spaces: adds faults that move replicas, and setup time on slow networks. */
 import { SkeinError } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { Fault } from '../faults/fault.ts'
@@ -9,10 +6,7 @@ import { drawPlanet } from '../planets.ts'
 import type { Case, Scenario, Workload } from '../scenario.ts'
 import { drawSpaceFaults } from './space-faults.ts'
 
-/**
- * If machines are far from each other, creating the first spaces takes this much longer, and clients need some time
- * without faults.
- */
+/** Extra fault-free time on non-LAN topologies, where creating the first spaces is slow. */
 const FAR_MS = 5_000
 
 const later = (fault: Fault, byMs: number): Fault => ({
@@ -23,7 +17,7 @@ const later = (fault: Fault, byMs: number): Fault => ({
 
 export function drawWithSpaces(drawn: Pick<Scenario, 'draw'>, seed: number, changes: Partial<Workload>): Case {
   const planet = drawPlanet(seed)
-  // No space can be made before every server has said what it knows, which takes minutes from Mars.
+  // Skip Mars: creating a space needs every server's feature level, which would take minutes.
   const given = drawn.draw(seed, { planet: planet === 'mars' ? 'lan' : planet, ...changes })
   const { servers, durationMs } = given.workload
   const plan = [...given.plan, ...drawSpaceFaults(seed, servers, durationMs)].sort((a, b) => a.atMs - b.atMs)
@@ -35,8 +29,8 @@ export function drawWithSpaces(drawn: Pick<Scenario, 'draw'>, seed: number, chan
 const RETRY_MS = 100
 
 /**
- * Makes a space, also if the first faults come already. An attempt without an answer may have made it, and none can
- * until every server has been heard from.
+ * Creates a space, retrying through early faults. It fails until every server has been heard from, and an attempt with
+ * an unknown outcome may have succeeded.
  */
 export async function createSurely(
   client: Client,

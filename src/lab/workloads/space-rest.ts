@@ -1,23 +1,20 @@
-/**
- * Waits until each space has the copies that it wants and none moves any more, and says what is wrong if that does
- * not come.
- */
+/** Waits until every space is at its replication factor and rebalancing has stopped; reports problems on timeout. */
 import { SkeinError } from '../../base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { lateAfter } from './lateness.ts'
 
-/** The time by which all copies must be complete that faults have left missing or on their way. */
+/** Time limit for re-replication and pending moves after faults. */
 const WHOLE_MS = 60_000
 /**
- * The time for which all copies must stay as they are. Servers check each other at least this often, and would begin
- * the next move.
+ * How long placement must stay unchanged. Servers check each other at least this often, so any further move would have
+ * started.
  */
 const REST_MS = 2_500
 const LOOK_MS = 250
-/** Servers measure their spaces every five seconds. */
+/** Time limit for space size metrics, which servers update every five seconds. */
 const MEASURED_MS = 20_000
 
-/** `dead`: the name of a server that stays away, so that its copies have to be made again on the others. */
+/** `dead` names a server that stays down, whose replicas must be re-created elsewhere. */
 export async function awaitRest(
   client: Client,
   sleep: (ms: number) => Promise<void>,
@@ -34,11 +31,11 @@ export async function awaitRest(
       continue
     }
     const [home, ...spaces] = found.spaces
-    // A member whose server has never started has no name, and can have no copies.
+    // A member that never started has no name and cannot hold replicas.
     const started = home?.copies.filter(({ name }) => name !== '') ?? []
     const { members } = found
     const replaced = new Set(members.map(({ replaces }) => replaces))
-    // A server whose place is promised to another machine gets no copy, but may have to keep one.
+    // A server being replaced gets no new replicas, but may have to keep one.
     const able = started.filter(({ memberId }) => !replaced.has(memberId)).map(({ name }) => name)
     const wrong = spaces.filter((space) => canBeWhole(space, dead) && !isWhole(space, started.length, able, dead))
     const now = JSON.stringify(spaces.map(({ name, copies }) => [name, copies.map((copy) => copy.name)]))
@@ -59,13 +56,13 @@ type SpacesNow = {
 }
 
 /**
- * Lets all members have copies, and returns what there is. Undefined if nobody leads the home group, because the server
- * that led it may have died.
+ * Undoes all drains and returns the spaces and members. Undefined if the home group's leader died and has no successor
+ * yet.
  */
 async function look(client: Client, hasDied: boolean): Promise<SpacesNow | undefined> {
   try {
     const { spaces, drained } = await client.spaces.drain()
-    // A removal that was refused in the end has left its server drained, as has an order whose answer was lost.
+    // A rejected removal, or a drain whose response was lost, leaves a server drained.
     for (const { memberId } of drained) await allow(client, memberId)
     return { spaces, members: (await client.memberList()).members }
   } catch (error) {
@@ -85,7 +82,7 @@ async function allow(client: Client, member: bigint): Promise<void> {
 
 const codeOf = (error: unknown): string | undefined => (error instanceof SkeinError ? error.code : undefined)
 
-/** Waits until the asked server knows how large each space is that somebody leads. */
+/** Waits until the server reports a size for every space that has a leader. */
 export async function awaitFigures(client: Client, sleep: (ms: number) => Promise<void>): Promise<readonly string[]> {
   const isLate = lateAfter(MEASURED_MS, sleep)
   for (;;) {
@@ -98,13 +95,13 @@ export async function awaitFigures(client: Client, sleep: (ms: number) => Promis
   }
 }
 
-/** A space that has lost its majority cannot be whole before its servers come back. */
+/** A space without a quorum cannot be repaired until its servers return. */
 function canBeWhole({ copies }: SpaceInfo, dead: string | undefined): boolean {
   const voters = copies.filter(({ state }) => state !== 'joining')
   return voters.filter(({ name }) => name !== dead).length > voters.length / 2
 }
 
-/** `started`: how many servers have ever run. `able`: the names of those that can get copies. */
+/** `started`: number of servers that have ever run. `able`: names of those eligible for replicas. */
 function isWhole(
   { wanted, copies }: SpaceInfo,
   started: number,

@@ -1,18 +1,18 @@
 /**
- * The user root of one space tries to rule the whole cluster: its members, its servers, its other spaces and their keys
- * and users. None of that may succeed, whatever the space lets this user do inside of it.
+ * Privilege escalation check: a space's root user tries to administer the cluster's members, servers and spaces, and to
+ * access `default`'s keys and users. Every attempt must be denied.
  */
 import type { Client } from '../../client/index.ts'
 import type { Turn } from './sketch.ts'
 import { callerAt, drawServer, outcomeOf, processOf, type Rights, RULER, TEAM } from './users-of-space.ts'
 
-/** Somebody else's server: nobody starts it. */
+/** A member that is never started. */
 const STRANGER = { peerUrls: ['https://nobody:2379'], isLearner: true } as const
 const KEY = 'of default'
 
 type Trespass = {
   readonly what: string
-  /** True if the call concerns the whole cluster, even if it is sent to the space. */
+  /** True if the call is cluster-wide even when addressed to the space. */
   readonly isForCluster: boolean
   call(client: Client, server: { readonly address: string; readonly id: bigint }): Promise<unknown>
 }

@@ -1,14 +1,14 @@
 /**
- * Lets the clients of some runs read by the servers' clocks (`ReadOptions.trustClocks`). These clocks are as wrong as
- * they may be for such reads to be linearizable. So these runs are judged as all others are.
+ * Enables lease reads (`ReadOptions.trustClocks`) in some runs, with clock drift near the allowed bound. Reads must
+ * stay linearizable, so the usual checkers apply.
  */
 import type { Fault, FaultPlan } from '../faults/fault.ts'
 import type { Case } from '../scenario.ts'
 import { drawsOf } from '../sim/draws.ts'
 
-/** Every seventh seed: the others are enough to find mistakes in ordinary reads. */
+/** Every seventh seed uses lease reads; the rest cover ReadIndex reads. */
 const EVERY = 7
-/** The fastest clock is almost a quarter faster than the slowest one. `LIMITS.raft.maxDriftPpm` allows a quarter. */
+/** Clock rates. The fastest is 22% above the slowest; `LIMITS.raft.maxDriftPpm` allows 25%. */
 const RATES = [0.9, 1, 1.1] as const
 
 export function trustSome(drawn: Case): Case {
@@ -18,7 +18,7 @@ export function trustSome(drawn: Case): Case {
   return { seed, plan: [...drifts(drawn), ...withinLimit(plan)], workload: { ...workload, trustsClocks } }
 }
 
-/** Each clock has a rate of its own from the start. */
+/** Gives each server's clock its own rate from the start. */
 function drifts({ seed, workload }: Case): FaultPlan {
   const draws = drawsOf(seed, 'trust', 'rates')
   return Array.from({ length: workload.servers }, (_, target) => {
@@ -27,7 +27,7 @@ function drifts({ seed, workload }: Case): FaultPlan {
   })
 }
 
-/** No clock stands still or leaps. Where one would have while its server was cut off, the server is still cut off. */
+/** Removes clock leaps and freezes. Faults that combine one with a partition keep only the partition. */
 function withinLimit(plan: FaultPlan): FaultPlan {
   return plan.flatMap((fault): readonly Fault[] => {
     if (fault.kind === 'clock-leap' || fault.kind === 'clock-freeze') return []

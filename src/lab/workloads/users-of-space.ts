@@ -1,4 +1,4 @@
-/** The users of the scenario `users`, and a way to call a single server as one of them. */
+/** Users of the `users` scenario, and helpers to call a single server as one of them. */
 import { SkeinError } from '../../base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
@@ -7,31 +7,31 @@ import type { Turn } from './sketch.ts'
 
 /** The strong space that has users of its own. */
 export const TEAM = 'team'
-/** The name on the certificates of all servers. In the space there is a user of this name, who may do everything. */
+/** Common name in all servers' certificates. The space has a user of this name with the root role. */
 export const MACHINES = 'machine'
-/** The user root of the space. That of `default` has the same name and another password. */
+/** The space's root user. Root of `default` has a different password. */
 export const RULER = { name: 'root', password: 'of the team' } as const
-/** Lets users read and write all keys that begin with `KEPT`. */
+/** Role with read-write permission on the prefix `KEPT`. */
 export const KEEPER = 'keeper'
 export const KEPT = 'kept/'
 
 export type Rights = {
   readonly stage: Stage
   readonly problems: string[]
-  /** How many calls were refused because of who made them, by the question that was asked. */
+  /** Number of denied calls, per check. */
   readonly refused: { trespass: number; login: number; caller: number; joined: number; narrow: number }
 }
 
-/** The identity that a caller shows to a server: the name on its certificate, which may be empty, and a login. */
+/** A caller's credentials: the certificate's common name (may be empty) and an auth token. */
 export type ShownCredentials = { readonly certificate?: string; readonly token?: string; readonly space?: string }
 
 const TIMEOUT_MS = 2_000
 
-/** Draws one server. Only some of them have a copy of the space, so the others pass the call on. */
+/** Draws a server. Those without a replica of the space forward the call. */
 export const drawServer = ({ cluster }: Stage, turn: Pick<Turn, 'integer'>, item: number): SimServer =>
   cluster.servers[turn.integer(item, cluster.servers.length)] as SimServer
 
-/** The certificate has no name if none is given, as many have only names of hosts. */
+/** Connects to one server. By default the certificate has no common name, like many that list only hosts. */
 export function callerAt(
   { simulation }: Stage,
   process: string,
@@ -46,12 +46,10 @@ export function callerAt(
   })
 }
 
-/** The name of the client's process, which is the beginning of each of its turns. */
+/** The client's process name, taken from the operation id. */
 export const processOf = ({ id }: Pick<Turn, 'id'>): string => id.slice(0, id.lastIndexOf('-'))
 
-/**
- * `refused`: the servers do not let this caller do it. `open`: no server has decided about it.
- */
+/** `refused`: denied by authentication or authorization. `open`: no definite outcome. */
 export type CallOutcome = 'done' | 'refused' | 'open'
 
 export async function outcomeOf(call: Promise<unknown>): Promise<CallOutcome> {
@@ -60,7 +58,7 @@ export async function outcomeOf(call: Promise<unknown>): Promise<CallOutcome> {
     return 'done'
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
-    // A change of users during the call says nothing about the caller.
+    // A concurrent change of the auth revision is inconclusive.
     if (/revision/.test(error.message)) return 'open'
     return error.code === 'permission-denied' || error.code === 'authentication-failed' ? 'refused' : 'open'
   }

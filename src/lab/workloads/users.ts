@@ -1,10 +1,8 @@
 /**
- * Users and their rights in a cluster whose spaces are closed to everybody else. Each server answers for all
- * spaces, so many calls are passed on to a server that has a copy. Five questions are asked again and again, under
- * faults: what the ruler of one space may do outside of it (`trespass.ts`), what a login is worth after its user
- * was changed (`ended-logins.ts`), whom a server takes the caller for after another one has passed the call on
- * (`callers.ts`), what several rights allow together (`joined-rights.ts`), and what whoever may only read or only
- * write can do (`narrow-rights.ts`).
+ * Authentication and authorization scenario, with calls often forwarded between servers. Under faults it checks
+ * privilege escalation (`trespass.ts`), token revocation (`ended-logins.ts`), the identity of forwarded calls
+ * (`callers.ts`), overlapping permissions (`joined-rights.ts`), and read-only and write-only users
+ * (`narrow-rights.ts`).
  */
 import type { FaultKind } from '../faults/fault.ts'
 import { drawPlan } from '../faults/plan.ts'
@@ -24,7 +22,7 @@ const SHAPE = { servers: 4, clients: 4, durationMs: 6_000 } as const
 const COPIES = 2
 const FIRST_FAULT_MS = 2_500
 const GAPS_MS = [300, 1_500] as const
-/** Clocks do not jump, because a login counts only for some minutes by the clock of each server. */
+/** No clock jumps, because auth tokens expire after a few minutes on each server's clock. */
 const WEIGHTS: Readonly<Partial<Record<FaultKind, number>>> = {
   crash: 2,
   'crash-in-recovery': 1,
@@ -53,8 +51,7 @@ const SKETCH: Sketch<Rights, readonly [stage: Stage]> = {
     await createSurely(client, TEAM, { copies: COPIES }, sleep)
     const team = client.space(TEAM)
     await team.users.changePassword('root', RULER.password)
-    // The certificates of the servers have this name, so a server that takes the caller for another server lets it do
-    // everything.
+    // A trap: if a forwarded call ran under the forwarding server's certificate, it would get root permissions.
     await team.users.add(MACHINES)
     await team.users.grant(MACHINES, 'root')
     await openKeepers(team)

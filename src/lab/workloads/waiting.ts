@@ -1,10 +1,9 @@
 /**
- * Somebody waits for a lock or for leadership for simulated hours. Meanwhile servers are restarted one after the other,
- * he is cut off from all of them for a while, and they compact their history as they do every day. When it is his turn
- * he must get it (`turn`).
+ * Long-wait scenario: a client waits simulated hours for a lock or leadership, through restarts, its own partitions and
+ * auto-compaction. It must acquire it once released (`turn`).
  *
- * Servers seldom speak while nothing happens, so that an hour costs as much as some seconds of other scenarios. Most of
- * what other scenarios have around them would ask too often, so this one has a cluster and a simulation of its own.
+ * Heartbeats are rare, to make an hour cheap. The usual harness polls too often, so this scenario runs its own
+ * simulation.
  */
 import { SkeinError } from '../../base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
@@ -19,16 +18,16 @@ const MINUTE_MS = 60 * SECOND_MS
 const HOUR_MS = 60 * MINUTE_MS
 const SERVERS = 3
 const ELECTION_TIMEOUT_MS = 20 * SECOND_MS
-/** A holder is cut off for less than this, and keeps its place. */
+/** Lease TTL; longer than any partition, so the waiter keeps its place. */
 const TTL_SECONDS = 600
 const RETENTION_MS = 5 * MINUTE_MS
-/** The shortest and the longest time until the turn comes. */
+/** Range of the waiting time. */
 const WAIT_MS = [HOUR_MS, 2 * HOUR_MS] as const
-/** Something happens to a server or to the one who waits after each such time. */
+/** Range of intervals between faults. */
 const PAUSE_MS = [5 * MINUTE_MS, 15 * MINUTE_MS] as const
-/** The longest time for which the one who waits is cut off. */
+/** Maximum duration of the waiter's partition. */
 const CUT_MS = 7 * MINUTE_MS
-/** Two elections and a few attempts. */
+/** Time limit for acquiring after release: two elections and a few retries. */
 const TURN_MS = 6 * ELECTION_TIMEOUT_MS
 const LOOK_MS = SECOND_MS
 const MOST_EVENTS = 5_000_000
@@ -156,7 +155,7 @@ async function writeNowAndThen(state: State, client: Client): Promise<void> {
   }
 }
 
-/** Restarts servers, one at a time, and cuts the one who waits off, until the turn comes. */
+/** Restarts single servers and partitions the waiter until `untilMs`. */
 async function trouble({ simulation, cluster, draws, tally }: State, untilMs: number): Promise<void> {
   const [least, most] = PAUSE_MS
   for (let item = 1; ; item += 4) {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { passSeeds } from './seeds.testkit.ts'
 
-test('watches under faults miss nothing and repeat nothing', async () => {
+test('watches under faults neither miss nor repeat events', async () => {
   const { seeds, tally } = await passSeeds({
     scenario: 'watch',
     count: 4,

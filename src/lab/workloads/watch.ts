@@ -1,12 +1,8 @@
 /**
- * One run of the watch scenario: a cluster of real servers under faults from the seed, clients that write, and clients
- * that watch everything through whichever server they reach. Some watch from the beginning, others from the present;
- * some want only puts, or only deletions. Now and then they close a watch and go on with another one. Some seeds
- * compact on the way.
+ * Watch scenario: under faults, clients write while others watch from the start or from now, some with filters, and
+ * periodically resume. Some seeds also compact.
  *
- * What clients saw is judged by what etcd promises of watches: ordered, unique, reliable (every revision in what a
- * watch covered, and so every acknowledged write), atomic (one revision in one batch, the same for everybody),
- * resumable, and with the right previous values.
+ * Checks etcd's watch guarantees: ordered, unique, reliable, atomic and resumable, with correct previous values.
  */
 import { SkeinError, utf8 } from '../../base/index.ts'
 import type { Client, Watch } from '../../client/index.ts'
@@ -32,22 +28,22 @@ const TUNING = {
 
 type State = {
   readonly stage: Stage
-  /** The last revision that everybody must be told. */
+  /** The final revision, which every watcher must receive. */
   last: number
   resumed: number
   compacted: number
-  /** The newest revision at which anybody asked for compaction, whatever became of that. */
+  /** Highest revision for which compaction was requested, whatever the outcome. */
   compactAsked: number
   readonly acknowledged: AcknowledgedWrite[]
   readonly segments: WatchSegment[]
   readonly open: Set<Watch>
-  /** The newest watch of each watcher that speaks etcd's plain protocol. */
+  /** The current watch of each raw etcd watcher. */
   readonly plain: Map<string, PlainWatch>
 }
 
 /**
- * `clients` write, and one more than that watch. The tally counts the watches that clients went on with after they had
- * closed one (`resumed`), and those that were told that their revision is compacted (`compacted`).
+ * Runs `clients` writers and `clients + 1` watchers. The tally counts resumed watches (`resumed`) and those cancelled
+ * by compaction (`compacted`).
  */
 export const WATCH: Scenario = {
   name: 'watch',
@@ -76,8 +72,7 @@ export const WATCH: Scenario = {
           ...several(clients, 'writer', async (name, i) =>
             write(name, drawsOf(seed, 'writer', String(i)), state, compacts && i === 0),
           ),
-          // The run does not wait for watchers here, because they still have to be told the last write after the
-          // writers have ended.
+          // Not awaited here: watchers must outlive the writers to receive the final write.
           ...several(clients + 1, 'watcher', async (name, i) => {
             watching.push(follow(name, drawsOf(seed, 'watcher', String(i)), state, i === 0))
           }),
@@ -88,7 +83,7 @@ export const WATCH: Scenario = {
         mendedMs: 3_000,
         async settle() {
           state.last = await lastWrite(state)
-          // A watcher that had been told the last write before it was known to be the last would wait for another one.
+          // Close watchers that received the final write before it was known to be final, or they would wait forever.
           for (const watch of state.open) if ((watch.nextRevision ?? 0) > state.last) watch.close()
           for (const watch of state.plain.values()) if (watch.next() > state.last) watch.stop()
           const limit = simulation.sleep(SETTLE_MS).then(() => 'late' as const)
@@ -130,7 +125,7 @@ async function write(name: string, draws: Draws, state: State, compacts: boolean
     try {
       const response = await client.txn(transaction(changes))
       const revision = response.header?.revision ?? 0
-      // Nobody is told about the deletion of a key that did not exist.
+      // Deleting a nonexistent key produces no event.
       const done = [...changes].filter((_, i) => {
         const op = response.responses[i]
         return op?.type !== 'deleteRange' || op.deleteRange.deleted > 0
@@ -159,7 +154,7 @@ function transaction(changes: ReadonlyMap<string, string | undefined>): TxnReque
   return { compare: [], success, failure: [] }
 }
 
-/** Ends with a put and a deletion in one transaction, so that watchers that want only one of them are told as well. */
+/** Ends with a put and a delete in one transaction, so that filtered watchers also see the final revision. */
 async function lastWrite({ stage }: State): Promise<number> {
   const client = connect(stage, 'last', 0)
   try {
@@ -180,15 +175,12 @@ async function lastWrite({ stage }: State): Promise<number> {
   }
 }
 
-/**
- * Watches until the last write was told. Some watchers want only puts, or only deletions. The one that is there from
- * the beginning wants everything.
- */
+/** Watches until the final write. Some watchers filter for puts or deletes; the first takes everything. */
 async function follow(name: string, draws: Draws, state: State, fromBeginning: boolean): Promise<void> {
   const { stage } = state
   const { simulation, cluster, problems } = stage
   const client = connect(stage, name, draws.integer(0, cluster.endpoints.length))
-  // One watcher is there from the beginning, and the others come later.
+  // All watchers but the first start late.
   if (!fromBeginning) await simulation.sleep(draws.fraction(1) * 4_000)
   const u = fromBeginning ? 1 : draws.fraction(3)
   const only = u < 0.2 ? 'put' : u < 0.4 ? 'delete' : undefined
@@ -239,10 +231,7 @@ async function follow(name: string, draws: Draws, state: State, fromBeginning: b
   client.close()
 }
 
-/**
- * Does the same with etcd's plain protocol. It goes from one server to the next, each time from the revision after the
- * last one that it was told.
- */
+/** Like `follow`, over the raw etcd protocol: hops between servers, resuming after the last revision received. */
 async function followPlainly(name: string, draws: Draws, state: State): Promise<void> {
   const { stage } = state
   const { simulation, cluster } = stage
@@ -253,7 +242,7 @@ async function followPlainly(name: string, draws: Draws, state: State): Promise<
     const watch = watchPlainly(simulation.process(name).world, address, name, from)
     state.plain.set(name, watch)
     state.segments.push(watch.segment)
-    // A client that stayed with one server for ever would see few changes of servers.
+    // Close the stream periodically, to exercise switching servers.
     const limit = simulation.sleep(500 + draws.fraction(500 + life) * 4_000).then(() => watch.stop())
     const compacted = await watch.ended
     from = Math.max(watch.next(), compacted)

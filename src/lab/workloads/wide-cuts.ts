@@ -1,17 +1,17 @@
-/** Cuts parts of a wide space while others use it, and checks that each cut ends once the cluster is mended. */
+/** Splits shards of a sharded space under load, and checks that all splits complete after healing. */
 import { SkeinError, text } from '../../base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import type { Turn } from './sketch.ts'
 
-/** The keys at which parts are cut, in and between the folders that are written. */
+/** Split keys, at and between the partition keys in use. */
 const KEYS = ['b/', 'e/', 'f', 'g/', 'o/', 'o0', 'p0', 'z/'] as const
 const LIMIT_MS = 60_000
 const LOOK_MS = 100
 
-/** These say that the part is being cut, that its copies move, or that it begins at the key already. */
+/** Expected rejections: the shard is splitting, its replicas are moving, or it already starts at that key. */
 const REFUSED: ReadonlySet<string> = new Set(['config-change-refused', 'invalid-request'])
 
-/** Begins a cut, unless one is under way there. */
+/** Starts a split at a random key, ignoring expected rejections. */
 export async function cutSomewhere({ client, integer }: Turn, space: string): Promise<void> {
   try {
     await client.spaces.cut(space, KEYS[integer(4, KEYS.length)] ?? KEYS[0])
@@ -20,7 +20,7 @@ export async function cutSomewhere({ client, integer }: Turn, space: string): Pr
   }
 }
 
-/** Waits for the end of all cuts, and returns what is wrong with the parts then. */
+/** Waits for all splits to complete, then checks that the shards cover the key space without gaps. */
 export async function endOfCuts(
   client: Client,
   space: string,

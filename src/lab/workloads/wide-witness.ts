@@ -1,7 +1,7 @@
 /**
- * Watches a whole wide space while others write to it. The version of a key grows by one with each write, so the events
- * themselves show whether one was lost, repeated or out of order. Now and then the watch begins anew from its token.
- * Witnesses may be far away from all servers, or read slowly, so that parts are cut while they lag behind.
+ * Watches a whole sharded space under writes. Key versions increase by one per write, which reveals lost, duplicated or
+ * reordered events. The watch periodically resumes from its token, and may be distant or slow so that shards split
+ * while it lags.
  */
 import { SkeinError } from '../../base/index.ts'
 import type { WideSpace } from '../../client/index.ts'
@@ -9,9 +9,8 @@ import { codecs, connectClient } from '../../client/index.ts'
 import type { Stage } from '../run-case.ts'
 
 export interface WideWitness {
-  /** Begins to watch. */
   begin(): void
-  /** Waits until the watch has told everything that there is, and returns what was wrong. */
+  /** Waits for the watch to catch up, and returns the problems found. */
   end(users: WideSpace<number>): Promise<readonly string[]>
 }
 
@@ -20,11 +19,11 @@ const PATIENCE_MS = 30_000
 
 export type WitnessPlace = {
   readonly name: string
-  /** How much longer each message between the servers and this witness takes. */
+  /** Latency added between the servers and this watcher. */
   readonly addedMs?: number
-  /** The pause after each batch, until the faults end. */
+  /** Pause after each batch, until the workload ends. */
   readonly pauseMs?: number
-  /** After this number of batches the watch is closed, and another one goes on from its token. */
+  /** Batches after which the watch is closed and resumed from its token. */
   readonly batches: number
 }
 
@@ -34,7 +33,7 @@ export function createWideWitness(
   { name, addedMs = 0, pauseMs = 0, batches: mostBatches }: WitnessPlace,
 ): WideWitness {
   const problems: string[] = []
-  /** The last version that was told of each key. A deletion has version 0. */
+  /** Last version received per key; 0 after a deletion. */
   const versions = new Map<string, number>()
   let token: string | undefined
   let isOver = false
@@ -78,7 +77,7 @@ export function createWideWitness(
       } catch (error) {
         if (!(error instanceof SkeinError)) throw error
         if (error.code === 'compacted') {
-          // The watch was held up for so long that a part has deleted what it had given.
+          // The watch lagged so long that a parent shard deleted the keys it had handed over.
           token = undefined
           versions.clear()
         } else if (!error.retryable) problems.push(`watch: it ended with ${error.code}: ${error.message}`)

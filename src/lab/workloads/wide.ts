@@ -1,8 +1,7 @@
 /**
- * A wide space of several parts. In each folder it must be as good as a strong space: registers are linearizable, and
- * money that moves between accounts keeps its sum. A scan over all parts has every lasting key once and in order. A
- * watch over all parts tells each change of a key once and in order, also if it begins anew from its token. Parts are
- * cut meanwhile.
+ * Sharded space scenario, with concurrent splits. Per partition key, registers are linearizable and bank transfers keep
+ * their total. Across shards, scans return each permanent key once and in order, and watches deliver each key's changes
+ * once and in order, also after resuming.
  */
 import { SkeinError } from '../../base/index.ts'
 import type { Client, WideSpace } from '../../client/index.ts'
@@ -22,29 +21,24 @@ import { createWideWitness } from './wide-witness.ts'
 const SERVERS = 5
 const SPACE = 'users'
 const CUTS: readonly string[] = ['f/', 'p/', 'q']
-/** Folders on both sides of each cut, and keys without a folder. */
+/** Partition keys on both sides of the initial split points. */
 const FOLDERS = ['a/', 'e/', 'f/', 'o/', 'p/', 'z/'] as const
 const OWNERS = ['ann', 'bob', 'eve', 'joe'] as const
 const EACH = 100
-/**
- * Most of a run's cost is the traffic of five groups on five servers, whatever the clients do. So twice as many clients
- * as in other scenarios check almost twice as much in the same time.
- */
+/** Twice the usual clients: five Raft groups dominate the cost, so the extra coverage is almost free. */
 const CLIENTS = 8
-/** How many of the operations cut a part. */
+/** Fraction of operations that split a shard. */
 const CUTS_SHARE = 0.01
-/**
- * How many operations a client makes on one register. The more there are, the longer the checker may have to search.
- */
+/** Operations per client on each register. More make the linearizability check slower. */
 const ROUND = 5
-/** If a server is away for longer than this, its copies are made again on other servers. */
+/** Downtime after which a server's replicas are re-created elsewhere. */
 const REPLACE_AFTER_MS = 2_000
-/** Parts with two folders are also cut by themselves. */
+/** Auto-split threshold, low enough that shards with two partition keys split. */
 const CUT_BYTES = 400
-/** A part deletes what it gave while the run goes on. */
+/** Short, so that parent shards delete handed-over keys during the run. */
 const GIVEN_KEPT_MS = 2_500
 const RETRY_MS = 100
-/** Three clients watch the space: one is beside the servers, one is far away, and one reads slowly. */
+/** Three watchers: one local, one distant, one slow. */
 const WITNESSES: readonly WitnessPlace[] = [
   { name: 'witness', batches: 40 },
   { name: 'far-witness', addedMs: 400, batches: 40 },
@@ -105,8 +99,8 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
 }
 
 /**
- * Makes the space. If an attempt gets no answer, the space may exist all the same. Nobody can make it until every
- * server can be reached.
+ * Creates the sharded space with retries. It fails until every server is reachable, and an attempt with an unknown
+ * outcome may have succeeded.
  */
 async function createSurely(client: Client, sleep: (ms: number) => Promise<void>): Promise<void> {
   for (;;) {
@@ -144,7 +138,7 @@ async function balance(users: WideSpace<number>, folder: string, by: string): Pr
   return [`sum: ${by} saw ${balances.join(' + ')} = ${sum} in the folder ${folder}`]
 }
 
-/** The accounts are never deleted, so each scan must have all of them. */
+/** Checks a cross-shard scan: keys ascend, and all accounts, which are never deleted, are present. */
 async function scan(users: WideSpace<number>, by: string): Promise<readonly string[]> {
   const keys: string[] = []
   for await (const { key } of users.scan({ pageSize: 7 })) keys.push(key)

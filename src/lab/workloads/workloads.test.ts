@@ -1,6 +1,4 @@
-/**
- * Tests that each workload finds mistakes in observations that are made by hand, and that a short run of each passes.
- */
+/** Tests that each workload's checker detects hand-made anomalies, and that a short run of each passes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client } from '../../client/index.ts'
@@ -31,12 +29,12 @@ const isFound = (problems: readonly string[], ...expected: readonly RegExp[]): v
   for (const [i, pattern] of expected.entries()) assert.match(problems[i] ?? '', pattern)
 }
 
-/** Returns what a transaction asked for, which is the answer without what was read, and the answer. */
+/** Returns a transaction's request (its result without the values read) and its result. */
 function transaction(answer: readonly (readonly unknown[])[]): readonly [{ f: string; value: unknown }, unknown] {
   return [{ f: 'txn', value: answer.map(([f, key, value]) => [f, key, f === 'r' ? null : value]) }, answer]
 }
 
-test('correct observations have no problem, and each mistake has its own', async () => {
+test('valid histories pass, and each anomaly is reported by its own check', async () => {
   const set = new Set(['a', 'b'])
   isFound(SET.judge({ ...SET.begin(), reads: [{ by: 'x', owed: set, found: set, asked: set }] }))
   const one = new Set(['b', 'c'])
@@ -166,7 +164,7 @@ test('correct observations have no problem, and each mistake has its own', async
   isFound(APPEND.judge(await recordOf(stale)), /^serializable: no: G-single-realtime/)
 })
 
-test('a store that refuses every comparison is found', async () => {
+test('a store that fails every compare-and-set is detected', async () => {
   const refusing = {
     with: () => refusing,
     when: () => ({ value: { equals: () => ({}) } }),
@@ -204,7 +202,7 @@ test('no two transactions append the same element', () => {
   assert.equal(new Set(elements).size, elements.length)
 })
 
-/** A short run of each workload. A run without any answer would have a problem. Campaigns run longer ones. */
+/** One short run per workload; a run without responses would fail. Campaigns run longer ones. */
 const RUNS: readonly (readonly [name: string, planet: PlanetName])[] = [
   ['register', 'regions'],
   ['append', 'lan'],

@@ -1,7 +1,6 @@
 /**
- * The key-value scenario in a cluster whose servers lose power at any moment of their first seconds, also before they
- * have met each other. At some stage one of them comes back without its log, its database, or both. If it has promised
- * anything by then, it must not take part again.
+ * The key-value scenario with power losses during bootstrap, even before servers have connected. One server later
+ * returns without its WAL, its database or both; if it had voted or acknowledged anything, it must not rejoin.
  */
 import type { Fault } from '../faults/fault.ts'
 import { withMildFaults } from '../faults/mild.ts'
@@ -11,7 +10,7 @@ import { type Character, runKv } from './kv.ts'
 
 const SHAPE = { servers: 3, clients: 2, durationMs: 3_500 } as const
 const CRASHES = 8
-/** Half of the crashes come within a quarter of this time. */
+/** Time window of the crashes; half of them fall in its first quarter. */
 const YOUNG_MS = 1_500
 const LONGEST_DOWN_MS = 100
 const REPLACED_AFTER_MS = 700
@@ -27,7 +26,7 @@ export const YOUNG: Scenario = {
     const draws = drawsOf(seed, 'young', 'plan')
     const crashes = Array.from({ length: CRASHES }, (_, i): Fault => {
       const item = i * ITEMS
-      // A server writes what it must remember within milliseconds, so the time is exact.
+      // Sub-millisecond precision, because bootstrap state is persisted within milliseconds.
       const atMs = Number((draws.fraction(item) ** 2 * YOUNG_MS).toFixed(3))
       const params = {
         targets: [draws.integer(item + 1, workload.servers)],
@@ -52,7 +51,7 @@ export const YOUNG: Scenario = {
 
 function characterOf(seed: Seed): Character {
   const draws = drawsOf(seed, 'character', 'young')
-  // If the database is written to disk seldom, nothing in it shows that the log has lost its end.
+  // With rare checkpoints, the database cannot reveal that the WAL lost its tail.
   const isSeldom = draws.integer(1, 2) === 1
   return {
     electionTimeoutMs: 150,
@@ -60,11 +59,11 @@ function characterOf(seed: Seed): Character {
     longestPadding: 0,
     mendedMs: 500,
     tuning: {
-      // With few entries in the log, a server cannot recover without its database.
+      // With no retained log entries, a server cannot recover without its database.
       keepEntries: draws.integer(0, 2) * 64,
       checkpointBytes: isSeldom ? 65_536 : 2_048,
       checkpointDelayMs: isSeldom ? 2_000 : 50,
-      // The log soon has several segments, of which only the newest one may be missing.
+      // Small segments, so that the WAL soon has several and can lose just the newest.
       segmentBytes: 8_192,
       snapshotTimeoutMs: 200,
     },
