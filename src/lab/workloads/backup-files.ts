@@ -16,20 +16,20 @@ type Application = {
 }
 
 export interface SavedBucket {
-  /** Works until then. */
-  use(untilMs: number): Promise<void>
   /** Runs the workload until `untilMs`. */
-  compare(bucket: string, heldMs: number, beganMs: number): Promise<readonly string[]>
+  use(untilMs: number): Promise<void>
   /**
    * Checks a restored bucket for every object that existed from the backup's pin (`heldMs`) to its start (`beganMs`).
    */
+  compare(bucket: string, heldMs: number, beganMs: number): Promise<readonly string[]>
+  /** Number of puts and deletes. */
   readonly changes: number
 }
 
 const NAMES = 25
 const RETRY_MS = 500
 const LONGEST_PAUSE_MS = 20_000
-/** Number of puts and deletes. */
+/** Object sizes: the first is stored inline in the metadata, the second in chunks. */
 const SIZES = [50, 20_000] as const
 
 const digestOf = (body: Uint8Array): string => `${body.length} bytes with the checksum ${crc32(body)}`
@@ -38,7 +38,7 @@ export function savedBucket(name: string, { simulation, cluster, signer, draw }:
   const stays = new Map<string, Stay[]>()
   let changes = 0
 
-  /** Object sizes: the first is stored inline in the metadata, the second in chunks. */
+  /** Retries across servers until one responds. */
   const surely = async (who: string, id: string, request: FilesRequest): Promise<FilesAnswer> => {
     const { world } = simulation.process(who)
     const fields = { ...request.fields, 'amz-sdk-invocation-id': id }
