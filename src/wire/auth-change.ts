@@ -1,8 +1,6 @@
 /**
- * Changes of users, roles and authentication as the log stores them, and the records of users and roles in the engine.
- * Both are on disks, so fields may only be added.
- *
- * The server that takes a request hashes the password, so only the hash is ever stored.
+ * Auth commands in the Raft log, and user and role records in the engine. Both are persisted, so fields may only be
+ * added. The receiving server hashes the password, so only the hash is ever stored.
  */
 import type { Result } from '../base/index.ts'
 import { err, failure, ok } from '../base/index.ts'
@@ -19,7 +17,7 @@ import {
   uint64Field,
 } from '../messages/index.ts'
 
-/** A number is never used for another change. */
+/** Tags are never reused. */
 const TYPE = {
   enable: 1,
   disable: 2,
@@ -32,7 +30,7 @@ const TYPE = {
   roleDelete: 9,
   roleGrantPermission: 10,
   roleRevokePermission: 11,
-  /** Begins a new space with authentication, and with a user root who has this password. */
+  /** Initialises a new space with authentication enabled and a root user with this password. */
   begin: 12,
 } as const
 const TYPES: ReadonlyMap<number, AuthChangeType> = new Map<number, AuthChangeType>(
@@ -41,7 +39,7 @@ const TYPES: ReadonlyMap<number, AuthChangeType> = new Map<number, AuthChangeTyp
 
 export type AuthChangeType = keyof typeof TYPE
 
-/** Fields that the type does not need are left out. */
+/** Fields that `type` does not need are omitted. */
 export type AuthChange = {
   readonly type: AuthChangeType
   readonly user?: string
@@ -65,7 +63,6 @@ export function encodeAuthChange(change: AuthChange): Uint8Array {
   return CHANGE.encode({ ...change, type: TYPE[change.type] })
 }
 
-/** The failure is protocol-error. */
 export function decodeAuthChange(bytes: Uint8Array): Result<AuthChange> {
   const decoded = CHANGE.decode(bytes)
   if (!decoded.ok) return decoded
@@ -74,20 +71,17 @@ export function decodeAuthChange(bytes: Uint8Array): Result<AuthChange> {
   return ok({ ...decoded.value, type })
 }
 
-/**
- * `passwordRevision` is the revision of users and roles at which the password was set. By it, a token that was issued
- * for an earlier password is recognised.
- */
+/** `passwordRevision` is the auth revision at which the password was set. It invalidates older tokens. */
 export type UserRecord = {
   readonly name: string
-  /** A hash by bcrypt. Empty for a user without a password, who logs in with a certificate. */
+  /** A bcrypt hash. Empty for a user who authenticates by client certificate instead of a password. */
   readonly passwordHash: string
   readonly passwordRevision: number
   /** Sorted by name. */
   readonly roles: readonly string[]
 }
 export type RoleRecord = { readonly name: string; readonly permissions: readonly Permission[] }
-/** `revision` increases with each change of users and roles. */
+/** `revision` increases with every change to users or roles. */
 export type AuthRecord = { readonly isEnabled: boolean; readonly revision: number }
 
 const USER: MessageCodec<UserRecord> = message<UserRecord>(

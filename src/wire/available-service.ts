@@ -1,6 +1,6 @@
 /**
- * `skein.v1.Available`: the messages that read and write values of an available space. docs/skein.proto has them in
- * protobuf's own language. A field's number never changes, and new fields may be added.
+ * Messages of `skein.v1.Available`, which reads and writes the CRDTs of an available space. The schema is in
+ * docs/skein.proto. Field numbers never change; fields may be added.
  */
 import type { Dot } from './causal-types.ts'
 import type { MessageCodec } from '../messages/index.ts'
@@ -28,12 +28,12 @@ export const AVAILABLE_PATHS = {
 export const VALUE_TYPE = { register: 0, counter: 1, set: 2 } as const
 export const WRITE_ACTION = { put: 0, remove: 1 } as const
 
-/** Names a value of an available space. */
+/** Identifies a CRDT in an available space. */
 export type PlaceFields = {
   /** One of VALUE_TYPE. */
   readonly type: number
   readonly name: Uint8Array
-  /** The map that contains the value. Empty if the value is in no map. */
+  /** The containing map. Empty for a top-level value. */
   readonly map: Uint8Array
 }
 
@@ -42,109 +42,109 @@ export type AvailableOperation = PlaceFields & {
   readonly action: number
   /** The new value of a register, or the element that is added to a set or removed from it. */
   readonly value: Uint8Array
-  /** The amount that is added to a counter. */
+  /** The counter increment. */
   readonly amount: bigint
-  /** The value ends by itself after this time, never earlier. 0 means that it does not end. */
+  /** The value expires after this time, never earlier. 0 means no expiry. */
   readonly ttlMs: number
 }
 
 type OwnWrites = {
-  /** Earlier writes of the client. A copy that lacks one waits for it for a short time. */
+  /** The client's earlier writes (read-your-writes). A replica that lacks one waits briefly for it. */
   readonly own?: readonly Dot[]
 }
 type LackingWrites = {
-  /** The writes in `own` for which the copy has waited in vain. */
+  /** The writes in `own` that did not reach the replica in time. */
   readonly lacking?: readonly Dot[]
 }
 
-/** All operations take effect together, in their order. */
+/** The operations are applied atomically, in order. */
 export type AvailableWriteRequest = {
   readonly operations: readonly AvailableOperation[]
-  /** The answer waits for a short time until this many copies have the write. */
+  /** The server waits briefly for this many replicas to have the write before it responds. */
   readonly copies: number
 } & OwnWrites
 
 export type AvailableWriteResponse = {
-  /** How many copies have the write on disk, as far as the answering copy knows. */
+  /** How many replicas are known to have the write on disk. */
   readonly copies: number
-  /** The name of the last operation. Undefined if there was nothing to remove. */
+  /** The dot (write id) of the last operation. Undefined if there was nothing to remove. */
   readonly name?: Dot | undefined
 } & LackingWrites
 
 export type AvailableReadRequest = PlaceFields &
   OwnWrites & {
-    /** Asks only for this element of a set. */
+    /** Reads only this element of a set. */
     readonly element: Uint8Array
-    /** The elements are sorted by their bytes. The answer begins after this one. */
+    /** Pagination: the response starts after this element, in byte order. */
     readonly after: Uint8Array
-    /** If it is true, the answer must contain everything that was acknowledged up to `staleMs` ago. */
+    /** Bounded staleness: the response must include every write acknowledged up to `staleMs` ago. */
     readonly bounded: boolean
     readonly staleMs: number
   }
 
 export type AvailableValue = {
   readonly value: Uint8Array
-  /** When the value was written, in milliseconds since 1970 by the clock of its server. 0 for elements of sets. */
+  /** Write time in Unix milliseconds, by the accepting server's clock. 0 for set elements. */
   readonly timeMs: number
 }
 
 export type AvailableReadResponse = {
-  /** For a register, all values that were written concurrently, the latest first. */
+  /** For a register, all concurrently written values, latest first. */
   readonly values: readonly AvailableValue[]
   readonly sum: bigint
   /** True if there are more elements after the last one. */
   readonly more: boolean
 } & LackingWrites
 
-/** Asks for changes. The answer is a stream of `AvailableWatchResponse`. */
+/** Opens a watch. The server responds with a stream of `AvailableWatchResponse`. */
 export type AvailableWatchRequest = {
-  /** The name of the values to watch. If `map` is empty, whole maps are watched by their names as well. */
+  /** The name to watch. If `map` is empty, it also matches whole maps by name. */
   readonly name: Uint8Array
   readonly map: Uint8Array
   /** Watches every name that begins with `name`. */
   readonly prefix: boolean
-  /** Continues after the answer that contained this token. */
+  /** Resume token from an earlier response. */
   readonly token: Uint8Array
-  /** Without a token, the watch begins with all existing values. */
+  /** Without a resume token, sends all existing values first. */
   readonly existing: boolean
 } & OwnWrites
 
-/** A value as it is after a change. */
+/** The state of a value after a change. */
 export type AvailableChange = PlaceFields & {
   /** For a set, the element that was added or removed. */
   readonly element: Uint8Array
   readonly removed: boolean
-  /** For a register or an element, the time that is left, if it ends. */
+  /** The remaining TTL of a register or set element, if it expires. */
   readonly leftMs: number
   /** For a register, the same values as in `AvailableReadResponse`. */
   readonly values: readonly AvailableValue[]
-  /** For a counter, its value, and the part of it that ends. */
+  /** For a counter, its total, and how much of the total will expire. */
   readonly sum: bigint
   readonly endingSum: bigint
 }
 
 export type AvailableWatchResponse = {
   readonly changes: readonly AvailableChange[]
-  /** Empty if the watch cannot continue from here at another copy, because more answers belong to the same state. */
+  /** Resume token, valid at any replica. Empty if further responses belong to the same state. */
   readonly token: Uint8Array
-  /** Everything that was reported before is out of date, and all existing values follow. */
+  /** The client must discard everything it has received; all existing values follow. */
   readonly reset: boolean
 }
 
-/** How far a copy is behind the others, as far as the answering copy knows. */
+/** A replica's replication lag, as known to the responding replica. */
 export type CopyDistanceView = {
   readonly memberId: bigint
   readonly name: string
-  /** The number of changes that others have and this copy lacks, and how long it has lacked the oldest of them. */
+  /** How many changes this replica lacks that others have, and for how long it has lacked the oldest. */
   readonly lacks: number
   readonly behindMs: number
-  /** How long the answering copy has had no connection with it. 0 if it has one. */
+  /** How long the responding replica has been disconnected from this one. 0 if connected. */
   readonly awayMs: number
-  /** True if the answering copy has never heard from it. `lacks` means nothing then. */
+  /** The responding replica has never heard from this one, so `lacks` is meaningless. */
   readonly unknown: boolean
 }
 
-/** The answering copy comes first. */
+/** The responding replica comes first. */
 export type AvailableDistanceResponse = { readonly copies: readonly CopyDistanceView[] }
 
 const NONE = new Uint8Array(0)

@@ -1,20 +1,18 @@
 /**
- * The file format of a backup, which holds the whole state of one range at one moment. Numbers are big-endian.
+ * The backup file format: a point-in-time snapshot of one Raft group's state. Numbers are big-endian.
  *
  * ```
  * header   "SKEINBAK", version u32 (1 or 2), cluster u64, member u64, group u32, space u16, index u64, term u64,
- *          revision u64, compacted revision i64 (-1: never), CRC-32 of all this u32; in version 2 the level u32
- *          and the CRC-32 of that u32
- * blocks   payload length u32 (1 to MAX_BLOCK_BYTES), CRC-32 of the payload u32, payload: pairs in ascending order
- *          of their keys, each key length u16, value length u32, key, value
- * end      0 u32, pairs u64, payload bytes u64, zero bytes up to a multiple of 512, SHA-256 of everything before it
+ *          revision u64, compacted revision i64 (-1: never), CRC-32 of all this u32; in version 2 the feature
+ *          level u32 and its CRC-32 u32
+ * blocks   payload length u32 (1 to MAX_BLOCK_BYTES), CRC-32 of the payload u32, payload: pairs in ascending key
+ *          order, each key length u16, value length u32, key, value
+ * trailer  0 u32, pairs u64, payload bytes u64, zero padding to a multiple of 512, SHA-256 of everything before it
  * ```
  *
- * Damage is found in the block where it is. If the file ends early or a block is missing, that is noticed too. The size
- * is a multiple of 512 and a SHA-256, because `etcdctl snapshot save` refuses any other file.
- *
- * A backup names the lowest level (base/levels.ts) with which everything in it can be restored. Level 0 makes it a file
- * of version 1, which also versions without levels can restore.
+ * Corruption is located to its block; truncation and missing blocks are detected too. The size is a multiple of 512
+ * plus a SHA-256, because `etcdctl snapshot save` rejects any other file. A backup that needs feature level 0 is
+ * written as version 1, which releases without feature levels can restore.
  */
 import type { Failure, Result } from '../base/index.ts'
 import {
@@ -38,19 +36,16 @@ export type BackupHeader = {
   readonly memberId: bigint
   readonly group: number
   readonly space: number
-  /** The position in the log, and the term of the entry there. */
+  /** The Raft log index of the snapshot, and the term of that entry. */
   readonly index: number
   readonly term: number
   readonly revision: number
   readonly compactedRevision: number
-  /** A version must know this level to restore everything in the backup: see base/levels.ts. */
+  /** The lowest feature level (base/levels.ts) that can restore everything in the backup. */
   readonly level: number
 }
 
-/**
- * The metadata in which a client says in which format it wants a snapshot of a space: this one, or etcd's own. Clients
- * of the first releases do not say it.
- */
+/** gRPC metadata key that selects Skein's or etcd's snapshot format. Clients of the first releases omit it. */
 export const FORMAT_METADATA = 'skein-backup'
 export type BackupFormat = 'skein' | 'etcd'
 
@@ -68,7 +63,7 @@ const PAIR_HEAD_BYTES = 6
 const END_HEAD_BYTES = 20
 const DIGEST_BYTES = 32
 const PAGE_BYTES = 512
-/** The largest pair has a value of 1.5 MiB and its key. */
+/** Leaves room for the largest pair: a 1.5 MiB value and its key. */
 const MAX_BLOCK_BYTES = 16 * 1024 * 1024
 
 const OF_ETCD: Failure = {
@@ -149,23 +144,23 @@ export function createBackupEncoder(sums: Sums): BackupEncoder {
 
 export type BackupHandlers = {
   readonly onHeader?: (header: BackupHeader) => void
-  /** Called with pairs in the order of their keys. They are views of the pushed bytes. */
+  /** Receives pairs in key order, as views of the pushed bytes. */
   readonly onPairs?: (pairs: readonly BackupPair[]) => void
 }
 
 export interface BackupDecoder {
-  /** Takes the next bytes, which may be cut anywhere. Fails with backup-damaged or data-newer. */
+  /** Feeds the next chunk, split at any byte. Fails with backup-damaged or data-newer. */
   push(bytes: Uint8Array): Failure | undefined
-  /** Must be called after the last bytes. Fails as `push` does, and with backup-damaged if the file ends early. */
+  /** Call after the last chunk. Fails like `push`, and with backup-damaged if the file is truncated. */
   finish(): Result<BackupEnd>
 }
 
 export function createBackupDecoder(sums: Sums, handlers: BackupHandlers): BackupDecoder {
   const { checksum } = sums
   const digest = beginSha256(sums)
-  /** The bytes that have arrived but are not read yet. */
+  /** Buffered input that is not parsed yet. */
   let rest: Uint8Array = EMPTY
-  /** The position of `rest` in the file. */
+  /** The file offset of `rest`. */
   let offset = 0
   let part: 'header' | 'blocks' | 'over' = 'header'
   let pairCount = 0
@@ -284,7 +279,7 @@ export function createBackupDecoder(sums: Sums, handlers: BackupHandlers): Backu
     push(bytes) {
       if (problem !== undefined) return problem
       rest = rest.length === 0 ? bytes : concatBytes([rest, bytes])
-      // A step that finds damage returns false, so it is the last one.
+      // A step returns false on corruption, which stops the loop.
       while (rest.length > 0 && step());
       return problem
     },
@@ -298,7 +293,7 @@ export function createBackupDecoder(sums: Sums, handlers: BackupHandlers): Backu
   }
 }
 
-/** The number of bytes from the beginning of the end block to its SHA-256. */
+/** The length of the backup's trailer without its SHA-256. */
 function endHeadBytes(offset: number): number {
   return END_HEAD_BYTES + ((PAGE_BYTES - ((offset + END_HEAD_BYTES) % PAGE_BYTES)) % PAGE_BYTES)
 }

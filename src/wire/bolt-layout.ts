@@ -1,18 +1,17 @@
 /**
- * The layout of a file of bbolt, in which etcd keeps its data and its snapshots. Numbers are little-endian.
+ * The file layout of bbolt, which etcd uses for its database and snapshots. Numbers are little-endian.
  *
  * ```
- * page     id u64, kind u16, number of elements u16, further pages that belong to it u32, then the elements
+ * page     id u64, kind u16, element count u16, overflow pages u32, then the elements
  * leaf     flags u32 (1: a bucket), offset of the key from this element u32, key length u32, value length u32
  * branch   offset of the key from this element u32, key length u32, page u64
- * meta     magic u32, version u32, page size u32, flags u32, root page u64, sequence u64, page of the free list u64,
- *          number of pages u64, transaction u64, FNV-1a of all this u64
- * bucket   root page u64, sequence u64; with root 0 the bucket's only page follows in the same value
+ * meta     magic u32, version u32, page size u32, flags u32, root page u64, sequence u64, freelist page u64,
+ *          page count u64, transaction u64, FNV-1a of all this u64
+ * bucket   root page u64, sequence u64; root 0 means an inline bucket, whose page follows in the same value
  * ```
  *
- * Pages 0 and 1 are metas, and the one with the newer transaction counts. A snapshot of etcd has the SHA-256 of the
- * file behind it.
- * Source: etcd-io/bbolt `internal/common`.
+ * Pages 0 and 1 are meta pages; the one with the higher transaction id wins. An etcd snapshot appends the file's
+ * SHA-256. Source: etcd-io/bbolt `internal/common`.
  */
 export const PAGE_HEAD = 16
 export const ELEMENT = 16
@@ -27,7 +26,7 @@ const SUMMED_BYTES = 56
 
 export type BoltMeta = {
   readonly pageBytes: number
-  /** The page that begins the tree of buckets. */
+  /** The root page of the tree of buckets. */
   readonly root: number
   readonly freeList: number
   readonly pages: number
@@ -38,12 +37,12 @@ export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-/** Whether a file begins as one of bbolt, which also the databases and snapshots of etcd are. */
+/** Whether the bytes start like a bbolt file, such as an etcd database or snapshot. */
 export function isBolt(bytes: Uint8Array): boolean {
   return bytes.length >= PAGE_HEAD + 4 && viewOf(bytes).getUint32(PAGE_HEAD, true) === BOLT_MAGIC
 }
 
-/** Reads a meta without the head of its page. Undefined if this is none, or a damaged one. */
+/** Decodes a meta page without its page header. Undefined if the magic number or checksum is wrong. */
 export function decodeMeta(bytes: Uint8Array): (BoltMeta & { readonly version: number }) | undefined {
   if (bytes.length < META_BYTES) return undefined
   const view = viewOf(bytes)

@@ -1,6 +1,6 @@
 /**
- * Reads a file of bbolt (bolt-layout.ts) with one page of each level in memory. It checks what it meets, so that a
- * damaged file ends with `backup-damaged` and neither with wrong pairs nor with a walk that never ends.
+ * Reads a bbolt file (bolt-layout.ts), holding one page per tree level in memory. It validates each page, so a corrupt
+ * file fails with `backup-damaged` instead of yielding wrong pairs or looping forever.
  */
 import { compareBytes, failure, SkeinError, text } from '../base/index.ts'
 import {
@@ -16,28 +16,28 @@ import {
 import type { BackupPair } from './backup-file.ts'
 
 export type BoltSource = {
-  /** Without the SHA-256 that follows the pages of a snapshot. */
+  /** Excludes the SHA-256 that etcd appends to a snapshot. */
   readonly sizeBytes: number
-  /** Returns exactly these bytes. The reader keeps them. */
+  /** Returns exactly this byte range. The reader retains the returned array. */
   read(offset: number, length: number): Uint8Array
 }
 
 export interface BoltFile {
   readonly buckets: readonly string[]
-  /** Grows with each change of the file. */
+  /** bbolt's transaction id, which increases with every change to the file. */
   readonly transaction: number
-  /** The pairs of a bucket in the order of their keys, as views of a page. A bucket that does not exist has none. */
+  /** A bucket's pairs in key order, as views of a page. Empty if the bucket does not exist. */
   pairs(bucket: string): Generator<BackupPair>
 }
 
-/** The second meta is on the second page, and bbolt's pages are as large as those of the machine that made the file. */
+/** Possible offsets of the meta pages: bbolt uses the page size of the machine that created the file. */
 const META_PAGES: readonly number[] = [0, 4096, 8192, 16_384, 65_536]
 const LARGEST_PAGE = 65_536
 const META_BYTES = 64
 
 type Element = BackupPair & { readonly isBucket: boolean }
 
-/** Throws SkeinError with backup-damaged or data-newer, as the file's generators do. */
+/** Throws SkeinError with backup-damaged or data-newer, as do the returned generators. */
 export function openBolt(source: BoltSource): BoltFile {
   const metas = META_PAGES.flatMap((at) => {
     if (at + PAGE_HEAD + META_BYTES > source.sizeBytes) return []
@@ -66,7 +66,7 @@ export function openBolt(source: BoltSource): BoltFile {
     return source.read(id * pageBytes, (more + 1) * pageBytes)
   }
 
-  /** Walks all elements below a page. No tree has more pages than the file, so one that leads back to itself ends. */
+  /** Walks all elements below a page. Visiting more pages than the file has means that the tree has a cycle. */
   const walk = function* (root: Uint8Array): Generator<Element> {
     let visited = 0
     let last: Uint8Array | undefined

@@ -1,10 +1,7 @@
 /**
- * Writes a file of bbolt (bolt-layout.ts) as a stream, with the SHA-256 behind it that a snapshot of etcd has. The file
- * begins with the number of its pages, which is known only at the end, so all pairs are read twice: once for the sizes
- * and once for the bytes.
- *
- * Pages are numbered in the order of writing, and a page is written as soon as it is full. So one page of each level is
- * in memory.
+ * Streams a bbolt file (bolt-layout.ts), followed by its SHA-256 as in an etcd snapshot. The header holds the page
+ * count, so the pairs are read twice: once to count pages and once to write them. Pages are numbered in write order and
+ * emitted when full, so only one page per tree level is in memory.
  */
 import { concatBytes, EMPTY, invariant, utf8 } from '../base/index.ts'
 import type { BackupPair } from './backup-file.ts'
@@ -12,24 +9,21 @@ import { BUCKET_FLAG, BUCKET_HEAD, ELEMENT, encodeMeta, PAGE_HEAD, PAGE_KIND, vi
 import { beginSha256, type Sums } from './sha256.ts'
 
 const PAGE_BYTES = 4096
-/** Pages 0 and 1 are metas. */
+/** Pages 0 and 1 are meta pages. */
 const FREE_LIST = 2
 const FIRST_PAGE = 3
 const TRANSACTION = 1
-/** The writer returns to its caller after this many pairs, or once this many bytes are ready. */
+/** The writer yields after this many pairs or bytes. */
 const PAIRS_PER_STEP = 100
 const BYTES_PER_STEP = 64 * 1024
 
 export type BoltBucket = {
   readonly name: string
-  /** Called twice. Both times it must return the same pairs, in the order of their keys. */
+  /** Called twice, and must return the same pairs in key order both times. */
   readonly pairs: () => Iterable<BackupPair>
 }
 
-/**
- * Returns the parts of the file. An empty part means that there is more to do. The buckets must be in the order of
- * their names.
- */
+/** Yields the file in chunks; an empty chunk only gives up control. `buckets` must be sorted by name. */
 export function* writeBolt(sums: Pick<Sums, 'hasher'>, buckets: readonly BoltBucket[]): Generator<Uint8Array, void> {
   const counting = yield* writeTrees(buckets, undefined)
   const digest = beginSha256(sums)
@@ -61,7 +55,7 @@ export function* writeBolt(sums: Pick<Sums, 'hasher'>, buckets: readonly BoltBuc
 
 type Trees = { readonly root: number; readonly pages: number }
 
-/** Writes all buckets and then the tree that names them. Without `ready` it only counts. */
+/** Writes each bucket's tree, then the root tree of bucket names. Without `ready`, only counts pages. */
 function* writeTrees(buckets: readonly BoltBucket[], ready: Uint8Array[] | undefined): Generator<Uint8Array, Trees> {
   const at = { next: FIRST_PAGE, ready }
   const names = createTree(at, BUCKET_FLAG)
@@ -84,11 +78,11 @@ function* writeTrees(buckets: readonly BoltBucket[], ready: Uint8Array[] | undef
   return { root: names.finish(), pages: at.next }
 }
 
-/** `page` is that below an element of a branch, which has no value. */
+/** In a branch element, `page` is the child page and `value` is empty. */
 type PageElement = { readonly key: Uint8Array; readonly value: Uint8Array; readonly page: number }
 type Level = { elements: PageElement[]; sizeBytes: number; written: number }
 
-/** Builds a tree from the left to the right. Each level has one open page, which is written when it is full. */
+/** Bulk-loads a B+tree from left to right. Each level has one open page, which is written when full. */
 function createTree(
   at: { next: number; readonly ready: Uint8Array[] | undefined },
   leafFlags: number,
@@ -101,7 +95,7 @@ function createTree(
     at.next += pages
     level.written++
     at.ready?.push(encodePage({ id, pages, kind: depth === 0 ? PAGE_KIND.leaf : PAGE_KIND.branch, leafFlags }, level))
-    // The key outlives its page, which may be a view of a large one.
+    // Copy the key: it outlives its page, and may be a view of a large buffer.
     add(depth + 1, { key: level.elements[0]?.key.slice() ?? EMPTY, value: EMPTY, page: id })
   }
   const add = (depth: number, element: PageElement): void => {
@@ -109,7 +103,7 @@ function createTree(
     const sizeBytes = ELEMENT + element.key.length + element.value.length
     const isBranch = depth > 0
     if (level.sizeBytes + sizeBytes > PAGE_BYTES && level.elements.length > (isBranch ? 2 : 0)) {
-      // The last element of a branch moves on to the next page, because bbolt wants no branch with only one.
+      // Carry a branch's last element over to the next page: bbolt does not allow single-element branches.
       const kept = isBranch ? level.elements.splice(-1) : []
       const keptBytes = kept.reduce((sum, { key }) => sum + ELEMENT + key.length, 0)
       level.sizeBytes -= keptBytes

@@ -1,41 +1,33 @@
 /**
- * What the page of `skein up --breakable` and the supervisor that serves it say to each other. The page imports this
- * file, so it imports nothing of Node.js. The supervisor serves the files that the build puts into `dist/break`, with
- * `index.html` at `/`.
+ * The protocol between the fault-injection page of `skein up --breakable` and its supervisor, which serves `dist/break`
+ * with `index.html` at `/`. The page imports this file, so it must not import Node.js modules.
  *
- * The address of the page ends with `#` and a secret. The page sends it in the body of each request, because whoever
- * knows it may stop servers. Each request is a POST of `BREAK_PATH` with a `BreakRequest` as JSON, and the answer is a
- * `BreakAnswer`. A page that is open asks `look` every second, which also renews the faults: without it they end after
- * `BREAK_FAULT_MS`.
+ * Each request POSTs a JSON `BreakRequest` to `BREAK_PATH` and gets a `BreakAnswer`. Requests can kill servers, so each
+ * carries the secret from the page URL's fragment. An open page sends `look` every second, which also renews the
+ * faults; otherwise they expire after `BREAK_FAULT_MS`.
  */
 
 export const BREAK_PATH = '/break'
-/**
- * Links are mended and paused servers go on after this time without a request. A killed server stays down until it
- * is started.
- */
+/** After this long without a request, links heal and paused servers resume. Killed servers stay down. */
 export const BREAK_FAULT_MS = 60_000
-/** How much later everything arrives over a slow link, in each direction. */
+/** The latency that a slow link adds in each direction. */
 export const BREAK_SLOW_MS = 300
 
-/**
- * These spaces have a copy on every server. The supervisor creates them, and the page writes to them with a client of
- * its own.
- */
+/** Demo spaces with a replica on every server. The supervisor creates them; the page's own client writes to them. */
 export const BREAK_SPACES = { strong: 'break-strong', available: 'break-available' } as const
 
-/** The names of two servers, in the order of the servers. */
+/** The names of a link's two servers, in server order. */
 export type BreakLink = readonly [string, string]
 
 export type BreakCommand =
-  /** Changes nothing, and renews the faults. */
+  /** Polls the state and renews the active faults. */
   | { readonly do: 'look' }
-  /** `start` brings back a killed server, and lets a paused one go on. */
+  /** `start` restarts a killed server or resumes a paused one. */
   | { readonly do: 'kill' | 'pause' | 'start'; readonly server: string }
   | { readonly do: 'cut' | 'slow' | 'mend'; readonly link: BreakLink }
-  /** Cuts every link between these servers and the others, and mends the links within both halves. */
+  /** Partitions these servers from the others, and heals the links within each side. */
   | { readonly do: 'split'; readonly servers: readonly string[] }
-  /** Mends all links, lets paused servers go on, and starts those that are down. */
+  /** Heals all links, resumes paused servers and restarts killed ones. */
   | { readonly do: 'mend-all' }
 
 export type BreakRequest = BreakCommand & { readonly secret: string }
@@ -57,5 +49,5 @@ export type BreakState = {
 
 export type BreakAnswer =
   | { readonly ok: true; readonly state: BreakState }
-  /** `message` is a sentence for people. */
+  /** `message` is human-readable. */
   | { readonly ok: false; readonly message: string }

@@ -85,7 +85,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     SPACE_PATHS.lead,
     SPACE_PATHS.allow,
   ],
-  // A batch has its device's number, and an entry of a followed etcd its revision or turn.
+  // A push carries the offline client's batch number; an etcd replication entry, its revision or `turn`.
   sequenced: [RESTORE_PATH, DEVICE_PATHS.push, FOLLOW_PATH],
   'at-most-once': [
     // A stream that is opened again sends new renewals, not the old ones.

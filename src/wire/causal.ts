@@ -1,11 +1,10 @@
 /**
- * Encodes the data of available spaces for the log, the engine and frames between members. Later versions must be able
- * to read all of it, so these formats never change. A change needs a new version number.
+ * Encodes the CRDT data of available spaces for the log, the engine and peer frames. The formats are frozen; a change
+ * needs a new version number.
  *
- * All numbers are little-endian. Runs are u64. Numbers of writes and times take 8 bytes and are below 2^53. Byte
- * strings and lists begin with their length as u32. A record or an entry begins with its version as u8, which is 1, or
- * 2 for a cell with values that end. Most changes follow the one before them in the same run, and then a flag stands
- * for their names.
+ * Little-endian. Actor ids are u64. Write numbers and times take 8 bytes and are below 2^53. Byte strings and lists
+ * have a u32 length prefix. A record or log entry starts with its version u8: 1, or 2 for a CRDT entry with expiring
+ * values. A change that follows its predecessor from the same actor, as most do, has a flag instead of its dot.
  */
 import type { Result } from '../base/index.ts'
 import type { CausalMessage, Cell, Change, Dot, Held, Share, Vector } from './causal-types.ts'
@@ -31,18 +30,14 @@ import type { Codec, Fields } from './table.ts'
 import { bytes, count, flag, format, list, oneOf, optional, record } from './table.ts'
 
 const VERSION = 1
-/** The version of cells in which each value says whether it ends. */
+/** The format version of CRDT entries in which each value has an optional expiry. */
 const ENDING = 2
-/**
- * `begin` is an addition that begins a life of the counter, so the name of the life is that of the change. The effects
- * with `ending` also say when the value ends.
- */
+/** `begin` is an increment that starts a counter generation, named by its own dot. `ending…` adds an expiry. */
 const EFFECT = { put: 1, add: 2, remove: 3, endingPut: 4, endingAdd: 5, begin: 6, endingBegin: 7 } as const
-/** No change takes fewer bytes. */
+/** The minimum encoded size of a change. */
 const CHANGE_BYTES = 10
 
-// Each write and each read of an available space passes through what stands by hand here. A table reads these values at
-// half the speed.
+// Hand-written codecs: every CRDT read and write uses them, and table-driven decoding is half as fast.
 const dot: Codec<Dot> = {
   put(writer, { run, number }) {
     putU64(writer, run)
@@ -96,7 +91,7 @@ const held: Codec<Held> = {
   leastBytes: 32,
 }
 const end = optional(count)
-/** A value that says whether it ends. */
+/** A value with an optional expiry. */
 const ending: Codec<Held> = {
   put(writer, value) {
     held.put(writer, value)
@@ -132,7 +127,7 @@ const MESSAGE = oneOf<CausalMessage>('message of a copy', {
 const ENDING_CELLS = 7
 const ENDING_MESSAGE = oneOf<Cells>('message of a copy', { cells: [ENDING_CELLS, cellsOf(ending)] })
 
-/** A message in a frame between members, which has a version of its own. */
+/** An anti-entropy message. It needs no version byte, because the enclosing peer frame has one. */
 export const causalMessage: Codec<CausalMessage> = {
   put(writer, message) {
     const isEnding = message.type === 'cells' && message.cells.some((cell) => cell.held.some(hasEnd))
@@ -148,18 +143,15 @@ const CELL = format('a cell', VERSION, list(held))
 const ENDING_CELL = format('a cell', ENDING, list(ending))
 const VECTOR = format('a version vector', VERSION, vector)
 
-/** Encodes the changes of one entry of the log. */
+/** Encodes the changes of one log entry. */
 export const encodeChanges = (made: readonly Change[]): Uint8Array => CHANGES.encode(made)
-/** The failure is protocol-error. */
 export const decodeChanges = (encoded: Uint8Array): Result<readonly Change[]> => CHANGES.decode(encoded)
-/** Encodes the values of one cell, sorted by their dots. */
+/** Encodes the values of one CRDT entry, which are sorted by dot. */
 export const encodeHeld = (values: readonly Held[]): Uint8Array =>
   (values.some(hasEnd) ? ENDING_CELL : CELL).encode(values)
-/** The failure is protocol-error. */
 export const decodeHeld = (encoded: Uint8Array): Result<readonly Held[]> =>
   (encoded[0] === ENDING ? ENDING_CELL : CELL).decode(encoded)
 export const encodeVector = (value: Vector): Uint8Array => VECTOR.encode(value)
-/** The failure is protocol-error. */
 export const decodeVector = (encoded: Uint8Array): Result<Vector> => VECTOR.decode(encoded)
 
 function putChanges(writer: Writer, made: readonly Change[]): void {

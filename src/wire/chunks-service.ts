@@ -1,29 +1,23 @@
 /**
- * `skein.v1.Chunks`: the calls by which servers send each other the content of large objects. Only servers may make
- * them. A field's number never changes, and new fields may be added.
+ * `skein.v1.Chunks`: server-only calls that transfer the blobs of large objects. Field numbers never change; fields may
+ * be added.
  */
 import type { MessageCodec } from '../messages/index.ts'
 import { message, stringField, uint64Field } from '../messages/index.ts'
 
 export const CHUNKS_PATHS = {
   /**
-   * A stream that begins with a `BlobRange` and goes on with the bytes of the blob, in pieces. Each piece that was
-   * taken is answered with an empty message, and the whole blob with one byte, once it is on disk.
+   * Streams a `BlobRange`, then the blob in pieces. The receiver acknowledges each piece with an empty message, and the
+   * whole blob with one byte once it is on disk.
    */
   write: '/skein.v1.Chunks/Write',
-  /**
-   * Reads a blob. The request is a `BlobRange`, and the answer has its bytes. There are fewer if the answer would be
-   * too large, and none behind the end.
-   */
+  /** Returns the bytes of a `BlobRange`: fewer if the response would be too large, none past the blob's end. */
   read: '/skein.v1.Chunks/Read',
-  /**
-   * Asks what a server has of each shard, and how much room its disk has. The request is empty, and the answer is a
-   * `ShardTallies` (files-check.ts).
-   */
+  /** Returns a server's placement group statistics and free disk space as `ShardTallies`. The request is empty. */
   tallies: '/skein.v1.Chunks/Tallies',
 } as const
 
-/** Bytes of one blob, from `from` up to, but not including, `to`. */
+/** The byte range [from, to) of a blob. */
 export type BlobRange = { readonly shard: number; readonly id: string; readonly from: number; readonly to: number }
 
 const BLOB_RANGE: MessageCodec<BlobRange> = message<BlobRange>(

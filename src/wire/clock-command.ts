@@ -1,7 +1,7 @@
 /**
- * The command by which the leader notes the time, so that one can ask later when a revision was made. Its time stands
- * in the command's header. The body names the leader's term (u64, little-endian): in another term the command has no
- * effect. This is written to every log, so it never changes.
+ * The command by which the leader records the time, so that revisions can be dated later. The time is in the command
+ * header. The body is the leader's term (u64, little-endian); in any other term the command is a no-op. The format is
+ * persisted and frozen.
  */
 import type { Result, Term } from '../base/index.ts'
 import { EMPTY } from '../base/index.ts'
@@ -15,7 +15,6 @@ export function encodeClockNote({ term }: ClockNote): Uint8Array {
   return finishWriter(writer)[0] ?? EMPTY
 }
 
-/** Fails with protocol-error. */
 export function decodeClockNote(bytes: Uint8Array): Result<ClockNote> {
   const reader = startReader(bytes)
   return finishReader(reader, 'a note of the time', { term: getTerm(reader) })

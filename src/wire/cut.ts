@@ -1,10 +1,9 @@
 /**
- * The entries of a cut, in which a part of a wide space (the giver) hands the end of its keys to a new part (the heir),
- * and the record of what a part knows of its cuts. They are written to every log and snapshot, so their formats never
- * change. A change needs a new version number.
+ * Log entries and state of a shard split, in which a parent shard hands the upper end of its key range to a new child
+ * shard. The formats are persisted and frozen; a change needs a new version number.
  *
- * The format is little-endian: version u8 (1), for an entry its kind u8, then the fields in the order of the tables.
- * Bytes and lists begin with their length as u32.
+ * Little-endian: version u8 (1), for an entry its kind u8, then the fields in table order. Byte strings and lists have
+ * a u32 length prefix.
  */
 import type { GroupId, Result } from '../base/index.ts'
 import { BOUNDS, withBounds } from './part.ts'
@@ -14,32 +13,30 @@ import type { Codec } from './table.ts'
 import { bytes, count, format, group, leftOut, list, oneOf, ownBytes, record, u32, word } from './table.ts'
 
 /**
- * How far the heir has the giver's keys. First it gets pages with the newest version of each key, from `key` on. Then
- * it gets what has changed since the cut began, from the change with this revision and this number in it on.
+ * The child shard's progress: first the next `key` of the bulk copy of newest versions, then the revision and
+ * sub-revision of the next change made since the split began.
  */
 export type CutPosition =
   | { readonly type: 'key'; readonly key: Uint8Array }
   | { readonly type: 'change'; readonly main: number; readonly sub: number }
 
-/** A key with its newest version, as the giver's store has it. The version may be a deletion. */
+/** A key and its newest version as the parent shard stores it, which may be a tombstone. */
 export type TakenPair = { readonly key: Uint8Array; readonly stored: Uint8Array }
 
 export type CutEntry =
-  /**
-   * The giver keeps all changes from now on, so that the heir can get them. The heir is to have the keys from `at` on.
-   */
+  /** Starts a split at the key `at`. The parent retains all changes from now on, so that the child can catch up. */
   | { readonly type: 'begin'; readonly heir: GroupId; readonly at: Uint8Array }
-  /** The cut is given up. */
+  /** Aborts the split. */
   | { readonly type: 'drop'; readonly heir: GroupId }
-  /** The giver refuses the keys from now on. */
+  /** The parent shard rejects requests for the moved keys from now on. */
   | { readonly type: 'give'; readonly heir: GroupId }
-  /** The heir is open. */
+  /** Records in the parent's log that the child shard is open. */
   | { readonly type: 'given'; readonly heir: GroupId }
-  /** The giver deletes the keys that it gave. */
+  /** The parent shard deletes the moved keys. */
   | { readonly type: 'discard'; readonly heir: GroupId }
-  /** The heir begins, and refuses clients until it is open. */
+  /** Initialises the child shard, which rejects clients until it is open. */
   | { readonly type: 'receive' }
-  /** The heir gets pairs. This has no effect unless it is at the position `from`. */
+  /** Copies pairs into the child shard. A no-op unless the child is at position `from`. */
   | {
       readonly type: 'take'
       readonly from: CutPosition
@@ -47,34 +44,33 @@ export type CutEntry =
       readonly pairs: readonly TakenPair[]
     }
   /**
-   * The heir answers clients from now on. This has no effect until it has everything up to the giver's last revision
-   * with the keys.
+   * Opens the child shard to clients. A no-op until it has caught up to `revision`, the parent's last with these keys.
    */
   | { readonly type: 'open'; readonly revision: number }
 
 /**
- * - `closed`: nobody is known to have the keys yet, because the heir may not be open.
- * - `given`: the heir is open. The giver still has the pairs for watches.
- * - `discarded`: the giver deletes the pairs.
+ * - `closed`: the parent rejects the keys, and the child shard may not be open yet.
+ * - `given`: the child is open. The parent keeps the pairs for watches.
+ * - `discarded`: the parent deletes the pairs.
  */
 export type GiftPhase = 'closed' | 'given' | 'discarded'
 
-/** Keys that a part gave away. */
+/** A key range that a shard has handed over to a child shard. */
 export type Gift = PartBounds & {
   readonly heir: GroupId
-  /** The last revision at which the giver had the keys. */
+  /** The last revision at which the parent owned the keys. */
   readonly revision: number
   readonly phase: GiftPhase
 }
 
-/** What a part knows of its cuts. */
+/** A shard's persistent split state. */
 export type PartCuts = {
-  /** The highest heir of which this part knows, or 0. The number of an heir is never used again. */
+  /** The highest known child shard number, or 0. Shard numbers are never reused. */
   readonly highest: number
-  /** The cut that is under way. `since` is the giver's revision when it began. */
+  /** The split in progress. `since` is the parent's revision when it started. */
   readonly running?: { readonly heir: GroupId; readonly at: Uint8Array; readonly since: number }
   readonly gifts: readonly Gift[]
-  /** Only an heir that is not open yet has this. */
+  /** Set only on a child shard that is not open yet. */
   readonly receiving?: CutPosition
 }
 
@@ -99,7 +95,7 @@ const ENTRY = format(
   }),
 )
 
-/** A byte, and the value if the byte is 1. Every other byte means that there is none. */
+/** Like `leftOut`, but any flag byte other than 1 means absent instead of malformed. */
 function given<T>(codec: Codec<T>): Codec<T | undefined> {
   return { ...leftOut(codec), get: (reader) => (getU8(reader) === 1 ? codec.get(reader) : undefined) }
 }
@@ -123,8 +119,6 @@ const CUTS = format(
 )
 
 export const encodeCutEntry = (entry: CutEntry): Uint8Array => ENTRY.encode(entry)
-/** The failure is protocol-error. */
 export const decodeCutEntry = (encoded: Uint8Array): Result<CutEntry> => ENTRY.decode(encoded)
 export const encodePartCuts = (cuts: PartCuts): Uint8Array => CUTS.encode(cuts)
-/** The failure is protocol-error. */
 export const decodePartCuts = (encoded: Uint8Array): Result<PartCuts> => CUTS.decode(encoded)

@@ -1,23 +1,23 @@
-/** What an available space remembers of a device: the last batch of writes that it has taken from it. */
+/** The deduplication record of an offline client: the last write batch that an available space accepted from it. */
 import type { MessageCodec } from '../messages/index.ts'
 import { bigUint64Field, bytesField, message, repeatedField, stringField, uint64Field } from '../messages/index.ts'
 
-/** What became of one operation. An addition to a counter that was deleted and a removal of nothing have no number. */
+/** The outcome of one operation. Incrementing a deleted counter or removing nothing gets no write number. */
 export type DeviceResult = {
-  /** The number of the write, in the run that the record names. 0 if nothing was written. */
+  /** The write's counter under the record's actor id. 0 if nothing was written. */
   readonly number: number
-  /** Why the operation was refused. Empty if it was not. */
+  /** The reason for rejection. Empty if accepted. */
   readonly refusal: string
 }
 
 export type DeviceRecord = {
-  /** The person who uses the device. Nobody else may use its id. */
+  /** The end user who owns the device id. No other user may use it. */
   readonly person: string
-  /** The number of the batch. A device begins with 1 and leaves none out. */
+  /** The batch number: gapless, starting at 1. */
   readonly number: number
-  /** A hash of the batch, which tells a repetition from the batch of a copied device. */
+  /** A hash of the batch, which distinguishes a retry from a cloned device's batch with the same number. */
   readonly digest: Uint8Array
-  /** The run of the server that took the batch. */
+  /** The actor id of the server that accepted the batch. */
   readonly run: bigint
   readonly results: readonly DeviceResult[]
 }

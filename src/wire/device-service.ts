@@ -1,6 +1,6 @@
 /**
- * `skein.v1.Devices`: the messages with which devices read and write an available space without having a copy. Browsers
- * send them as JSON, with the names in docs/skein.proto. A field's number never changes, and new fields may be added.
+ * Messages of `skein.v1.Devices`, with which offline clients sync with an available space without being replicas.
+ * Browsers send them as JSON, with the names in docs/skein.proto. Field numbers never change; fields may be added.
  */
 import type { PlaceFields } from './available-service.ts'
 import type { Dot } from './causal-types.ts'
@@ -34,73 +34,71 @@ export type DeviceWrite = PlaceFields & {
   readonly action: number
   /** The new value of a register, or the element of a set. */
   readonly value: Uint8Array
-  /** The amount that is added to a counter. */
+  /** The counter increment. */
   readonly amount: bigint
-  /** When it was written, by the clock of the device. */
+  /** Write time by the device's clock. */
   readonly timeMs: number
-  /** The writes that the device had seen in this place. Only they are replaced or removed. */
+  /** Causal context: the writes to this value that the device had observed. Only these are replaced or removed. */
   readonly seen: readonly Dot[]
-  /** Earlier writes of this batch that the device had seen in this place, by their positions. */
+  /** Indexes of earlier writes to this value in the same batch that the device had observed. */
   readonly own: readonly number[]
 }
 
 export type DevicePushRequest = {
-  /**
-   * The life of the space, the server, its door and the number of the attempt, as `DevicePullResponse` has told them.
-   */
+  /** The space generation, server and endpoint instance (`door`) from `DevicePullResponse`, and the attempt number. */
   readonly life: bigint
   readonly server: bigint
   readonly door: bigint
   readonly attempt: number
-  /** 16 random bytes, which the device has drawn once. */
+  /** The device id: 16 random bytes, generated once. */
   readonly device: Uint8Array
-  /** The number of the batch. The first one has 1. */
+  /** The batch number, starting at 1. */
   readonly number: number
   readonly writes: readonly DeviceWrite[]
-  /** The person whose writes these are. A token of somebody else is refused. */
+  /** The end user who made the writes. Another user's token is rejected. */
   readonly person: string
 }
 
 export type DevicePushResult = {
-  /** The name of the write. 0 and 0 if nothing was written. */
+  /** The write's dot (actor id and counter). Both are 0 if nothing was written. */
   readonly run: bigint
   readonly number: number
-  /** Why the write was refused. Empty if it was not. */
+  /** The reason for rejection. Empty if accepted. */
   readonly refusal: string
 }
 
 export type DevicePushResponse = {
   /** One of PUSH_OUTCOME. */
   readonly outcome: number
-  /** One for each write, if the batch was taken. */
+  /** One result per write, if the batch was accepted. */
   readonly results: readonly DevicePushResult[]
-  /** The last batch that is known of the device, if this one cannot be taken here. */
+  /** If this replica cannot accept the batch: the device's last known batch number. */
   readonly known: number
-  /** No other copy knows a later batch. */
+  /** No other replica knows a later batch. */
   readonly whole: boolean
-  /** Writes that the device had seen and the copy lacks. With `whole`, no copy has them any more. */
+  /** Writes that the device had observed but this replica lacks. With `whole`, no replica has them any more. */
   readonly lacking: readonly Dot[]
-  /** The batch was taken, and no other copy is known to have it yet. The device keeps its writes until one has them. */
+  /** The batch was accepted but is not known to be on a second replica. The device keeps its writes until it is. */
   readonly alone: boolean
 }
 
 export type DevicePullRequest = {
-  /** Values are told whose names begin with one of these. */
+  /** Subscribes to values whose names start with one of these prefixes. */
   readonly prefixes: readonly Uint8Array[]
-  /** Continues after the answer that contained these. Without them, everything that there is comes first. */
+  /** The version vector to resume from. If empty, all existing values are sent first. */
   readonly seen: readonly Dot[]
-  /** The person who uses the device. A token of somebody else is refused. */
+  /** The end user of the device. Another user's token is rejected. */
   readonly person: string
 }
 
 export type DeviceValue = Dot & {
   readonly value: Uint8Array
   readonly timeMs: number
-  /** For a counter, what this life of it has counted. */
+  /** For a counter, the sum of this generation. */
   readonly sum: bigint
 }
 
-/** A value as it is after a change. Without `values` it was removed. */
+/** A CRDT entry after a change. Empty `values` means that it was removed. */
 export type DeviceCell = PlaceFields & {
   /** For a set, the element. */
   readonly element: Uint8Array
@@ -112,19 +110,19 @@ export type DevicePullResponse = {
   readonly server: bigint
   readonly door: bigint
   readonly cells: readonly DeviceCell[]
-  /** The last write that the device has seen of each run, if that has changed since the last answer. */
+  /** The device's version vector, if it has changed since the last response. */
   readonly seen: readonly Dot[]
-  /** The cells so far belong to `seen`. Otherwise more follows, and only together they do. */
+  /** The entries so far add up to the state at `seen`. If false, more responses follow to complete it. */
   readonly whole: boolean
-  /** Everything that was reported before is out of date, and all that there is follows. */
+  /** The device must discard everything it has received; the full state follows. */
   readonly reset: boolean
 }
 
 export type DeviceTokenRequest = {
   readonly person: string
-  /** What the names begin with that the device may read. */
+  /** Name prefixes that the device may read. */
   readonly read: readonly Uint8Array[]
-  /** What the names begin with that the device may change, which includes reading them. */
+  /** Name prefixes that the device may read and write. */
   readonly write: readonly Uint8Array[]
   readonly ttlSeconds: number
 }
@@ -224,16 +222,16 @@ const TOKEN: MessageCodec<DeviceTokenRequest> = message<DeviceTokenRequest>(
   { person: stringField(1), read: repeatedField(2, BYTES), write: repeatedField(3, BYTES), ttlSeconds: uint64Field(4) },
 )
 
-/** What the text of a token says, besides its signature. */
+/** The signed claims of a device token. */
 export type DeviceToken = {
-  /** The life of the space. */
+  /** The generation of the space. */
   readonly life: bigint
   readonly person: string
   readonly read: readonly Uint8Array[]
   readonly write: readonly Uint8Array[]
-  /** When it ends, by the servers' wall clocks. */
+  /** Expiry time by the servers' wall clocks. */
   readonly endsMs: number
-  /** The user who has had it made, with the revision of the password. Empty if no login was needed. */
+  /** The user who requested the token, and their password revision. Empty if no authentication was required. */
   readonly user: string
   readonly passwordRevision: number
 }
