@@ -1,4 +1,4 @@
-/** A backup is read as it was written, however the bytes are cut, and every change is noticed with its place. */
+/** A backup round-trips however it is chunked, and any corruption is reported with its offset. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -58,7 +58,7 @@ const content = fc
 const perBlock = fc.integer({ min: 1, max: 6 })
 const levels = fc.integer({ min: 0, max: KNOWN_LEVEL })
 
-test('what was written is read, however the bytes are cut', () => {
+test('a backup round-trips however it is chunked', () => {
   const property = fc.property(
     content,
     perBlock,
@@ -77,7 +77,7 @@ test('what was written is read, however the bytes are cut', () => {
   fc.assert(property, { seed: SEED, numRuns: 200 })
 })
 
-test('a file that ends early, goes on, or has any bit changed is no backup, and the message names the place', () => {
+test('truncation, trailing bytes and bit flips are rejected with their offset', () => {
   const refused = ({ end }: Read): void => {
     assert.ok(!end.ok)
     assert.ok(end.error.code === 'backup-damaged' || end.error.code === 'data-newer', end.error.message)
@@ -95,8 +95,8 @@ test('a file that ends early, goes on, or has any bit changed is no backup, and 
   fc.assert(property, { seed: SEED, numRuns: 300 })
 })
 
-test('a file of etcd is no damaged backup', () => {
-  // A page of bbolt: its number, its kind, and then the mark of a page that describes the file.
+test('an etcd snapshot is reported as such, not as a corrupt backup', () => {
+  // A bbolt meta page: page id, kind, then the magic number.
   const page = new Uint8Array(4096)
   page.set([4], 8)
   page.set([0xed, 0xda, 0x0c, 0xed, 2], 16)
@@ -106,7 +106,7 @@ test('a file of etcd is no damaged backup', () => {
   assert.match(end.error.hint, /skein restore FILE/)
 })
 
-test('any bytes are refused and never thrown at', () => {
+test('random bytes are rejected without throwing', () => {
   const any = fc.property(fc.uint8Array({ maxLength: 300 }), (noise) => {
     assert.ok(!read(noise).end.ok)
     assert.ok(!read(concatBytes([written([], 1).subarray(0, 70), noise])).end.ok)
@@ -114,7 +114,7 @@ test('any bytes are refused and never thrown at', () => {
   fc.assert(any, { seed: SEED, numRuns: 300 })
 })
 
-test('a backup of a cluster that uses more than this version knows says which version is needed', () => {
+test('a backup with a newer feature level names the required version', () => {
   const { end } = read(written([], 1, KNOWN_LEVEL + 1))
   assert.ok(!end.ok)
   assert.equal(end.error.code, 'data-newer')

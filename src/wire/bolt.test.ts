@@ -1,4 +1,4 @@
-/** A file of bbolt is read as it was written, and a damaged one is refused and never read wrongly or without an end. */
+/** A bbolt file round-trips, and a corrupt one is rejected instead of misread or looping forever. */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
@@ -51,7 +51,7 @@ const bucket = fc
   .map((pairs) => pairs.sort((a, b) => compareBytes(a.key, b.key)))
 const content = fc.record({ key: bucket, lease: bucket, meta: bucket })
 
-test('what was written is read, and the SHA-256 of the file is behind it', () => {
+test('a bbolt file round-trips and ends with its SHA-256', () => {
   const property = fc.property(content, (pairs) => {
     const file = written(pairs)
     assert.deepEqual(read(file), structuredClone(pairs))
@@ -62,7 +62,7 @@ test('what was written is read, and the SHA-256 of the file is behind it', () =>
   fc.assert(property, { seed: SEED, numRuns: 60 })
 })
 
-test('many small pairs make a tree of several levels, and all of them come back in order', () => {
+test('many small pairs build a multi-level tree and are read back in order', () => {
   const pairs = Array.from({ length: 30_000 }, (_, i) => {
     const key = new Uint8Array(8)
     new DataView(key.buffer).setUint32(4, i)
@@ -71,13 +71,13 @@ test('many small pairs make a tree of several levels, and all of them come back 
   assert.deepEqual(read(written({ key: pairs }))['key'], pairs)
 })
 
-test('a part is small however large the values are, because a server makes each in one turn', () => {
+test('chunks stay small for large values, because a server produces each in one turn', () => {
   const pairs = Array.from({ length: 90 }, (_, i) => ({ key: Uint8Array.of(i), value: new Uint8Array(60_000) }))
   const parts = Array.from(writeBolt({}, [{ name: 'key', pairs: () => pairs }]), ({ length }) => length)
   assert.ok(Math.max(...parts) < 250_000, `${Math.max(...parts)} bytes`)
 })
 
-test('a changed or missing byte is refused with a reason, or changes only what is read, and never hangs', () => {
+test('a changed or missing byte is rejected or only changes the data, and never hangs the reader', () => {
   const property = fc.property(content, fc.nat(), fc.nat(255), (pairs, at, byte) => {
     const file = written(pairs)
     const cut = file.subarray(0, at % file.length)
@@ -94,7 +94,7 @@ test('a changed or missing byte is refused with a reason, or changes only what i
   fc.assert(property, { seed: SEED, numRuns: 200 })
 })
 
-test('a tree that leads back to itself ends', () => {
+test('a cyclic tree is rejected', () => {
   const pairs = Array.from({ length: 1_000 }, (_, i) => ({ key: Uint8Array.of(i >> 8, i), value: new Uint8Array(90) }))
   const file = written({ key: pairs })
   const view = new DataView(file.buffer)

@@ -1,13 +1,13 @@
 /**
- * What etcd keeps in the buckets of its file, which is one of bbolt (bolt-layout.ts). Numbers are big-endian.
+ * The contents of etcd's bbolt buckets (bolt-layout.ts). Numbers are big-endian.
  *
  * | bucket | key | value |
  * | --- | --- | --- |
- * | `key` | revision u64, `_`, number within it u64, `t` for a deletion | KeyValue |
+ * | `key` | revision u64, `_`, sub-revision u64, `t` for a tombstone | KeyValue |
  * | `lease` | id u64 | a lease |
- * | `auth`, `authUsers`, `authRoles` | names | whether users are on, and their revision; users; roles |
- * | `meta` | names | the position in etcd's log, and how far it has compacted |
- * | `alarm`, `cluster`, `members`, `members_removed` | | what belongs to the cluster that wrote the file |
+ * | `auth`, `authUsers`, `authRoles` | names | whether auth is enabled, and its revision; users; roles |
+ * | `meta` | names | the applied log index, and the compacted revision |
+ * | `alarm`, `cluster`, `members`, `members_removed` | | state of the cluster that wrote the file |
  *
  * Source: etcd 3.4 `mvcc/revision.go`, `lease/leasepb`, `auth/store.go`; etcd 3.6 `server/storage/schema`.
  */
@@ -25,7 +25,7 @@ import {
   uint64Field,
 } from '../messages/index.ts'
 
-/** In the order of their names, as the file has them. */
+/** Sorted by name, as in the bbolt file. */
 export const ETCD_BUCKETS = [
   'alarm',
   'auth',
@@ -40,14 +40,13 @@ export const ETCD_BUCKETS = [
 ] as const
 export type EtcdBucket = (typeof ETCD_BUCKETS)[number]
 
-/** A change by its revision and its number within that. */
 export type EtcdRevision = { readonly main: number; readonly sub: number; readonly isDeletion: boolean }
 
 const REVISION_BYTES = 17
 const UNDERSCORE = 0x5f
 const DELETION = 0x74
 
-/** Undefined if this is no revision, or one above 2^53. */
+/** Undefined if the key is not a revision, or the revision exceeds 2^53. */
 export function decodeRevision(key: Uint8Array): EtcdRevision | undefined {
   const isDeletion = key.length === REVISION_BYTES + 1 && key[REVISION_BYTES] === DELETION
   if ((key.length !== REVISION_BYTES && !isDeletion) || key[8] !== UNDERSCORE) return undefined
@@ -65,7 +64,7 @@ export function encodeRevision({ main, sub, isDeletion }: EtcdRevision): Uint8Ar
   return key
 }
 
-/** `remaining` is 0 if the lease has its whole time again when a new leader counts it. */
+/** `remaining` is the checkpointed TTL. 0 means that a new leader restarts the full TTL. */
 export type EtcdLease = { readonly id: bigint; readonly ttl: number; readonly remaining: number }
 const LEASE: MessageCodec<EtcdLease> = message<EtcdLease>('Lease', () => ({ id: 0n, ttl: 0, remaining: 0 }), {
   id: bigInt64Field(1),
@@ -77,7 +76,7 @@ type UserOptions = { readonly noPassword: boolean }
 const USER_OPTIONS: MessageCodec<UserOptions> = message<UserOptions>('UserAddOptions', () => ({ noPassword: false }), {
   noPassword: boolField(1),
 })
-/** `password` is a hash by bcrypt. */
+/** `password` is a bcrypt hash. */
 export type EtcdUser = {
   readonly name: string
   readonly password: string
@@ -96,9 +95,7 @@ export const encodeEtcdLease: (lease: EtcdLease) => Uint8Array = LEASE.encode
 export const decodeEtcdUser: (bytes: Uint8Array) => Result<EtcdUser> = USER.decode
 export const encodeEtcdUser: (user: EtcdUser) => Uint8Array = USER.encode
 
-/**
- * Reads a number of 8 bytes, as the buckets `meta` and `auth` have them. Undefined if it is missing or out of range.
- */
+/** Reads an 8-byte number from etcd's `meta` or `auth` bucket. Undefined if missing or out of range. */
 export function etcdNumber(bytes: Uint8Array = EMPTY): number | undefined {
   const value = bytes.length < 8 ? Number.NaN : readU53(bytes, 0)
   return Number.isSafeInteger(value) ? value : undefined

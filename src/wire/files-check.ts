@@ -1,6 +1,6 @@
 /**
- * The call by which people learn whether all files have their copies, and the one by which servers tell each other what
- * they have. A field's number never changes, and new fields may be added.
+ * Messages that check whether all objects are fully replicated, and that report each server's blob statistics. Field
+ * numbers never change; fields may be added.
  */
 import type { MessageCodec } from '../messages/index.ts'
 import {
@@ -15,49 +15,49 @@ import {
 } from '../messages/index.ts'
 
 export type CheckFilesRequest = {
-  /** The ids of members that are imagined to be lost together with their disks. */
+  /** What-if: ids of members to treat as lost, including their disks. */
   readonly without: readonly bigint[]
-  /** `next` of the answer before, or nothing. */
+  /** `next` from the previous page, or empty. */
   readonly after: Uint8Array
-  /** Only files of this bucket are named. Empty for all buckets. */
+  /** Lists only objects in this bucket. Empty for all buckets. */
   readonly bucket: string
 }
 
-/** A file that cannot be read whole. */
+/** An object that cannot be read completely. */
 export type LostFile = {
   readonly bucket: string
   readonly key: Uint8Array
   readonly sizeBytes: number
-  /** How many of its bytes no server has. They are 0 if it would be lost only without those members. */
+  /** Bytes that no server has. 0 if the object would be lost only without the members in `without`. */
   readonly lostBytes: number
-  /** The id of the version that cannot be read. Empty if its bucket kept no versions when it was written. */
+  /** The unreadable version's id. Empty if the bucket was unversioned when the object was written. */
   readonly version: string
 }
 
-/** What a server has of large files. People read these fields, which say parts for what the code calls blobs. */
+/** A server's blob statistics. These fields are user-facing, and call blobs "parts". */
 export type FilesServer = {
   readonly memberId: bigint
   readonly isAway: boolean
-  /** The parts that it should have, and their bytes. */
+  /** The number and total size of the blobs assigned to the server. */
   readonly parts: number
   readonly bytes: number
-  /** Parts of which it has no whole copy yet. */
+  /** Blobs of which the server has no complete replica yet. */
   readonly late: number
-  /** Parts that it has not looked at since it started. */
+  /** Blobs that the server has not checked since it started. */
   readonly unchecked: number
-  /** Its disk takes no more files, because they leave the rest to the database. */
+  /** The disk accepts no more blobs: the remaining space is reserved for the database. */
   readonly isFull: boolean
 }
 
 export type CheckFilesResponse = {
   readonly files: readonly LostFile[]
-  /** Not empty if there may be more files. */
+  /** Pagination token. Empty on the last page. */
   readonly next: Uint8Array
   readonly servers: readonly FilesServer[]
-  /** How many members have the names of all files, and the small files, and how many of them would be left. */
+  /** Replicas of the object metadata (which includes small objects), and how many would remain. */
   readonly nameCopies: number
   readonly nameCopiesLeft: number
-  /** How many copies no server makes yet, although there are members enough. */
+  /** Replicas that no server is creating yet, although there are enough members. */
   readonly missing: number
 }
 
@@ -108,7 +108,7 @@ export const encodeCheckFilesRequest: MessageCodec<CheckFilesRequest>['encode'] 
 export const decodeCheckFilesResponse: MessageCodec<CheckFilesResponse>['decode'] = CHECK_RESPONSE.decode
 export const encodeCheckFilesResponse: MessageCodec<CheckFilesResponse>['encode'] = CHECK_RESPONSE.encode
 
-/** What a server has of one shard. */
+/** A server's blob statistics for one placement group. */
 export type ShardTally = {
   readonly shard: number
   readonly blobs: number
@@ -117,9 +117,9 @@ export type ShardTally = {
   readonly lost: number
 }
 export type ShardTallies = {
-  /** The shards that the server has compared with the records since it started. */
+  /** The placement groups that the server has reconciled with the metadata since it started. */
   readonly shards: readonly ShardTally[]
-  /** The bytes that its disk still takes for files, plus one. 0 if the server does not know it. */
+  /** Free bytes for blobs, plus one. 0 means unknown. */
   readonly roomAndOne: number
 }
 

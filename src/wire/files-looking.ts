@@ -1,27 +1,27 @@
 /**
- * The calls of `skein.v1.Files` by which people look into a bucket and download a file without an access key. A field's number never changes,
- * and new fields may be added.
+ * `skein.v1.Files` messages that browse a bucket and download an object without an S3 access key. Field numbers never
+ * change; fields may be added.
  */
 import type { MessageCodec } from '../messages/index.ts'
 import { bytesField, message, repeatedField, stringField, uint64Field } from '../messages/index.ts'
 
 export type ListFilesRequest = {
   readonly bucket: string
-  /** Files and folders whose names begin with this. */
+  /** Lists only objects and folders with this prefix. */
   readonly prefix: Uint8Array
-  /** `next` of the answer before, or nothing. */
+  /** `next` from the previous page, or empty. */
   readonly after: Uint8Array
-  /** The most entries of the answer. 0 leaves it to the server. */
+  /** The page size. 0 lets the server choose. */
   readonly most: number
 }
-/** The name of a folder ends with a slash, and the rest is missing for it. */
+/** An object, or a folder (common prefix), whose name ends with a slash and whose other fields are 0. */
 export type ListedEntry = {
   readonly name: Uint8Array
   readonly sizeBytes: number
   /** 0 for a folder. */
   readonly modifiedMs: number
 }
-/** `next` is not empty if there may be more. */
+/** `next` is the pagination token, empty on the last page. */
 export type ListFilesResponse = { readonly entries: readonly ListedEntry[]; readonly next: Uint8Array }
 
 const LIST_REQUEST: MessageCodec<ListFilesRequest> = message<ListFilesRequest>(
@@ -47,12 +47,12 @@ export const encodeListFilesResponse: MessageCodec<ListFilesResponse>['encode'] 
 
 export type MeasureRequest = {
   readonly bucket: string
-  /** Only files whose names begin with this. */
+  /** Counts only objects with this prefix. */
   readonly prefix: Uint8Array
-  /** `next` of the answer before, or nothing. */
+  /** `next` from the previous page, or empty. */
   readonly after: Uint8Array
 }
-/** What was counted within a moment. `next` is not empty if there are more files. */
+/** Totals for one time-limited page. `next` is non-empty if there are more objects. */
 export type MeasureResponse = { readonly files: number; readonly sizeBytes: number; readonly next: Uint8Array }
 
 const MEASURE_REQUEST: MessageCodec<MeasureRequest> = message<MeasureRequest>(
@@ -74,10 +74,10 @@ export const encodeMeasureResponse: MessageCodec<MeasureResponse>['encode'] = ME
 export type AddressRequest = {
   readonly bucket: string
   readonly key: Uint8Array
-  /** The host and port at which the file will be asked for. The address is valid only there. */
+  /** The host and port of the download. The presigned URL is valid only there. */
   readonly host: string
 }
-/** The path and query behind the host. Whoever has them may read this file for a minute. */
+/** Path and query of a presigned URL, which grants read access to the object for one minute. */
 export type AddressResponse = { readonly path: string }
 
 const ADDRESS_REQUEST: MessageCodec<AddressRequest> = message<AddressRequest>(

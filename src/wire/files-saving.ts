@@ -1,42 +1,42 @@
 /**
- * The calls by which `skein backup --files` reads all files of a cluster, and `skein restore` brings them back. They
- * need root. A field's number never changes, and new fields may be added.
+ * Messages with which `skein backup --files` reads a cluster's objects and `skein restore` writes them back. The calls
+ * require root. Field numbers never change; fields may be added.
  */
 import type { MessageCodec } from '../messages/index.ts'
 import { boolField, bytesField, message, repeatedField, STRING, stringField, uint64Field } from '../messages/index.ts'
 
 export const SAVING_PATHS = {
-  /** Takes a `HoldRequest` and answers with a `HoldResponse`. */
+  /** `HoldRequest` → `HoldResponse`. */
   hold: '/skein.v1.Files/Hold',
-  /** Streams a backup of the space for files, as `Maintenance/Snapshot` does of other spaces. */
+  /** Streams a backup of the object metadata space, as `Maintenance/Snapshot` does for other spaces. */
   snapshot: '/skein.v1.Files/Snapshot',
-  /** Takes a `BlobRange` and answers with its first bytes, behind their CRC-32. */
+  /** Returns the first bytes of a `BlobRange`, prefixed with their CRC-32. */
   readBlob: '/skein.v1.Files/ReadBlob',
   /**
-   * A stream that begins with a `FileBlob` and goes on with the content, in pieces. Each piece that was taken is
-   * answered with an empty message, and the whole blob with a list of blobs that has it alone.
+   * Streams a `FileBlob`, then the content in pieces. The server acknowledges each piece with an empty message, and the
+   * whole blob with a one-element blob list.
    */
   writeBlob: '/skein.v1.Files/WriteBlob',
-  /** Takes a `RestoreFileRequest` and answers with a `RestoreResponse`. */
+  /** `RestoreFileRequest` → `RestoreResponse`. */
   restoreFile: '/skein.v1.Files/RestoreFile',
-  /** Takes a `RestoreBucketRequest` and answers with a `RestoreResponse`. */
+  /** `RestoreBucketRequest` → `RestoreResponse`. */
   restoreBucket: '/skein.v1.Files/RestoreBucket',
-  /** Takes a `RestoreKeyRequest` and answers with a `RestoreResponse`. */
+  /** `RestoreKeyRequest` → `RestoreResponse`. */
   restoreKey: '/skein.v1.Files/RestoreKey',
-  /** Notes that a backup of everything has just been made. The request and the answer are empty. */
+  /** Records that a full backup has just completed. Request and response are empty. */
   noteBackup: '/skein.v1.Files/NoteBackup',
 } as const
 
-/** As long as a hold lasts, the cluster keeps the content of files that are deleted after it has begun. */
+/** A backup pin: while it lasts, the cluster keeps the blobs of objects deleted after it was taken. */
 export type HoldRequest = {
-  /** The name that the caller has drawn for the hold: 32 hex digits. */
+  /** The pin's id, chosen at random by the caller: 32 hex digits. */
   readonly id: string
-  /** `begin` makes it, `renew` says that it is still needed, and `end` gives it back. */
+  /** Creates, renews or releases the pin. */
   readonly act: HoldAct
 }
 export type HoldAct = 'begin' | 'renew' | 'end'
 
-/** The revision of the space for files at which the hold began, or 0 if there is no such hold, or no file at all. */
+/** The metadata revision at which the pin was taken. 0 if there is no such pin, or no objects at all. */
 export type HoldResponse = { readonly revision: number }
 
 type StoredHold = { readonly id: string; readonly act: string }
@@ -53,10 +53,10 @@ export const encodeHoldRequest = (request: HoldRequest): Uint8Array => HOLD_REQU
 export const decodeHoldResponse: MessageCodec<HoldResponse>['decode'] = HOLD_RESPONSE.decode
 export const encodeHoldResponse: MessageCodec<HoldResponse>['encode'] = HOLD_RESPONSE.encode
 
-/** Content that is to become that of a file. Until then it is kept as long as the hold lasts. */
+/** A blob uploaded for an object being restored. The pin keeps it alive until the object is written. */
 export type FileBlob = {
   readonly hold: string
-  /** Names the file among those that are restored under the hold, by 32 hex digits. */
+  /** Identifies the object among those restored under the pin: 32 hex digits. */
   readonly file: string
 }
 const FILE_BLOB: MessageCodec<FileBlob> = message<FileBlob>('FileBlob', () => ({ hold: '', file: '' }), {
@@ -69,17 +69,17 @@ export const encodeFileBlob: MessageCodec<FileBlob>['encode'] = FILE_BLOB.encode
 export type RestoreFileRequest = FileBlob & {
   readonly bucket: string
   readonly key: Uint8Array
-  /** The record of the file, as it was saved: its size, ETag, date and header fields. */
+  /** The object's metadata record from the backup: size, ETag, date and headers. */
   readonly head: Uint8Array
-  /** The content of a small file. */
+  /** The inline content of a small object. */
   readonly content: Uint8Array
-  /** The list of the blobs that were written for the file. Empty if it is small. */
+  /** The list of blobs uploaded for the object. Empty for a small object. */
   readonly blobs: Uint8Array
-  /** Replaces a file that exists. */
+  /** Overwrites an existing object. */
   readonly replaces: boolean
-  /** Whether this is a version that another one has replaced. */
+  /** Whether this is a noncurrent version. */
   readonly isOld: boolean
-  /** Only asks whether the file would be written, before its content is sent. */
+  /** Dry run before uploading the content: only checks whether the object would be written. */
   readonly asks: boolean
 }
 const RESTORE_FILE: MessageCodec<RestoreFileRequest> = message<RestoreFileRequest>(
@@ -114,12 +114,12 @@ export const encodeRestoreFileRequest: MessageCodec<RestoreFileRequest>['encode'
 
 export type RestoreBucketRequest = {
   readonly bucket: string
-  /** The record of the bucket, as it was saved. */
+  /** The bucket's record from the backup. */
   readonly record: Uint8Array
-  /** The names of the users who may only read the bucket, and of those who may write to it as well. */
+  /** Users with read-only and with read-write access to the bucket. */
   readonly readers: readonly string[]
   readonly writers: readonly string[]
-  /** The bucket has everything now, and can be used. Until then it only takes files that are restored. */
+  /** The restore is complete, so the bucket opens to clients. Until then it accepts only restored objects. */
   readonly opens: boolean
   /** The stored lifecycle configuration, if the bucket had one. Servers before 0.5.0 ignore it. */
   readonly rules?: Uint8Array
@@ -142,11 +142,11 @@ export const encodeRestoreBucketRequest = (request: RestoreBucketRequest): Uint8
   RESTORE_BUCKET.encode({ rules: new Uint8Array(0), ...request })
 
 export type RestoreKeyRequest = {
-  /** The access key. */
+  /** The access key id. */
   readonly id: string
-  /** Its record, as it was saved. */
+  /** The access key's record from the backup. */
   readonly record: Uint8Array
-  /** The user to whom it belonged. Empty for a key of root, and for one that was made before there were users. */
+  /** The key's owner. Empty for root's keys, and for keys created before the cluster had users. */
   readonly user: string
 }
 const RESTORE_KEY: MessageCodec<RestoreKeyRequest> = message<RestoreKeyRequest>(
@@ -158,11 +158,11 @@ export const decodeRestoreKeyRequest: MessageCodec<RestoreKeyRequest>['decode'] 
 export const encodeRestoreKeyRequest: MessageCodec<RestoreKeyRequest>['encode'] = RESTORE_KEY.encode
 
 export type RestoreResponse = {
-  /** Whether it was written. It was not if it exists already. */
+  /** False if the item already existed and was not written. */
   readonly isNew: boolean
   /** The users that do not exist in this cluster. */
   readonly missingUsers: readonly string[]
-  /** It was an old version, and its bucket has no place for it. So it is lacking, although nothing has failed. */
+  /** The bucket cannot hold this noncurrent version, so it was skipped. This is not an error. */
   readonly isLeftOut?: boolean
   /** The bucket was closed already, because an earlier restore was interrupted. */
   readonly wasClosed?: boolean

@@ -1,11 +1,11 @@
 /**
- * `skein.v1.Files`: the calls that make buckets and access keys, for people who have no access key yet. Files
- * themselves go through S3's API. A field's number never changes, and new fields may be added.
+ * `skein.v1.Files`: administration of buckets and access keys, which needs no access key itself. Objects go through the
+ * S3 API. Field numbers never change; fields may be added.
  */
 import type { MessageCodec } from '../messages/index.ts'
 import { message, repeatedField, stringField, uint64Field } from '../messages/index.ts'
 
-/** Each takes a `FilesRequest` and answers with a `FilesResponse`, except for `check` (`files-check.ts`). */
+/** `FilesRequest` → `FilesResponse`, except for `check` (`files-check.ts`) and where noted. */
 export const FILES_PATHS = {
   createBucket: '/skein.v1.Files/CreateBucket',
   deleteBucket: '/skein.v1.Files/DeleteBucket',
@@ -16,28 +16,28 @@ export const FILES_PATHS = {
   allow: '/skein.v1.Files/Allow',
   listUsers: '/skein.v1.Files/ListUsers',
   check: '/skein.v1.Files/Check',
-  /** Takes a `KeepRequest` and answers with a `KeepResponse` (`files-undo.ts`). */
+  /** `KeepRequest` → `KeepResponse` (`files-undo.ts`). */
   keep: '/skein.v1.Files/KeepVersions',
-  /** Takes an `UndeleteRequest` and answers with an `UndeleteResponse`. Whoever may write to the bucket may make this call. */
+  /** `UndeleteRequest` → `UndeleteResponse`. Requires write permission on the bucket. */
   undelete: '/skein.v1.Files/Undelete',
-  /** Takes a `ListFilesRequest` and answers with a `ListFilesResponse` (`files-looking.ts`). */
+  /** `ListFilesRequest` → `ListFilesResponse` (`files-looking.ts`). */
   list: '/skein.v1.Files/List',
-  /** Takes a `MeasureRequest` and answers with a `MeasureResponse`. */
+  /** `MeasureRequest` → `MeasureResponse`. */
   measure: '/skein.v1.Files/Measure',
-  /** Takes an `AddressRequest` and answers with an `AddressResponse`. Whoever may read the bucket may make these three calls. */
+  /** `AddressRequest` → `AddressResponse`. Like `list` and `measure`, requires read permission on the bucket. */
   address: '/skein.v1.Files/Address',
 } as const
 
 export type FilesRequest = {
   /** The name of a bucket or the id of an access key. Empty if the call needs none. */
   readonly name: string
-  /** The user who gets an access key, or a right to the bucket. */
+  /** The user who is given an access key or a bucket permission. */
   readonly user: string
-  /** The number of the right, as in `space-right.ts`. With 0 every right is taken back. */
+  /** A permission number from `space-right.ts`. 0 revokes all permissions. */
   readonly right: number
 }
 
-/** What a bucket had when it was counted last. `countedMs` is 0 if it never was. */
+/** A bucket's usage at the last count. `countedMs` is 0 if it was never counted. */
 export type BucketCounts = {
   readonly countedMs: number
   readonly objects: number
@@ -50,15 +50,15 @@ export const NO_COUNTS: BucketCounts = { countedMs: 0, objects: 0, bytes: 0, old
 export type FilesEntry = BucketCounts & {
   readonly name: string
   readonly createdMs: number
-  /** The secret of an access key that was made by this call. */
+  /** The secret of an access key that this call created. */
   readonly secret: string
-  /** The user to whom an access key belongs. It is empty if the key belongs to root, or if the cluster had no users. */
+  /** The access key's owner. Empty if it is root, or if the cluster had no users. */
   readonly user: string
-  /** The number of a user's right to a bucket. `name` is the user's name then. */
+  /** The bucket permission of the user called `name`, as a number. */
   readonly right: number
 }
 
-/** The buckets, access keys or users that the call is about. */
+/** The buckets, access keys or users that the call listed or changed. */
 export type FilesResponse = { readonly entries: readonly FilesEntry[] }
 
 const FILES_REQUEST: MessageCodec<FilesRequest> = message<FilesRequest>(

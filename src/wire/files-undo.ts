@@ -1,24 +1,26 @@
 /**
- * The calls of `skein.v1.Files` by which people keep old versions of files, and put back what was deleted. A field's number never changes, and
- * new fields may be added.
+ * `skein.v1.Files` messages for bucket versioning and for undeleting objects. Field numbers never change; fields may be
+ * added.
  */
 import type { MessageCodec } from '../messages/index.ts'
 import { boolField, BYTES, bytesField, message, repeatedField, stringField, uint64Field } from '../messages/index.ts'
 
 export type KeepRequest = {
   readonly bucket: string
-  /** `show` changes nothing, `on` keeps versions from now on, and `off` keeps those that there are. */
+  /** `show` only reads; `on` enables versioning; `off` suspends it and keeps existing versions. */
   readonly act: string
-  /** How many days a version stays after it was replaced or deleted. */
+  /** Days to retain a noncurrent version. */
   readonly days: number
 }
 
 export type KeepResponse = {
   /** `never`, `on` or `off`. */
   readonly state: string
-  /** After how many days the earliest rule for the whole bucket expires them. 0 if there is none. */
+  /** Days until the earliest bucket-wide lifecycle rule expires noncurrent versions. 0 if there is no such rule. */
   readonly days: number
-  /** The enabled lifecycle rules that expire objects or versions, except that of this call if `days` says it all. */
+  /**
+   * Enabled lifecycle rules that expire objects or versions. Omits this call's own rule if `days` fully describes it.
+   */
   readonly rules: readonly RuleSummary[]
   readonly flaws: readonly RuleFlaw[]
 }
@@ -89,15 +91,15 @@ export const encodeKeepResponse: MessageCodec<KeepResponse>['encode'] = KEEP_RES
 export type UndeleteRequest = {
   readonly bucket: string
   readonly prefix: Uint8Array
-  /** Files come back that existed so long ago. A duration, so that the clock of the caller does not matter. */
+  /** Restores objects that existed this long ago. A duration, so that the caller's clock does not matter. */
   readonly withinMs: number
   readonly isDryRun: boolean
-  /** Also what a rule has deleted. */
+  /** Also restores objects that a lifecycle rule has expired. */
   readonly withExpired: boolean
-  /** `next` of the answer before, or nothing. */
+  /** `next` from the previous page, or empty. */
   readonly after: Uint8Array
 }
-/** `next` is not empty if there may be more. */
+/** `next` is the pagination token, empty on the last page. */
 export type UndeleteResponse = {
   readonly keys: readonly Uint8Array[]
   readonly next: Uint8Array
@@ -105,7 +107,7 @@ export type UndeleteResponse = {
   readonly expirations: readonly Expiration[]
 }
 
-/** When a lifecycle rule expires an object that was put back. */
+/** When a lifecycle rule will expire an undeleted object. */
 export type Expiration = {
   readonly key: string
   /** The id of the rule. */

@@ -1,32 +1,31 @@
 /**
- * The folders of a wide space. The keys of a folder are always in one part of the space, so that a transaction can
- * change them together. The folder of a key is its beginning up to and including the first slash. A slash at the very
- * start does not count. A key without a folder is alone, so `a` is not in the folder `a/`: other keys, such as `a-b`,
- * sort between them.
+ * Partition keys of a sharded space. All keys with the same partition key stay in one shard, so a transaction can
+ * update them atomically. A key's partition key is its prefix up to and including the first slash, ignoring a leading
+ * slash. A key without a slash is its own partition: `a` is not in `a/`, because keys such as `a-b` sort between them.
  */
 import type { Failure } from '../base/index.ts'
 import { compareBytes, concatBytes, EMPTY, equalBytes, failure, text, utf8 } from '../base/index.ts'
 import type { RequestOp, TxnRequest } from '../messages/index.ts'
 
-/** Keys as etcd's requests name them: an empty `rangeEnd` means one key, and a zero byte all keys from `key` on. */
+/** An etcd key range: an empty `rangeEnd` means a single key, and a zero byte all keys from `key` on. */
 export type KeyInterval = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
 
 const SLASH = 0x2f
 
-/** Returns the folder of a key. If the key is in none, this is the key itself. */
+/** Returns a key's partition key, or the key itself if it has no such prefix. */
 export function folderOf(key: Uint8Array): Uint8Array {
   const slash = key.indexOf(SLASH, 1)
   return slash < 0 ? key : key.subarray(0, slash + 1)
 }
 
-/** Returns whether a part may begin at this key. It may not if the key is inside a folder. */
+/** Whether a shard may start at this key, which must not be inside a partition. */
 export const isCut = (key: Uint8Array): boolean => key.length > 0 && folderOf(key).length === key.length
 
-/** Returns whether all of these keys are in the folder. */
+/** Whether the whole key range is inside the partition. */
 function isInFolder(folder: Uint8Array, key: Uint8Array, rangeEnd: Uint8Array): boolean {
   if (!equalBytes(folderOf(key), folder)) return false
   if (rangeEnd.length === 0) return true
-  // A folder ends before the key that has the character after the slash in its place.
+  // The partition's exclusive upper bound: its prefix with the final slash incremented.
   const end = folder.at(-1) === SLASH && folder.length > 1 ? after(folder) : concatBytes([folder, Uint8Array.of(0)])
   return !(rangeEnd.length === 1 && rangeEnd[0] === 0) && compareBytes(rangeEnd, end) <= 0
 }
@@ -37,7 +36,7 @@ function after(folder: Uint8Array): Uint8Array {
   return end
 }
 
-/** Says that a request uses more than one folder, or returns undefined if it does not. */
+/** Returns a failure if the request spans more than one partition key. */
 export function refuseFolders(keys: readonly KeyInterval[]): Failure | undefined {
   const [first] = keys
   if (first === undefined) return undefined
@@ -49,9 +48,7 @@ export function refuseFolders(keys: readonly KeyInterval[]): Failure | undefined
   return failure('folders-apart', `one request uses the folder ${JSON.stringify(text(folder))} and ${which}`)
 }
 
-/**
- * Returns the keys that a transaction names in any branch, so that its outcome does not decide whether it is allowed.
- */
+/** Returns the keys in all branches of a transaction, so that its validity does not depend on its outcome. */
 export function keysOfTransaction({ compare, success, failure: otherwise }: TxnRequest): readonly KeyInterval[] {
   return [...compare, ...[...success, ...otherwise].flatMap(keysOfOperation)]
 }

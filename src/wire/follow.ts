@@ -1,22 +1,22 @@
 /**
- * The entries by which a cluster follows an etcd, so that it can take its place, and the record of how far that is.
- * They are written to every log and snapshot, so their formats never change. A change needs a new version number.
+ * Log entries and state for live migration, in which a cluster replicates an etcd and then takes over. The formats are
+ * persisted and frozen; a change needs a new version number.
  *
- * The format is little-endian: version u8 (1), for an entry its kind u8, then the fields in the order of the tables.
- * Bytes and lists begin with their length as u32.
+ * Little-endian: version u8 (1), for an entry its kind u8, then the fields in table order. Byte strings and lists have
+ * a u32 length prefix.
  */
 import type { Result } from '../base/index.ts'
 import type { Codec } from './table.ts'
 import { bytes, count, format, i64, list, oneOf, optional, record, u64, word } from './table.ts'
 
-/** Takes a FollowEntry, and answers with the FollowState after it. */
+/** Applies a `FollowEntry` and returns the resulting `FollowState`. */
 export const FOLLOW_PATH = '/skein.v1.Server/Follow'
 
 /**
- * - `following`: the cluster gets what the etcd has, and refuses clients.
- * - `equal`: everything was compared, and nothing more is taken. Clients are still refused.
- * - `open`: clients are answered. There is no way back to another phase.
- * - `cancelled`: the cluster was given up, and refuses clients.
+ * - `following`: the cluster replicates the etcd and rejects clients.
+ * - `equal`: the data is verified and replication has stopped. Clients are still rejected.
+ * - `open`: the cluster serves clients. This phase is final.
+ * - `cancelled`: the migration was aborted, and the cluster rejects clients.
  */
 export type FollowPhase = 'following' | 'equal' | 'open' | 'cancelled'
 
@@ -30,12 +30,11 @@ export type FollowedRevision = { readonly main: number; readonly changes: readon
 export type FollowedLease = { readonly id: bigint; readonly ttl: number }
 
 export type FollowEntry =
-  /** Changes nothing, and asks for the state. */
+  /** Only reads the migration state. */
   | { readonly type: 'look' }
   /**
-   * Whole revisions of the etcd, one after the other, and what has become of its leases. Revisions that are known
-   * are skipped. `seen` is the newest revision of the etcd that the follower knows. It also comes without news every few
-   * seconds, so that people can see whether the follower is still there.
+   * Consecutive whole etcd revisions, plus lease grants and revocations. Already applied revisions are skipped. `seen`
+   * is the newest etcd revision known to the migrating process, which also sends this every few seconds as a heartbeat.
    */
   | {
       readonly type: 'news'
@@ -44,14 +43,13 @@ export type FollowEntry =
       readonly granted: readonly FollowedLease[]
       readonly gone: readonly bigint[]
     }
-  /** The etcd has cleared its history up to this revision. Its checksum depends on it. */
+  /** The source etcd has compacted up to this revision, which affects its hash. */
   | { readonly type: 'compact'; readonly revision: number }
   | FollowStep
 
 /**
- * Goes on to another phase, but only at this revision. Each step draws a number of its own, `turn`, and names the one
- * on which it builds, `after`. So if somebody else has decided meanwhile, it has no effect; otherwise a process that
- * stood still could open the cluster after the etcd had got its writes back.
+ * A phase transition, valid only at `revision`. It is a compare-and-swap: `turn` is a fresh random id, and `after` must
+ * match the current one. Otherwise a stalled process could open the cluster after etcd had been made writable again.
  */
 export type FollowStep = {
   readonly type: 'phase'
@@ -63,19 +61,17 @@ export type FollowStep = {
   readonly turn: bigint
 }
 
-/** What a cluster knows of the etcd that it follows. Times are the cluster's, and 0 before it has one. */
+/** The persistent state of a migration from etcd. Times are cluster time, or 0 before there is one. */
 export type FollowRecord = {
   readonly phase: FollowPhase
-  /** The id of the cluster that is followed, or 0n until somebody has begun to follow one. */
+  /** The source etcd's cluster id, or 0n before the migration starts. */
   readonly etcd: bigint
   readonly turn: bigint
-  /**
-   * The member in whose name the etcd may have an alarm from here, under which it takes no writes. 0n if there is none.
-   */
+  /** The member id under which the migration may have raised an alarm on etcd to block writes. 0n if none. */
   readonly alarm: bigint
   /** When this phase began. */
   readonly sinceMs: number
-  /** When the follower was heard last, and the newest revision of the etcd that it had seen. */
+  /** When the migrating process last reported, and the newest etcd revision that it had seen. */
   readonly heardMs: number
   readonly seen: number
 }
@@ -83,9 +79,9 @@ export type FollowRecord = {
 export type FollowState = FollowRecord & {
   readonly revision: number
   readonly compactedRevision: number
-  /** The cluster's time when this was true. */
+  /** The cluster time at which this state was read. */
   readonly nowMs: number
-  /** Only the answer to `look` has them. */
+  /** Filled only in the response to `look`. */
   readonly leases: readonly FollowedLease[]
 }
 
@@ -138,8 +134,6 @@ export const encodeFollowEntry = (entry: FollowEntry): Uint8Array => ENTRY.encod
 /** The failure is protocol-error. Keys and values are views. */
 export const decodeFollowEntry = (encoded: Uint8Array): Result<FollowEntry> => ENTRY.decode(encoded)
 export const encodeFollowRecord = (following: FollowRecord): Uint8Array => FOLLOWING.encode(following)
-/** The failure is protocol-error. */
 export const decodeFollowRecord = (encoded: Uint8Array): Result<FollowRecord> => FOLLOWING.decode(encoded)
 export const encodeFollowState = (state: FollowState): Uint8Array => STATE.encode(state)
-/** The failure is protocol-error. */
 export const decodeFollowState = (encoded: Uint8Array): Result<FollowState> => STATE.decode(encoded)

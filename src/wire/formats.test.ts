@@ -1,9 +1,9 @@
 /**
- * Holds Skein's own binary formats to the bytes that releases have written, and to what their decoders take and refuse.
+ * Golden tests of Skein's binary formats: the bytes that releases wrote, and what their decoders accept.
  *
- * `test/data/formats.json` has both for each sample. The bytes were made by 0.3.0, except those of forms that came
- * later. SKEIN_WIRE_WRITE=1 adds what is missing and writes the verdicts anew, to be read before they are committed: a
- * decoder may take more than before, but never less. It never changes the bytes of a sample.
+ * `test/data/formats.json` has both for each sample. The bytes come from 0.3.0, except for later formats.
+ * SKEIN_WIRE_WRITE=1 adds missing samples and regenerates the verdicts, but never changes a sample's bytes. Review the
+ * diff: a decoder may accept more than before, never less.
  */
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -36,6 +36,6 @@ for (const format of new Set(SAMPLES.map(({ name }) => name.replace(/:.*/, '')))
     }
   })
 
-test('no sample is forgotten', () => {
+test('the golden file lists exactly the samples', () => {
   assert.deepEqual(Object.keys(written).toSorted(), SAMPLES.map(({ name }) => name).toSorted())
 })

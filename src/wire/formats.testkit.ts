@@ -1,7 +1,6 @@
 /**
- * Samples of everything that Skein writes in its own binary formats: each kind in each of its versions, and each field
- * that may be left out both with and without it. `verdictsOn` tells what a decoder says to bytes that are nearly those
- * of a sample.
+ * Samples of Skein's binary formats: every kind and version, with and without each optional field. `verdictsOn` reports
+ * how a decoder treats small mutations of a sample.
  */
 import type { RaftMessage } from '../raft/index.ts'
 import type { GroupId, MemberId, Result } from '../base/index.ts'
@@ -74,7 +73,7 @@ const INSTANCE = new Uint8Array(16).fill(7)
 
 const copy = (reason: CopyReason, state: CopyPhase = 'stays'): SpaceCopy => ({ id: A, server: B, state, reason })
 const one = { wanted: 1, copies: [copy('created')] }
-/** Has each state and each reason. */
+/** Covers every replica state and reason. */
 const many = {
   wanted: 7,
   copies: [
@@ -385,9 +384,9 @@ export const SAMPLES: readonly Sample[] = [
   ...samplesOf('frame', (frame: PeerFrame) => concatBytes(encodePeerFrame(frame)), decodePeerFrame, frames),
 ]
 
-/** Every tag, flag and version is among them, and some that are none. */
+/** Byte values to substitute: every valid tag, flag and version, plus some invalid ones. */
 const TRIED: readonly number[] = [...Array.from({ length: 24 }, (_, i) => i), 46, 97, 128, 255]
-/** What may be left over behind a sample. */
+/** Trailing bytes to append to a sample. */
 const REST: readonly Uint8Array[] = [
   ...[1, 2, 4, 8, 16].map((length) => new Uint8Array(length)),
   Uint8Array.of(1),
@@ -396,11 +395,10 @@ const REST: readonly Uint8Array[] = [
 ]
 
 /**
- * Which forms of a sample its decoder takes. An arrow leads to the bytes that encode the decoded value, if they are
- * others.
- * - `shorter`: the lengths at which the sample may be cut off.
- * - `longer`: the bytes that may follow it.
- * - `changed`: for positions in it, which of the values that were tried may stand there.
+ * The mutations of a sample that its decoder accepts. An arrow shows the re-encoded bytes if they differ.
+ * - `shorter`: accepted truncation lengths.
+ * - `longer`: accepted trailing bytes.
+ * - `changed`: accepted byte values at each position.
  */
 export type Verdicts = {
   readonly shorter: string
@@ -409,7 +407,7 @@ export type Verdicts = {
 }
 
 export function verdictsOn({ encode, decode }: Sample, bytes: Uint8Array): Verdicts {
-  /** Returns undefined if the form is refused. */
+  /** Returns undefined if the decoder rejects the bytes. */
   const taken = (form: Uint8Array): string | undefined => {
     const decoded = decode(form)
     if (decoded.ok) {
@@ -452,7 +450,7 @@ function groupBy<K>(numbers: Iterable<number>, keyOf: (number: number) => K): Ma
   return groups
 }
 
-/** Prints ascending numbers, and those that follow each other as a range. `nameOf` says what a number stands for. */
+/** Formats ascending numbers, with consecutive ones as a range. `nameOf` maps each to the printed value. */
 function rangesOf(numbers: readonly number[], nameOf: (number: number) => number): string {
   const starts = numbers.filter((number, i) => numbers[i - 1] !== number - 1)
   const ends = numbers.filter((number, i) => numbers[i + 1] !== number + 1)

@@ -1,6 +1,6 @@
 /**
- * `skein.v1.Store/History`: changes of the past, with their times and users. An answer has a part of them, and says
- * where the next one begins. A field's number never changes, and new fields may be added.
+ * `skein.v1.Store/History`: a paginated list of past key changes, with their times and users. Field numbers never
+ * change; fields may be added.
  */
 import { EMPTY } from '../base/index.ts'
 import type { KeyValue, MessageCodec } from '../messages/index.ts'
@@ -20,12 +20,12 @@ export const HISTORY_PATH = '/skein.v1.Store/History'
 export type HistoryRequest = {
   readonly key: Uint8Array
   readonly rangeEnd: Uint8Array
-  /** The revision at which the last answer ended. If it is 0, the next two fields say where to begin. */
+  /** The revision at which the previous page ended. If 0, `afterMs` and `withinMs` set the start. */
   readonly revision: number
   readonly sub: number
-  /** Only changes after this time, in milliseconds since 1970. 0 stands for all. */
+  /** Only changes after this time, in Unix milliseconds. 0 means no limit. */
   readonly afterMs: number
-  /** Asks only for the changes of this many last milliseconds, by the servers' clocks. 0 stands for all. */
+  /** Only changes in this many most recent milliseconds, by the servers' clocks. 0 means no limit. */
   readonly withinMs: number
 }
 
@@ -33,18 +33,18 @@ export type HistoryChange = {
   /** A deletion has only the key and, as `modRevision`, the revision that deleted it. */
   readonly kv: KeyValue
   readonly isDeletion: boolean
-  /** In milliseconds since 1970. 0 if the change was made before times were noted. */
+  /** Unix milliseconds. 0 if the change predates the recording of times. */
   readonly timeMs: number
-  /** Empty if no user made the change, or nobody knows who did. */
+  /** Empty if the change was anonymous or its user is unknown. */
   readonly user: string
 }
 
 export type HistoryResponse = {
   readonly changes: readonly HistoryChange[]
-  /** The position at which the next answer has to begin. `nextRevision` is 0 if nothing is left. */
+  /** The start of the next page. `nextRevision` is 0 on the last page. */
   readonly nextRevision: number
   readonly nextSub: number
-  /** Whether changes that were asked for are missing because they were compacted. */
+  /** Whether some requested changes are missing because of compaction. */
   readonly isCut: boolean
 }
 
@@ -77,7 +77,7 @@ const CHANGE: MessageCodec<HistoryChange> = message<HistoryChange>(
   { kv: messageField(1, KEY_VALUE), isDeletion: boolField(2), timeMs: uint64Field(3), user: stringField(4) },
 )
 
-/** The first field is etcd's header, which servers put in front. */
+/** Field 1 is etcd's response header, which the server prepends. */
 const RESPONSE: MessageCodec<HistoryResponse> = message<HistoryResponse>(
   'HistoryResponse',
   () => ({ changes: [], nextRevision: 0, nextSub: 0, isCut: false }),

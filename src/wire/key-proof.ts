@@ -1,7 +1,7 @@
 /**
- * A server checks that it has the right cluster key before it asks to join. Otherwise it would be added as a member,
- * and then never start because no other member accepts it. It sends a random nonce to `PROVE_KEY_PATH`, and compares
- * the answer with what its own key gives.
+ * Challenge-response check of the cluster key, made before a server asks to join. With a wrong key it would be added as
+ * a member that no peer accepts. It sends a random nonce to `PROVE_KEY_PATH` and verifies the response with its own
+ * key.
  */
 import { EMPTY } from '../base/index.ts'
 import type { MessageCodec } from '../messages/index.ts'
@@ -9,10 +9,9 @@ import { bytesField, message } from '../messages/index.ts'
 
 export const PROVE_KEY_PATH = '/skein.v1.Server/ProveKey'
 
-/** The length of the nonce. */
 export const KEY_NONCE_BYTES = 16
 
-/** `proof` answers `nonce`: it is an HMAC of it by the cluster key. */
+/** `proof` is the HMAC of `nonce` under the cluster key. */
 type ProveKeyRequest = { readonly nonce: Uint8Array }
 type ProveKeyResponse = { readonly proof: Uint8Array }
 

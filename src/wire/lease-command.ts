@@ -1,10 +1,9 @@
 /**
- * The entries about leases that the leader proposes: leases that have expired, and the time that is left of others.
- * Each entry names the leader's term. If it is committed in another term it has no effect, because the clock of an
- * earlier leader does not count any more.
+ * Lease expiries and checkpoints, which only the leader proposes. Each carries the leader's term and is a no-op if
+ * committed in another term, because a deposed leader's clock no longer counts.
  *
- * Layout, little-endian: term u64, count u32, then for each lease its id as i64 and, in a checkpoint, the seconds that
- * remain as u64 (0: all of them). This is written to every log, so it never changes.
+ * Little-endian: term u64, count u32, then per lease its id i64 and, in a checkpoint, the remaining seconds u64 (0: the
+ * full TTL). The format is persisted and frozen.
  */
 import type { Result, Term } from '../base/index.ts'
 import { count, format, i64, list, record, term } from './table.ts'
@@ -21,8 +20,6 @@ const CHECKPOINTS = format(
 )
 
 export const encodeLeaseExpiry = (expiry: LeaseExpiry): Uint8Array => EXPIRY.encode(expiry)
-/** The failure is protocol-error. */
 export const decodeLeaseExpiry = (bytes: Uint8Array): Result<LeaseExpiry> => EXPIRY.decode(bytes)
 export const encodeLeaseCheckpoints = (checkpoints: LeaseCheckpoints): Uint8Array => CHECKPOINTS.encode(checkpoints)
-/** The failure is protocol-error. */
 export const decodeLeaseCheckpoints = (bytes: Uint8Array): Result<LeaseCheckpoints> => CHECKPOINTS.decode(bytes)

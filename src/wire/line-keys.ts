@@ -1,13 +1,13 @@
 /**
- * The keys by which clients stand in line for a lock or an election: a prefix that ends with a slash, and the id of the
- * client's lease in hexadecimal, as etcd's clients write it. Other keys may begin with the same prefix: those of the
- * lock `orders/17` lie below the lock `orders`, and so may a queue or any data. They are told apart by their lease.
+ * Keys of the wait queue of a lock or election: a prefix ending in a slash, then the client's lease id in hex, as
+ * etcd's clients write it. Other keys may share the prefix, such as those of the lock `orders/17` under the lock
+ * `orders`, or any data. A waiter's key is recognised by its suffix matching its lease.
  */
 import { concatBytes, EMPTY, equalBytes, utf8 } from '../base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, RANGE_DEFAULTS } from '../messages/index.ts'
 import type { Compare, KeyValue, RangeRequest } from '../messages/index.ts'
 
-/** How many keys are read at a time. */
+/** Keys per range request. */
 const PAGE = 500
 const SLASH = 0x2f
 
@@ -15,33 +15,27 @@ export function placeKey(prefix: Uint8Array, lease: bigint): Uint8Array {
   return concatBytes([prefix, utf8(BigInt.asUintN(64, lease).toString(16))])
 }
 
-/** Returns whether this is the key of a client in the line with this prefix. */
+/** Whether the key belongs to a waiter in the wait queue with this prefix. */
 export function isPlace(prefix: Uint8Array, { key, lease }: Pick<KeyValue, 'key' | 'lease'>): boolean {
   if (lease === 0n) return false
-  // Clients in Go write a negative id with a minus sign.
+  // Go clients write a negative lease id with a minus sign.
   return (
     equalBytes(key, placeKey(prefix, lease)) ||
     (lease < 0n && equalBytes(key, concatBytes([prefix, utf8(lease.toString(16))])))
   )
 }
 
-/**
- * Returns the interval that contains the keys of a line. The minus sign comes before all digits, and `g` after the
- * letters of hexadecimal numbers.
- */
+/** The key range of a wait queue: `-` sorts before all digits, and `g` after all hex letters. */
 export function lineInterval(prefix: Uint8Array): Pick<RangeRequest, 'key' | 'rangeEnd'> {
   return { key: concatBytes([prefix, utf8('-')]), rangeEnd: concatBytes([prefix, utf8('g')]) }
 }
 
-/** Asks for the first keys of a line, without their values. */
+/** A keys-only request for the first page of a wait queue. */
 export function firstPage(prefix: Uint8Array): RangeRequest {
   return { ...RANGE_DEFAULTS, ...lineInterval(prefix), limit: PAGE, keysOnly: true }
 }
 
-/**
- * Asks for the keys that follow those of the last answer, or returns undefined if there are none. Whatever lies below a
- * further slash belongs to others, and is passed over as a whole.
- */
+/** The request for the next page, or undefined after the last. Skips nested prefixes, which hold unrelated keys. */
 export function nextPage(
   prefix: Uint8Array,
   page: RangeRequest,
@@ -55,16 +49,13 @@ export function nextPage(
   return { ...page, key }
 }
 
-/** Returns the condition that the key was created at this revision, or that it does not exist if the revision is 0. */
+/** A transaction compare: the key was created at `revision`, or does not exist if `revision` is 0. */
 export function createdAt(key: Uint8Array, revision: number): Compare {
   const operand = { type: 'create', revision } as const
   return { key, rangeEnd: EMPTY, result: COMPARE_RESULT.equal, target: COMPARE_TARGET.create, operand }
 }
 
-/**
- * Returns the newest place of those that are older than `revision`. Whoever waits watches only this one, so that its
- * end wakes one client.
- */
+/** The newest waiter older than `revision`. Watching only this predecessor avoids a thundering herd. */
 export function lastBefore(places: readonly KeyValue[], revision: number): KeyValue | undefined {
   const older = places.filter(({ createRevision }) => createRevision < revision)
   return older.toSorted((a, b) => b.createRevision - a.createRevision)[0]

@@ -1,4 +1,4 @@
-/** Changes and records of members: examples whose bytes never change, round trips, and malformed bytes. */
+/** Membership changes and member records: golden vectors, round trips and malformed input. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -51,7 +51,7 @@ const record: fc.Arbitrary<MemberRecord> = fc.record(
 const textOf = (text: string): string =>
   `${text.length.toString(16).padStart(2, '0')}000000${Buffer.from(text).toString('hex')}`
 
-test('changes and records come back as they were', () => {
+test('membership changes and member records round-trip', () => {
   fc.assert(
     fc.property(change, (value) =>
       assert.deepEqual(decodeMemberChange(encodeMemberChange(value)), { ok: true, value }),
@@ -66,7 +66,7 @@ test('changes and records come back as they were', () => {
   )
 })
 
-test('golden vectors: what is in logs and snapshots stays readable', () => {
+test('golden vectors: existing logs and snapshots stay readable', () => {
   const one = memberId(0x0102030405060708n)
   const url = 'http://h:1'
   const hexId = '0807060504030201'
@@ -87,14 +87,14 @@ test('golden vectors: what is in logs and snapshots stays readable', () => {
   for (const [value, hex] of cases) assert.equal(toHex(encodeMemberChange(value)), hex)
 })
 
-test('the record of a member that stays is written as servers of earlier levels read it', () => {
+test('the record of a member that is not leaving keeps the format of earlier feature levels', () => {
   const stays = { name: 'S1', peerUrls: [], clientUrls: [], instance: undefined, joining: false, replaces: undefined }
   const rest = `${textOf('S1')}0000000000000000${'00'.repeat(10)}`
   assert.equal(toHex(encodeMemberRecord({ ...stays, leaves: false })), `01${rest}`)
   assert.equal(toHex(encodeMemberRecord({ ...stays, leaves: true })), `02${rest}`)
 })
 
-test('whatever bytes come: a value or a protocol-error, and no part of one is one', () => {
+test('any input decodes to a value or a protocol-error, and truncated input never to a value', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       for (const result of [decodeMemberChange(bytes), decodeMemberRecord(bytes)])

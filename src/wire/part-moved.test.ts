@@ -23,13 +23,13 @@ const PART = {
   cutWhy: '',
 }
 
-test('a call and a watch say where keys have gone', () => {
+test('a shard redirect round-trips in a trailer and in a watch’s cancel reason', () => {
   const moved = { part: PART, revision: 2 ** 40 }
   deepEqual(decodePartMoved(encodePartMoved(moved)), moved)
   deepEqual(moveOfReason(reasonOfMove(moved)), moved)
 })
 
-test('any other text says nothing of moved keys', () => {
+test('other text is not parsed as a shard redirect', () => {
   for (const text of [undefined, '', 'AAAA', 'no base64', 'skein: part-moved']) equal(decodePartMoved(text), undefined)
   for (const reason of ['', 'skein: part-moved ', 'skein: part-moved AAAA', 'etcdserver: permission denied'])
     equal(moveOfReason(reason), undefined)

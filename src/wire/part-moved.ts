@@ -1,7 +1,7 @@
 /**
- * How a part of a wide space says that keys have gone to another part. Calls carry this in the trailer MOVED_METADATA,
- * beside the failure `part-moved`. A watch carries it in the reason for which it is cancelled, because etcd's message
- * has no other room.
+ * The redirect by which a shard reports that keys have moved to another shard. Calls carry it in the trailer
+ * `MOVED_METADATA`, with the failure `part-moved`. Watches carry it in the cancel reason, because etcd's message has no
+ * other field for it.
  */
 import { fromBase64, toBase64 } from '../base/index.ts'
 import type { MessageCodec } from '../messages/index.ts'
@@ -11,11 +11,10 @@ import { SPACE } from './space-service.ts'
 
 export const MOVED_METADATA = 'skein-moved'
 
-/** Says where the keys are now. */
 export type PartMoved = {
-  /** The part that got the keys, as `Spaces/Parts` shows it. */
+  /** The shard that now owns the keys, as listed by `Spaces/Parts`. */
   readonly part: SpaceView
-  /** The last revision at which the earlier part had the keys. The new part goes on after it. */
+  /** The last revision at which the old shard owned the keys. The new shard continues after it. */
   readonly revision: number
 }
 
@@ -28,7 +27,7 @@ const REASON = /^skein: part-moved ([A-Za-z0-9+/=]+)$/
 
 export const encodePartMoved = (moved: PartMoved): string => toBase64(MOVED.encode(moved))
 
-/** Returns undefined if the text says nothing of this kind. */
+/** Returns undefined if the text is not a valid shard redirect. */
 export function decodePartMoved(text: string | undefined): PartMoved | undefined {
   const bytes = text === undefined ? undefined : fromBase64(text)
   const moved = bytes === undefined ? undefined : MOVED.decode(bytes)
@@ -38,5 +37,5 @@ export function decodePartMoved(text: string | undefined): PartMoved | undefined
 
 export const reasonOfMove = (moved: PartMoved): string => `skein: part-moved ${encodePartMoved(moved)}`
 
-/** Reads the `cancelReason` of a watch. Returns undefined if the watch ended for another reason. */
+/** Parses a watch's `cancelReason`. Undefined if it is not a shard redirect. */
 export const moveOfReason = (reason: string): PartMoved | undefined => decodePartMoved(REASON.exec(reason)?.[1])

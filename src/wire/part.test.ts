@@ -1,4 +1,4 @@
-/** The keys of parts and folders, also the strange ones. */
+/** Shard bounds and partition keys, including edge cases. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, groupId, memberId, text, utf8 } from '../base/index.ts'
@@ -22,7 +22,7 @@ import {
 
 const ZERO = Uint8Array.of(0)
 
-test('the folder of a key ends with its first slash, and a slash at the start does not count', () => {
+test('a partition key ends at the first slash, ignoring a leading slash', () => {
   const folders = ['ann/profile', 'ann/orders/7', 'ann', '/', '/x', '/x/y', '//', ''].map((key) =>
     text(folderOf(utf8(key))),
   )
@@ -34,7 +34,7 @@ test('the folder of a key ends with its first slash, and a slash at the start do
   )
 })
 
-test('a request is in one folder only if its whole range is', () => {
+test('a request is in one partition only if its whole range is', () => {
   const isApart = (...keys: readonly (readonly [string, string])[]): boolean =>
     refuseFolders(keys.map(([key, end]) => ({ key: utf8(key), rangeEnd: end === 'endless' ? ZERO : utf8(end) }))) !==
     undefined
@@ -47,7 +47,7 @@ test('a request is in one folder only if its whole range is', () => {
   assert.equal(isApart(), false)
 })
 
-test('parts have all keys together, and each key once', () => {
+test('every key belongs to exactly one shard', () => {
   const parts = boundsBetween([utf8('g/'), utf8('p')])
   for (const key of ['', '\0', 'a', 'g', 'g/', 'g/1', 'o', 'p', 'p/', 'zz'])
     assert.equal(parts.filter((part) => covers(part, utf8(key), EMPTY)).length, 1, key)
@@ -62,7 +62,7 @@ test('parts have all keys together, and each key once', () => {
   )
 })
 
-test('the records of parts are read as they were written, and no user can name a part', () => {
+test('shard records round-trip, and shard names are not valid space names', () => {
   const copy: SpaceCopy = { id: memberId(5n), server: memberId(1n), state: 'stays', reason: 'created' }
   const part = { first: groupId(7), start: utf8('g/'), end: EMPTY }
   const record: SpaceRecord = {

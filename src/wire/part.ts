@@ -1,38 +1,35 @@
 /**
- * The parts of a wide space. Each part is a Raft group with one interval of the space's keys, and has the record of its
- * bounds in its own log. That record is written to every log and snapshot, so its format never changes: version u8 (1),
- * then the start and the end, each with its length as u32.
+ * Shard bounds. Each shard is a Raft group that owns one key range and records its bounds in its own log. The format is
+ * persisted and frozen: version u8 (1), then start and end, each with a u32 length prefix.
  */
 import type { GroupId, Result } from '../base/index.ts'
 import { compareBytes, EMPTY } from '../base/index.ts'
 import type { Codec, Fields } from './table.ts'
 import { checked, format, ownBytes, record } from './table.ts'
 
-/** The keys from `start` up to, but without, `end`. If `end` is empty, all keys from `start` on. */
+/** The key range [start, end). An empty `end` means unbounded. */
 export type PartBounds = { readonly start: Uint8Array; readonly end: Uint8Array }
 
-/** Which part of which wide space a group has. */
+/** The shard that a Raft group holds, and the sharded space that it belongs to. */
 export type SpacePart = PartBounds & {
-  /** The number of the space's first part. It tells the space from a deleted one of the same name. */
+  /** The number of the space's first shard. Distinguishes the space from a deleted one with the same name. */
   readonly first: GroupId
-  /** Only a part that was cut from another one has this. */
+  /** Set only on a shard created by a split. */
   readonly cutFrom?: {
     readonly giver: GroupId
-    /** Whether the part answers clients. Until then its giver may still have the keys, and neither of the two moves. */
+    /** Whether the child shard serves clients. Until then the parent may still own the keys, and neither is moved. */
     readonly isOpen: boolean
   }
 }
 
-/**
- * The most parts with which a wide space begins. Each uses a Raft group, as a space does, and others need some as well.
- */
+/** The maximum initial shard count. Each shard takes a Raft group, and other spaces need groups too. */
 export const MOST_FIRST_PARTS = 100
-/** The longest key at which a part begins. No key of a space is longer. */
+/** The maximum length of a split key. No key in a space is longer. */
 export const MAX_CUT_BYTES = 1_900
 
 export const BOUNDS: Fields<PartBounds> = { start: ownBytes, end: ownBytes }
 
-/** A record with bounds, which is refused if no key is between them. */
+/** A record codec that rejects an empty key range. */
 export function withBounds<T extends PartBounds>(fields: Fields<T>): Codec<T> {
   const hasKeys = ({ start, end }: T): boolean => end.length === 0 || compareBytes(start, end) < 0
   return checked(record(fields), hasKeys, 'bounds without keys between them')
@@ -41,12 +38,9 @@ export function withBounds<T extends PartBounds>(fields: Fields<T>): Codec<T> {
 const FORMAT = format('the bounds of a part', 1, withBounds(BOUNDS))
 
 export const encodePartBounds = (bounds: PartBounds): Uint8Array => FORMAT.encode(bounds)
-/** The failure is protocol-error. */
 export const decodePartBounds = (encoded: Uint8Array): Result<PartBounds> => FORMAT.decode(encoded)
 
-/**
- * Returns the keys of the interval that are in the part. `rangeEnd` has etcd's meaning. Undefined if there are none.
- */
+/** Intersects an etcd key range with the shard's bounds. Undefined if they are disjoint. */
 export function within(
   { start, end }: PartBounds,
   { key, rangeEnd }: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array },
@@ -58,7 +52,7 @@ export function within(
   return isEndless(last) || compareBytes(first, last) < 0 ? { key: first, rangeEnd: last } : undefined
 }
 
-/** Returns whether the part has all keys of the interval. */
+/** Whether the shard owns the whole key range. */
 export function covers({ start, end }: PartBounds, key: Uint8Array, rangeEnd: Uint8Array): boolean {
   if (compareBytes(key, start) < 0) return false
   if (end.length === 0) return true
@@ -68,7 +62,7 @@ export function covers({ start, end }: PartBounds, key: Uint8Array, rangeEnd: Ui
 
 const isEndless = (rangeEnd: Uint8Array): boolean => rangeEnd.length === 1 && rangeEnd[0] === 0
 
-/** Returns the bounds of the parts that a wide space has if it is cut at these keys, which must be in order. */
+/** The shard bounds that result from these sorted split keys. */
 export function boundsBetween(cuts: readonly Uint8Array[]): readonly PartBounds[] {
   return [EMPTY, ...cuts].map((start, at) => ({ start, end: cuts[at] ?? EMPTY }))
 }

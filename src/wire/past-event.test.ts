@@ -1,4 +1,4 @@
-/** Events of the past come from files and from other servers, so their decoder trusts nothing. */
+/** The event history decoder validates everything, because events come from files and peers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PastEvent } from './past-event.ts'
@@ -17,14 +17,14 @@ const EVENTS: readonly PastEvent[] = [
   { ...about, type: 'cut', part: 'users.7', from: 'users.1', why: 'size' },
 ]
 
-test('an event is what was written, without what nobody knows', () => {
+test('an event round-trips, and unknown fields are dropped', () => {
   for (const event of EVENTS) {
     assert.deepEqual(decodePastEvent(encodePastEvent(event)), event)
     assert.deepEqual(decodePastEvent(JSON.stringify({ ...event, more: 1 })), event)
   }
 })
 
-test('damage and events of newer versions are left out', () => {
+test('corrupt events and unknown event types are skipped', () => {
   const leads = EVENTS.find(({ type }) => type === 'leads')
   for (const change of [{ type: 'sings' }, { term: -1 }, { term: '4' }, { spaces: '1;2' }, { spaces: 3 }, { by: 7 }])
     assert.equal(decodePastEvent(JSON.stringify({ ...leads, ...change })), undefined, JSON.stringify(change))
@@ -32,7 +32,7 @@ test('damage and events of newer versions are left out', () => {
     assert.equal(decodePastEvent(text), undefined)
 })
 
-test('the numbers of spaces are kept as ranges, however many there are', () => {
+test('space numbers are encoded as ranges, however many there are', () => {
   const cases: readonly (readonly [string, readonly number[]])[] = [
     ['1', [1]],
     ['1-3,7', [7, 2, 1, 3, 3]],

@@ -1,23 +1,23 @@
 /**
- * What servers remember of their past, one event after another. The same text is a line of a server's file, a message
- * between members, and a part of what `/history` answers, so it has one decoder. It trusts nothing, because each of the
- * three may be damaged.
+ * Events of the cluster's event history. The same JSON text is a line in a server's file, a peer message and part of
+ * the `/history` response. Any of them may be corrupt, so the shared decoder validates everything.
  */
 import type { CutReason } from './space-change.ts'
 
-/** Which spaces an event is about: ranges of their numbers, as in `1-3,7`. One event may be about a thousand spaces. */
+/** Space numbers as ranges, such as `1-3,7`: one event may cover a thousand spaces. */
 export type SpaceRanges = string
 
 /**
- * `leads`: this server leads these spaces in this term, and has committed its first entry. So writes work from now on.
- * `ends`: it does not lead them any more. `sinceMs` is until when it could commit, which is earlier if it was cut off.
- * `stalled`: it leads, but since `sinceMs` no write has gone through. `goes-on`: one has. `follows`: another server leads these spaces, whose
- * version remembers nothing, so its followers do. `started`: the server
- * serves. `aliveMs` is the last sign of life of its run before, which ended in order if `wasStopped`. `away`: the
- * connection to another server has ended, from which nothing was heard since `sinceMs`. `back`: there is one again. `cut`: a part of a wide
- * space has got the end of the keys of another one. `serves`: the copies of these available spaces on this server take writes from now on.
- * `leaves`: they do not any more, because the server has deleted them. `stuck`: they have stored no write since `sinceMs`, because the disk is
- * full or does not answer. `serves` ends that.
+ * - `leads`: this server leads the spaces in `term` and has committed its first entry, so writes succeed.
+ * - `ends`: it lost leadership. `sinceMs` is when it could last commit, which is earlier if it was partitioned.
+ * - `stalled`: it leads, but no write has succeeded since `sinceMs`. `goes-on`: writes succeed again.
+ * - `follows`: the leader is too old to record events, so its followers record it.
+ * - `started`: the server is serving. `aliveMs` is when its previous incarnation was last alive; `wasStopped` marks a
+ *   clean exit.
+ * - `away`: disconnected from a peer that has been silent since `sinceMs`. `back`: reconnected.
+ * - `cut`: a shard was split.
+ * - `serves`: the local replicas of these available spaces accept writes. `leaves`: they were deleted.
+ * - `stuck`: they have stored no write since `sinceMs`, because the disk is full or hangs. `serves` clears this.
  */
 export type PastNews =
   | { readonly type: 'started'; readonly aliveMs?: number; readonly wasStopped?: boolean }
@@ -29,7 +29,7 @@ export type PastNews =
       readonly spaces: SpaceRanges
       readonly term: number
       readonly sinceMs: number
-      /** An alarm refuses writes: the quota is reached, or a copy is damaged. */
+      /** An alarm blocks writes: the quota is exceeded, or a replica is corrupt. */
       readonly why?: 'quota' | 'damage'
     }
   | { readonly type: 'serves' | 'leaves'; readonly spaces: SpaceRanges }
@@ -39,24 +39,24 @@ export type PastNews =
   | { readonly type: 'back'; readonly server: string }
   | { readonly type: 'cut'; readonly part: string; readonly from: string; readonly why: CutWhy }
 
-/** All times are those on which most servers agree, in milliseconds since 1970. */
+/** All times are cluster time (agreed by a majority of servers), in Unix milliseconds. */
 export type PastEvent = {
-  /** The name of the server that tells it. */
+  /** The name of the server that recorded the event. */
   readonly by: string
-  /** Names one run of one server for ever. */
+  /** Uniquely identifies one incarnation of one server. */
   readonly run: string
-  /** Counts the events of the run from 1 on. */
+  /** The sequence number within the incarnation, starting at 1. */
   readonly number: number
   readonly atMs: number
 } & PastNews
 
-/** `asked` is a cut that a person wanted. */
+/** The reason for a split. `asked` means that an operator requested it. */
 export type CutWhy = CutReason | 'asked'
 const CUT_WHYS: readonly CutWhy[] = ['size', 'end', 'load', 'asked']
 
 const MOST_CHARS = 65_536
 const MOST_NAME_CHARS = 1_024
-/** A server has fewer spaces than this. A range beyond it comes from damage, and would take for ever to list. */
+/** More spaces than any server has. Bounds the expansion of a corrupt range. */
 const MOST_SPACES = 100_000
 
 type Check = (value: unknown) => boolean
@@ -92,7 +92,7 @@ export function encodePastEvent(event: PastEvent): string {
   return JSON.stringify(event)
 }
 
-/** Returns undefined if the text is damaged, or tells something that only newer versions know. */
+/** Returns undefined if the text is corrupt, or is an event that only newer versions know. */
 export function decodePastEvent(text: string): PastEvent | undefined {
   if (text.length > MOST_CHARS) return undefined
   try {

@@ -1,10 +1,9 @@
 /**
- * The figures that servers keep of their past, for each step of time. Each is a sum, a greatest or a least value. So
- * steps become longer ones, and servers a cluster, without an error. There are no percentages and no percentiles,
- * because they cannot be joined.
+ * The metrics that servers record per time step. Each is a sum, maximum or minimum, so it can be downsampled and
+ * aggregated across servers exactly. Percentages and percentiles cannot, so there are none.
  */
 
-/** How values of the same figure become one. */
+/** How values of a metric are aggregated. */
 type Fold = 'sum' | 'max' | 'min'
 
 export type PastFigure =
@@ -32,9 +31,9 @@ export type PastFigure =
   | 'queueWaitMs'
   | 'behindMs'
 
-/** New figures come last, because rows on disk have them in this order. */
+/** Append new metrics at the end: rows on disk store them in this order. */
 export const PAST_FIGURES: Readonly<Record<PastFigure, Fold>> = {
-  /** How much of the step the server has seen. */
+  /** The server's uptime within the step. */
   ranMs: 'sum',
   writes: 'sum',
   writeMs: 'sum',
@@ -44,7 +43,7 @@ export const PAST_FIGURES: Readonly<Record<PastFigure, Fold>> = {
   readMs: 'sum',
   readLongestMs: 'max',
   slowReads: 'sum',
-  /** Writes and reads that ended by a fault of the servers, and not of the client. */
+  /** Reads and writes that failed with a server error, not a client error. */
   failed: 'sum',
   clients: 'max',
   watches: 'max',
@@ -55,9 +54,9 @@ export const PAST_FIGURES: Readonly<Record<PastFigure, Fold>> = {
   memoryBytes: 'max',
   dataBytes: 'max',
   freeBytes: 'min',
-  /** How late the event loop was. */
+  /** Event loop lag. */
   lateMs: 'max',
-  /** How long the disk took to store something. */
+  /** Disk sync latency. */
   syncMs: 'max',
   queueWaitMs: 'max',
   behindMs: 'max',
@@ -65,14 +64,14 @@ export const PAST_FIGURES: Readonly<Record<PastFigure, Fold>> = {
 
 export const PAST_FIGURE_NAMES: readonly PastFigure[] = Object.keys(PAST_FIGURES) as PastFigure[]
 
-/** The length of the steps, and how many of each length are kept: two hours, two days and 90 days. */
+/** Step lengths and retention: two hours, two days and 90 days. */
 export const PAST_STEPS = [
   { stepMs: 5_000, rows: 1_440 },
   { stepMs: 60_000, rows: 2_880 },
   { stepMs: 3_600_000, rows: 2_160 },
 ] as const
 
-/** Joins two values. One that is not known changes nothing. */
+/** Aggregates two values. NaN means unknown and is ignored. */
 export function foldFigures(fold: Fold, one: number, other: number): number {
   if (Number.isNaN(one)) return other
   if (Number.isNaN(other)) return one

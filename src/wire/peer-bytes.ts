@@ -1,20 +1,17 @@
 /**
- * Readers and writers of little-endian numbers and byte strings for Skein's own formats. The writer does not copy large
- * byte strings but returns parts, so that they are copied only once, when the frame is joined. The reader returns
- * views.
+ * Little-endian readers and writers for Skein's binary formats. The writer returns large byte strings as separate
+ * buffers, so they are copied only once, when the frame is joined. The reader returns views.
  *
- * The reader never throws and never reads past the end. It keeps the first error in `fault`, everything that is read
- * after it is zero or empty, and `finishReader` turns it into a protocol-error.
+ * The reader never throws or reads out of bounds. It keeps the first error in `fault` and then returns zeros or empty
+ * values; `finishReader` turns the error into a protocol-error.
  */
 import type { LogIndex, MemberId, Result, Term } from '../base/index.ts'
 import { EMPTY, err, failure, invariant, ok } from '../base/index.ts'
 
-/** A byte string of at least this size becomes a part of its own. */
+/** Byte strings of at least this size are referenced instead of copied. */
 const VIEW_BYTES = 1024
 const FIRST_CHUNK_BYTES = 256
-/**
- * Small frames share a chunk of memory. A frame that is kept holds the whole chunk, so it must not be larger than this.
- */
+/** Small frames share a chunk. A retained frame keeps the whole chunk alive, hence this limit. */
 const LARGEST_CHUNK_BYTES = 16_384
 const TWO_32 = 2 ** 32
 
@@ -25,7 +22,7 @@ export function startWriter(sizeHint: number = FIRST_CHUNK_BYTES): Writer {
   return { chunk, view: new DataView(chunk.buffer), start: 0, at: 0, parts: [] }
 }
 
-/** Returns the parts in order. The next frame begins in the rest of the same chunk. */
+/** Returns the frame's buffers in order. The next frame reuses the rest of the current chunk. */
 export function finishWriter(writer: Writer): readonly Uint8Array[] {
   cut(writer)
   const { parts } = writer
@@ -85,18 +82,17 @@ export function putU64(writer: Writer, value: bigint): void {
   writer.at += 8
 }
 
-/** Writes a signed number, for instance the id of a lease. */
 export function putI64(writer: Writer, value: bigint): void {
   putU64(writer, BigInt.asUintN(64, value))
 }
 
-/** Writes the length as u32 and then the bytes. Many bytes are not copied but become a part. */
+/** Writes a u32 length, then the bytes. Large byte strings are referenced, not copied. */
 export function putBytes(writer: Writer, bytes: Uint8Array): void {
   putU32(writer, bytes.length)
   putRaw(writer, bytes)
 }
 
-/** Writes only the bytes, if the reader knows their number. */
+/** Writes bytes without a length prefix. */
 export function putRaw(writer: Writer, bytes: Uint8Array): void {
   if (bytes.length >= VIEW_BYTES) {
     cut(writer)
@@ -118,7 +114,7 @@ export function remaining(reader: Reader): number {
   return reader.fault === undefined ? reader.bytes.length - reader.at : 0
 }
 
-/** Notes an error, if it is the first one. Later ones follow from it. */
+/** Records only the first decoding error, because later ones follow from it. */
 export function fault(reader: Reader, what: string): void {
   reader.fault ??= `${what} at byte ${reader.at} of ${reader.bytes.length}`
 }
@@ -190,7 +186,7 @@ export function getMember(reader: Reader): MemberId {
   return value as MemberId
 }
 
-/** Returns a view. */
+/** Returns a view of the input, not a copy. */
 export function getBytes(reader: Reader): Uint8Array {
   return getRaw(reader, getU32(reader))
 }
@@ -201,10 +197,7 @@ export function getRaw(reader: Reader, sizeBytes: number): Uint8Array {
   return reader.bytes.subarray(reader.at - sizeBytes, reader.at)
 }
 
-/**
- * Reads the number of items that follow. It is refused if the rest could not hold so many, so that no memory is taken
- * for them.
- */
+/** Reads a list length, and rejects one that the remaining input cannot hold before memory is allocated. */
 export function getLength(reader: Reader, itemBytes: number): number {
   const count = getU32(reader)
   if (count * itemBytes <= remaining(reader)) return count
@@ -212,7 +205,7 @@ export function getLength(reader: Reader, itemBytes: number): number {
   return 0
 }
 
-/** Returns `value` if everything was read without an error and nothing is left over. */
+/** Returns `value` if decoding had no error and consumed all input. */
 export function finishReader<T>(reader: Reader, what: string, value: T): Result<T> {
   if (reader.fault === undefined && reader.at < reader.bytes.length) {
     fault(reader, `${reader.bytes.length - reader.at} bytes left over`)

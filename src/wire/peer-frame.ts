@@ -1,10 +1,10 @@
 /**
- * Frames between members: format u8, tag u8, then the fields in the order of the table, which peer-types.ts explains.
- * Numbers are 8 bytes little-endian below 2^53, groups u32, byte strings and lists begin with their u32 length,
- * optional fields with a flag. The room `links` separates frames on a connection and protects them by a checksum.
+ * Encodes peer frames: format u8, tag u8, then the fields in table order (see peer-types.ts). Numbers are 8 bytes,
+ * little-endian, below 2^53; groups are u32; byte strings and lists have a u32 length prefix, optional fields a flag.
+ * The `links` module delimits and checksums frames.
  *
- * Promises: (1) decode(encode(frame)) equals the frame; (2) for any bytes, decoding returns a frame or a
- * protocol-error, never throws, and allocates no more than a constant times the number of bytes.
+ * Guarantees: (1) decode(encode(frame)) equals the frame; (2) for any input, decoding returns a frame or a
+ * protocol-error, never throws, and allocates memory linear in the input size.
  */
 import type { FailureCode, Result } from '../base/index.ts'
 import { FAILURE_KINDS } from '../base/index.ts'
@@ -52,12 +52,12 @@ const raftMessage: Codec<RaftMessages[number]> = {
 /** A UTF-16 code unit takes at most three bytes in UTF-8. */
 const message = text(MAX_TEXT_CHARS * 3)
 const FAILURE: Fields<{ readonly code: FailureCode; readonly message: string }> = {
-  // A code that only another version knows is an error here, so new codes need a new protocol number.
+  // An unknown failure code is a decoding error, so new codes need a new protocol number.
   code: checked(text(), (code) => Object.hasOwn(FAILURE_KINDS, code), 'unknown failure code') as Codec<FailureCode>,
   message: { ...message, put: (writer, why) => message.put(writer, why.slice(0, MAX_TEXT_CHARS)) },
 }
 const failure = leftOut(record(FAILURE))
-/** It may be -1, and numbers between members are not negative, so one is added. */
+/** Encoded plus one, because it may be -1 and peer frames carry only unsigned numbers. */
 const compactedRevision: Codec<number> = {
   put: (writer, revision) => count.put(writer, revision + 1),
   get: (reader) => count.get(reader) - 1,
@@ -118,12 +118,12 @@ const FRAME = oneOf<PeerFrame>('kind of frame', {
   pastEvents: [20, { events: list(text()) }],
 })
 
-/** Returns the frame in parts that must be joined. Large byte strings are not copied. */
+/** Returns the frame as buffers to be concatenated. Large byte strings are not copied. */
 export function encodePeerFrame(frame: PeerFrame): readonly Uint8Array[] {
   return encodeWith(startWriter(), frame)
 }
 
-/** Returns an encoder for many frames, which share memory if they are small. */
+/** Returns a reusable encoder whose small frames share a buffer. */
 export function createPeerEncoder(): typeof encodePeerFrame {
   const writer = startWriter(SHARED_BYTES)
   return (frame) => encodeWith(writer, frame)

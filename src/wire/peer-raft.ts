@@ -1,6 +1,6 @@
 /**
- * The Raft messages of a frame. Each has tag u8, group u32, from u64, to u64, term u64, then the fields in the order of
- * the type, numbers as 8 bytes. Entries have no index, because they follow each other from prevIndex + 1 on.
+ * Encodes Raft messages: tag u8, group u32, from u64, to u64, term u64, then the type's fields in order, numbers as 8
+ * bytes. Entries omit their index, because they are consecutive from prevIndex + 1.
  */
 import type { Config, Entry, RaftMessage } from '../raft/index.ts'
 import type { GroupId, LogIndex, MemberId } from '../base/index.ts'
@@ -42,8 +42,8 @@ const TAG = {
 } as const satisfies Record<RaftMessage['type'], number>
 
 /**
- * A heartbeat that asks for a promise ends with its duration u32, and the answer that gives it has a tag of its own.
- * All others are as older servers know them, which are never asked.
+ * A heartbeat that requests a leader lease (with a trailing duration u32) and a reply that grants it have their own
+ * tags. Other heartbeats keep the format of older servers, which are never asked for a lease.
  */
 const TAG_OF_PROMISE = { heartbeat: 12, heartbeatReply: 13 } as const
 
@@ -207,8 +207,8 @@ const AUTO_LEAVE = 1
 const WITH_LEVEL = 2
 
 /**
- * Writes flags u8 (1: autoLeave, 2: a level follows as u16), then four lists, each with a count u32 and ids u64. A
- * level is only sent to members that know it, because connections to all others have been ended by then.
+ * Writes flags u8 (1: autoLeave, 2: a feature level u16 follows), then four lists, each a count u32 and ids u64. Only
+ * members that support the level receive it: the others have been disconnected by then.
  */
 function putConfig(writer: Writer, config: Config): void {
   const { autoLeave, level } = config

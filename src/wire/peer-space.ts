@@ -1,7 +1,4 @@
-/**
- * Describes what a server tells the other members about spaces, in frames between members. peer-types.ts explains the
- * fields.
- */
+/** Encodes the `spaces` peer frame, in which a server advertises its replicas. See peer-types.ts for the fields. */
 import type { GroupId } from '../base/index.ts'
 import type { PeerFrame, ServedCopy, ServerSite, SpaceFigures, SpacePort } from './peer-types.ts'
 import { MAX_SPACE_PORTS } from './peer-types.ts'
@@ -16,10 +13,7 @@ const figures = optional(record<SpaceFigures>({ sizeBytes: count, writesPerMinut
 const place = checked(text(), isPlaceName, 'a malformed zone or machine')
 const groups = list(group)
 
-/**
- * Releases without wide spaces do not expect this list, and clusters with such servers have none. So it is left out if
- * it is empty.
- */
+/** Omitted if empty, for releases without sharded spaces. In a cluster with such servers it is always empty. */
 const fullFolders: Codec<readonly GroupId[]> = {
   put: (writer, full) => (full.length > 0 ? groups.put(writer, full) : undefined),
   get: (reader) => (reader.fault !== undefined || reader.at === reader.bytes.length ? [] : groups.get(reader)),

@@ -1,6 +1,6 @@
 /**
- * The messages between members after the handshake, as values. New kinds and fields need a new protocol number in the
- * handshake, also those of Raft's own messages.
+ * The messages that members exchange after the handshake. New kinds or fields, including in Raft messages, need a new
+ * protocol number in the handshake.
  */
 import type { FailureCode, GroupId, LogIndex, MemberId, Term } from '../base/index.ts'
 import type { RaftMessage } from '../raft/index.ts'
@@ -9,14 +9,13 @@ import type { CausalMessage } from './causal-types.ts'
 export type SnapshotPair = { readonly key: Uint8Array; readonly value: Uint8Array }
 
 /**
- * A question about a lease that only the leader's clock can answer. `renew` also keeps the lease alive. The asking
- * server chooses `number` to recognise the answer.
+ * A lease TTL query to the leader, which owns lease clocks. `renew` makes it a keep-alive; `number` is a request id.
  */
 export type LeaseAsk = { readonly number: number; readonly renew: boolean; readonly lease: bigint }
 
 /**
- * `known`: the lease exists for `remainingMs` from now on. `unknown`: there is no such lease. `refused`: the server
- * that was asked is not certain to lead, and has done nothing. Times are 0 if they are not known.
+ * `known`: the lease has `remainingMs` left. `unknown`: no such lease. `refused`: the server could not confirm its
+ * leadership and did nothing. Unknown times are 0.
  */
 export type LeaseKnowledge = 'known' | 'unknown' | 'refused'
 
@@ -27,19 +26,19 @@ export type LeaseAnswer = {
   readonly remainingMs: number
 }
 
-/** The most questions in a frame. A decoder refuses more. */
+/** The maximum number of lease queries per frame. The decoder rejects more. */
 export const MAX_LEASE_ASKS = 4_096
 
-/** Numbers about a space that `skein space list` shows, if the sender has measured them. */
+/** Statistics for `skein space list`, if the sender has measured them. */
 export type SpaceFigures = {
-  /** The size of everything that the space stores, including its history. */
+  /** The space's total size, including its history. */
   readonly sizeBytes: number
   readonly writesPerMinute: number
 }
 
-/** A copy of a space that the sender serves. `leader` is the server that leads the space, if the sender knows one. */
+/** A replica that the sender serves, and the space's leader if the sender knows it. */
 export type ServedCopy = {
-  /** The number of this life of the space. */
+  /** The Raft group number, which identifies this generation of the space. */
   readonly space: GroupId
   readonly name: string
   readonly term: Term
@@ -47,31 +46,23 @@ export type ServedCopy = {
   readonly figures: SpaceFigures | undefined
 }
 
-/** An address of the sender at which clients without Skein's metadata reach one space. */
+/** A port dedicated to one space, for clients that cannot send Skein's gRPC metadata. */
 export type SpacePort = { readonly name: string; readonly address: string }
 
-/**
- * The zone and the machine of a server, which can fail as a whole. An empty name counts as different from all others.
- */
+/** A server's failure domains. An empty name counts as distinct from all others. */
 export type ServerSite = { readonly zone: string; readonly machine: string }
 
-/** The most ports for spaces that a server may have. A decoder refuses more. */
+/** The maximum number of dedicated space ports per server. The decoder rejects more. */
 export const MAX_SPACE_PORTS = 500
 
-/**
- * One frame between members. Decoded bytes are views of the frame, so a small part that is kept for long must be
- * copied.
- */
+/** A frame between members. Decoded bytes are views of the frame, so copy small slices that are retained. */
 export type PeerFrame =
-  /** All Raft messages of a turn for one member, of any groups, in the order of sending. */
+  /** All Raft messages for one member from one event-loop turn, across groups, in send order. */
   | {
       readonly type: 'raft'
       readonly messages: readonly { readonly group: GroupId; readonly message: RaftMessage }[]
     }
-  /**
-   * A proposal for the leader: an encoded command (command.ts), and where it comes from, so that the leader can refuse
-   * it.
-   */
+  /** A command (command.ts) forwarded to the leader, with its origin so that the leader can send a rejection. */
   | {
       readonly type: 'proposal'
       readonly group: GroupId
@@ -80,9 +71,9 @@ export type PeerFrame =
       readonly sequence: number
       readonly command: Uint8Array
     }
-  /** The sender's wall clock, for the cluster's time. */
+  /** The sender's wall clock, from which the cluster time is derived. */
   | { readonly type: 'clock'; readonly wallMs: number }
-  /** This attempt to propose will have no effect. Messages above MAX_TEXT_CHARS are cut. */
+  /** This attempt at the proposal will not take effect. `message` is truncated to MAX_TEXT_CHARS. */
   | {
       readonly type: 'proposalRefused'
       readonly group: GroupId
@@ -91,10 +82,7 @@ export type PeerFrame =
       readonly code: FailureCode
       readonly message: string
     }
-  /**
-   * Sent in the bulk lane. The core has encoded `config`. `index` and `indexTerm` are the position of the state in the
-   * log.
-   */
+  /** Sent on the bulk connection. `config` is encoded by the Raft core; `index` and `indexTerm` locate the snapshot. */
   | {
       readonly type: 'snapshotStart'
       readonly group: GroupId
@@ -106,7 +94,7 @@ export type PeerFrame =
       readonly indexTerm: Term
       readonly config: Uint8Array
     }
-  /** Sent in the bulk lane. The room `links` makes sure that it arrives unchanged. */
+  /** Sent on the bulk connection. The `links` module guarantees its integrity. */
   | {
       readonly type: 'snapshotChunk'
       readonly group: GroupId
@@ -114,24 +102,21 @@ export type PeerFrame =
       readonly sequence: number
       readonly pairs: readonly SnapshotPair[]
     }
-  /** Sent in the bulk lane. `pairs` is the number of pairs in all chunks. */
+  /** Sent on the bulk connection. `pairs` is the total over all chunks. */
   | {
       readonly type: 'snapshotEnd'
       readonly group: GroupId
       readonly stream: number
       readonly pairs: number
     }
-  /**
-   * The number of chunks that have come in order and were taken. The sender has only a limited number of chunks
-   * under way.
-   */
+  /** Flow control: the number of chunks accepted in order. The sender limits the chunks in flight. */
   | {
       readonly type: 'snapshotProgress'
       readonly group: GroupId
       readonly stream: number
       readonly received: number
     }
-  /** If the snapshot was not accepted, `failure` says why, for the sender's log. */
+  /** If the snapshot was rejected, `failure` gives the reason for the sender to log. */
   | {
       readonly type: 'snapshotAck'
       readonly group: GroupId
@@ -139,23 +124,23 @@ export type PeerFrame =
       readonly accepted: boolean
       readonly failure?: { readonly code: FailureCode; readonly message: string }
     }
-  /** Questions for the leader. `incarnation` is this run of the server that asks. */
+  /** Lease queries for the leader. `incarnation` is that of the requesting server. */
   | {
       readonly type: 'leaseAsks'
       readonly group: GroupId
       readonly incarnation: bigint
       readonly asks: readonly LeaseAsk[]
     }
-  /** Some answers together, for that run of the server that has asked. */
+  /** A batch of lease replies, addressed to the requester's incarnation. */
   | {
       readonly type: 'leaseAnswers'
       readonly group: GroupId
       readonly incarnation: bigint
       readonly answers: readonly LeaseAnswer[]
     }
-  /** Asks for a checksum of the keys at a revision. */
+  /** Requests the hash of the keys at a revision. */
   | { readonly type: 'hashRequest'; readonly group: GroupId; readonly id: number; readonly revision: number }
-  /** The answer, or the reason why there is none. `compactedRevision` is -1 before the first compaction. */
+  /** The hash, or the failure. `compactedRevision` is -1 before the first compaction. */
   | {
       readonly type: 'hashReply'
       readonly group: GroupId
@@ -163,42 +148,36 @@ export type PeerFrame =
       readonly result?: { readonly hash: number; readonly revision: number; readonly compactedRevision: number }
       readonly failure?: { readonly code: FailureCode; readonly message: string }
     }
-  /**
-   * Everything that the sender serves of spaces at this moment. It replaces what the sender has told before. It is sent
-   * only in clusters that have the level of spaces.
-   */
+  /** All replicas that the sender serves. Supersedes its earlier frame. Requires the feature level for spaces. */
   | {
       readonly type: 'spaces'
       readonly copies: readonly ServedCopy[]
       readonly ports: readonly SpacePort[]
       readonly site: ServerSite
-      /** The sender's disk is full, so a copy that is still to be filled cannot be filled there. */
+      /** The sender's disk is full, so a new replica cannot catch up there. */
       readonly isFull: boolean
-      /** The size and the writes of the space `default`. */
+      /** Size and write rate of the `default` space. */
       readonly figures: SpaceFigures | undefined
-      /** The parts of wide spaces that the sender leads and cannot cut, because one folder has nearly everything. */
+      /** Shards that the sender leads and cannot split, because one partition key holds nearly all their data. */
       readonly fullFolders: readonly GroupId[]
     }
-  /**
-   * A message from one copy of an available space to another. It is sent only in clusters that have the level of
-   * available spaces.
-   */
+  /** Anti-entropy between CRDT replicas. Requires the feature level for available spaces. */
   | { readonly type: 'causal'; readonly group: GroupId; readonly message: CausalMessage }
-  /** The sender's version, such as `0.3.0`. It is sent only to members that know the level `versions`. */
+  /** The sender's release, such as `0.3.0`. Sent only to members that support the feature level `versions`. */
   | { readonly type: 'version'; readonly version: string }
   /**
-   * What the sender remembers of the past of all servers: the last event of each run up to which it lacks none. Older
-   * events than `sinceMs` it has no room for. These two frames are sent only to members that know the level `events`.
+   * The sender's version vector of the event history: per incarnation, the last event without gaps. It keeps no events
+   * older than `sinceMs`. This frame and `pastEvents` require the feature level `events`.
    */
   | {
       readonly type: 'pastKnown'
       readonly sinceMs: number
       readonly runs: readonly { readonly run: string; readonly number: number }[]
     }
-  /** Events as lines of text, see past-event.ts. */
+  /** Events of the event history as JSON lines: see past-event.ts. */
   | { readonly type: 'pastEvents'; readonly events: readonly string[] }
-  /** The sender is about to stop. It must not become leader, and its absence is no failure. */
+  /** The sender is shutting down gracefully. It must not become leader, and its absence is not a failure. */
   | { readonly type: 'stopping' }
 
-/** The most UTF-16 code units in the text of a refusal or failure. */
+/** The maximum length of a failure message, in UTF-16 code units. */
 export const MAX_TEXT_CHARS = 1000

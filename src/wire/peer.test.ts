@@ -132,7 +132,7 @@ test('frames and commands survive the round trip', () => {
   )
 })
 
-test('what a leader says of leases: golden vectors, round trips, and bytes that are nothing of the kind', () => {
+test('lease expiries and checkpoints: golden vectors, round trips and malformed input', () => {
   const expiry = { term: term(5), ids: [0x1234n, -2n] }
   const checkpoints = { term: term(5), checkpoints: [{ id: -2n, remaining: 430 }] }
   const expiryHex = '0500000000000000020000003412000000000000feffffffffffffff'
@@ -193,8 +193,8 @@ test('mutated and random bytes never throw, and what decodes encodes to the same
       const decoded = decodePeerFrame(bytes)
       if (!decoded.ok) return assert.equal(decoded.error.code, 'protocol-error')
       understood++
-      // Each value has exactly one encoding, because the decoder ignores nothing. The only exception is the text of a
-      // refusal, which is cut if it is too long.
+      // Each value has exactly one encoding, because the decoder ignores nothing. The exception is a failure message,
+      // which is truncated if too long.
       const cutText = ['proposalRefused', 'snapshotAck', 'hashReply'].includes(decoded.value.type)
       if (!cutText) assert.deepEqual(joined(decoded.value), bytes)
     }),
@@ -213,12 +213,12 @@ test('mutated and random bytes never throw, and what decodes encodes to the same
   )
 })
 
-test('a count that the rest of the frame could not hold is refused before anything is allocated for it', () => {
+test('a count that exceeds the remaining frame is rejected before allocating', () => {
   refused(decodePeerFrame(bytesOf('0101ffffffff')), /items of at least/)
   refused(decodePeerFrame(bytesOf('010507000000020000000000000001000000000000000000ffffffff')), /items of at least/)
 })
 
-test('a note of the time: golden vector, and bytes that are nothing of the kind', () => {
+test('clock command: golden vector and malformed input', () => {
   const body = encodeClockNote({ term: term(5) })
   assert.equal(toHex(body), '0500000000000000')
   assert.deepEqual(decodeClockNote(body), { ok: true, value: { term: 5 } })
@@ -230,7 +230,7 @@ test('a note of the time: golden vector, and bytes that are nothing of the kind'
   assert.deepEqual(decodeCommand(encoded), { ok: true, value: command })
 })
 
-test('the time of a command stands behind its fixed header, and the leader sets it in a copy', () => {
+test('a command’s time follows its fixed header, and is set on a copy', () => {
   const command = { ...exampleCommand, kind: 'do' as const, timeMs: 0 }
   const encoded = encodeCommand(command)
   const timed = withCommandTime(encoded, 1_700_000_000_000)
@@ -241,7 +241,7 @@ test('the time of a command stands behind its fixed header, and the leader sets 
   assert.equal(toHex(encoded.subarray(45)), toHex(without.subarray(37)))
 })
 
-test('what a frame may not say: version, kind, flags, numbers, ids, order, codes', () => {
+test('invalid versions, kinds, flags, numbers, ids, order and codes are rejected', () => {
   const vote = GOLDEN_MESSAGES.vote
   const change = (hex: string, at: number, value: string): Uint8Array =>
     bytesOf(hex.slice(0, at * 2) + value + hex.slice(at * 2 + value.length))
@@ -293,7 +293,7 @@ test('large data is neither copied into the frame nor out of it', () => {
   assert.equal(message.entries[0]?.data.buffer, bytes.buffer)
 })
 
-test('an append whose entries do not follow each other is never sent', () => {
+test('an append with non-consecutive entries is never sent', () => {
   const message = exampleMessages.append
   assert.ok(message.type === 'append')
   const broken = { ...message, prevIndex: logIndex(3) }
@@ -304,7 +304,7 @@ test('an append whose entries do not follow each other is never sent', () => {
   )
 })
 
-test('over-long texts of refusals are cut, not refused', () => {
+test('over-long failure messages are truncated, not rejected', () => {
   const frame = { ...exampleFrames.proposalRefused, message: 'ß€'.repeat(5000) } as PeerFrame
   const decoded = decodePeerFrame(joined(frame))
   assert.ok(decoded.ok && decoded.value.type === 'proposalRefused')

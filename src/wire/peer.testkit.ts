@@ -1,4 +1,4 @@
-/** Generators of frames and commands, and one example of each whose bytes never change. */
+/** fast-check generators for frames and commands, and one golden example of each. */
 import type { Config, Entry, RaftMessage } from '../raft/index.ts'
 import fc from 'fast-check'
 import type { FailureCode, GroupId, LogIndex, MemberId, SpaceId, Term } from '../base/index.ts'
@@ -18,7 +18,7 @@ const member: fc.Arbitrary<MemberId> = fc.bigInt(1n, 2n ** 64n - 1n).map(memberI
 const group: fc.Arbitrary<GroupId> = fc.integer({ min: 0, max: 2 ** 32 - 1 }).map(groupId)
 const u64: fc.Arbitrary<bigint> = fc.bigInt(0n, 2n ** 64n - 1n)
 const i64: fc.Arbitrary<bigint> = fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n)
-/** Some of them are long enough to become parts of their own. */
+/** Some are long enough to take the writer's zero-copy path. */
 const bytes: fc.Arbitrary<Uint8Array> = fc.oneof(
   { weight: 9, arbitrary: fc.uint8Array({ maxLength: 40 }) },
   { weight: 1, arbitrary: fc.integer({ min: 1000, max: 1100 }).map((length) => new Uint8Array(length).fill(length)) },

@@ -1,13 +1,13 @@
 /**
- * The first word of a record in a stream between servers: its length in the low bits, and a check of the length in the
- * others. If a length were changed on its way, the receiver would wait for bytes that do not exist.
+ * The length word of a record in a server-to-server stream: the length in the low bits, its checksum in the high bits.
+ * With a corrupted length, the receiver would wait for bytes that never come.
  */
 
-/** No record is longer. */
+/** The maximum record length. */
 export const RECORD_BYTES = 65_536
 const LENGTH_BITS = 17
 
-/** Returns the length that the word names. It holds only if `lengthWord` makes the same word of it. */
+/** Extracts the length. The word is valid only if `lengthWord` reproduces it from that length. */
 export function recordLength(word: number): number {
   return word & ((1 << LENGTH_BITS) - 1)
 }

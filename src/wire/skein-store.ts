@@ -1,20 +1,15 @@
-/** Skein's own calls about a space, which etcd answers with `unimplemented`. */
+/** Skein's extensions to the etcd API. etcd itself returns `unimplemented` for them. */
 import { EMPTY } from '../base/index.ts'
 import type { MessageCodec } from '../messages/index.ts'
 import { bytesField, message } from '../messages/index.ts'
 
-/** Takes a TxnRequest that may have Skein's own operations, and answers with a TxnResponse that has their results. */
+/** Like Txn, but the TxnRequest and TxnResponse may also contain Skein's own operations. */
 export const DO_PATH = '/skein.v1.Store/Do'
 
-/**
- * Lets the cluster use the functions that need the newest version on all servers. The request and the answer are empty.
- */
+/** Raises the cluster feature level once all servers are upgraded. Request and response are empty. */
 export const FINISH_UPGRADE_PATH = '/skein.v1.Server/FinishUpgrade'
 
-/**
- * Waits until it is worth asking for a job of a queue. It is a stream with one message each way, and the answer
- * is empty.
- */
+/** Long poll that returns when a queue may have a job. A stream with one request and one empty response. */
 export const AWAIT_JOB_PATH = '/skein.v1.Store/AwaitJob'
 
 type AwaitJobRequest = { readonly queue: Uint8Array }

@@ -1,11 +1,9 @@
 /**
- * The catalogue of spaces in the log and in the state of the home group: commands that change it, and the record of
- * each space. Both are written to every log and snapshot, so these formats never change. A change needs a new version
- * number.
+ * Commands that change the catalogue of spaces in the home group, and the record of each space. The formats are
+ * persisted and frozen; a change needs a new version number.
  *
- * The format is little-endian: version u8 (1, 2 for an available space, 3 for the record of one with `leadZone`, 4 for
- * the record of a part, 5 for that of a part which was cut from another one), for a change its kind u8, then the fields
- * in the order of the tables. Texts and lists begin with their length as u32.
+ * Little-endian: version u8 (1; 2: available space; 3: record with `leadZone`; 4: shard record; 5: child shard record),
+ * for a change its kind u8, then the fields in table order. Strings and lists have a u32 length prefix.
  */
 import type { GroupId, MemberId, Result } from '../base/index.ts'
 import { concatBytes, strictText } from '../base/index.ts'
@@ -20,34 +18,34 @@ import type { Codec, Fields } from './table.ts'
 import { checked, elsewhere, flag, group, list, member, oneOf, ownBytes, record, text, u32, u8, word } from './table.ts'
 
 /**
- * The state of a copy. It only changes from `joining` to `stays` to `leaving`, and may skip `stays`. So a step that was
- * computed from an old catalogue can never bring back a copy whose data may be gone.
+ * A replica only advances from `joining` to `stays` (which it may skip) to `leaving`. So a step computed from a stale
+ * catalogue cannot revive a replica whose data may be gone.
  */
 export type CopyPhase = 'joining' | 'stays' | 'leaving'
 
 /**
- * Why a copy was added or is leaving:
- * - `created`: it is one of the first copies of the space.
- * - `number`: the space wants more or fewer copies.
- * - `asked`: a user has moved it.
- * - `away`: its server was away for too long.
- * - `drained`: its server must have no copies, or is no longer a member.
- * - `balance`: one server had many more copies than another.
- * - `apart`: two copies were in one zone or on one machine.
- * - `full`: the copy could not be filled, because the disk there was full.
+ * Why a replica was added or is leaving:
+ * - `created`: it is an initial replica.
+ * - `number`: the replication factor changed.
+ * - `asked`: an operator moved it.
+ * - `away`: its server was down for too long.
+ * - `drained`: its server is drained or no longer a member.
+ * - `balance`: rebalancing.
+ * - `apart`: two replicas shared a zone or machine.
+ * - `full`: it could not catch up, because its disk was full.
  *
- * The first copies of a part that was cut from another one by itself tell why: see `CutReason`.
+ * The initial replicas of an automatically split shard carry a `CutReason`.
  */
 export type CopyReason = 'created' | 'number' | 'asked' | 'away' | 'drained' | 'balance' | 'apart' | 'full' | CutReason
 /**
- * `size`: the part was large, and each of the two gets about half. `end`: it was large, and most new keys come at its
- * end. `load`: there were many writes, and each gets about half of them.
+ * Why a shard was split automatically. `size`: it was large, and is halved. `end`: it was large, and most new keys
+ * arrive at its upper end. `load`: it had many writes, which are halved.
  */
 export type CutReason = 'size' | 'end' | 'load'
 
-/** One server's copy of a space. */
+/** One server's replica of a space. */
 export type SpaceCopy = {
-  /** Drawn at random when the copy is added, and never used again. */
+  /** Chosen at random when the replica is added, and never reused. */
   readonly id: MemberId
   readonly server: MemberId
   readonly state: CopyPhase
@@ -55,70 +53,63 @@ export type SpaceCopy = {
 }
 
 export type SpaceRecord = {
-  /**
-   * The number of this life of the space, which is also the number of its Raft group. A space that is deleted and
-   * created again gets another one.
-   */
+  /** The Raft group number. It identifies the space's generation: a recreated space gets a new one. */
   readonly number: GroupId
   readonly name: string
-  /** Left out if the space is strong. */
+  /** Omitted for a strong space. */
   readonly kind?: 'available'
-  /**
-   * Only the parts of wide spaces have this: what a part had when it began, which never changes here. The part's own
-   * log says what it has now.
-   */
+  /** For a shard, its initial bounds, which are never updated here. Its own log has the current bounds. */
   readonly part?: SpacePart
-  /** How many copies there should be. */
+  /** The replication factor. */
   readonly wanted: number
-  /** Increases with each change of `wanted` or `copies`. A change names the version from which it was computed. */
+  /** Increases when `wanted` or `copies` changes. A change carries the version that it was computed from. */
   readonly version: number
   readonly copies: readonly SpaceCopy[]
   /**
-   * The copies with which the space began, including those that are gone. Each of them begins its log with the same
-   * entry, which names all of them, no matter how late its server does so. Every other copy begins empty and gets
-   * everything from the others.
+   * The initial replicas, including removed ones. Each bootstraps its log with the same entry that lists them all,
+   * however late it starts. Later replicas start empty and catch up from the others.
    */
   readonly founders: readonly MemberId[]
-  /** The zone from which the space is to be led. Left out if any will do. Only strong spaces have one. */
+  /** The preferred leader zone of a strong space. Omitted if there is none. */
   readonly leadZone?: string
 }
 
 export type SpaceChange =
-  /** All copies in it are founders. */
+  /** All listed replicas become founders (initial replicas). */
   | ({ readonly type: 'create' } & Pick<SpaceRecord, 'name' | 'kind' | 'wanted' | 'copies'>)
   /** Creates a strong space that rejects clients until a backup has been restored into it. */
   | ({ readonly type: 'reserve' } & Pick<SpaceRecord, 'name' | 'wanted' | 'copies'>)
   /**
-   * `number` names the life of the space that is meant, and is 0 if there is none. Without it, a deletion that was
-   * delayed could delete a new space with the same name.
+   * `number` is the generation to delete, or 0 if there is none. It keeps a delayed deletion from removing a new space
+   * with the same name.
    */
   | { readonly type: 'delete'; readonly name: string; readonly number: GroupId }
-  /** Adds copies and changes the states of others. It has no effect if the space has another version. */
+  /** Adds replicas and changes the states of others. A no-op unless `version` matches the record. */
   | ({ readonly type: 'place' } & Pick<SpaceRecord, 'number' | 'version' | 'wanted' | 'copies'>)
-  /** All copies leave the server and it gets no new ones, until this is undone. */
+  /** Moves all replicas off the server, and places no new ones there until the drain is undone. */
   | { readonly type: 'drain'; readonly server: MemberId; readonly isDrained: boolean }
-  /** Says what a user of `default` may do in an available space. Undefined takes every right back. */
+  /** Sets the permission of a user of `default` on an available space. Undefined revokes it. */
   | {
       readonly type: 'allow'
       readonly number: GroupId
       readonly user: string
       readonly right: SpaceRight | undefined
     }
-  /** Makes a wide space. The bounds of its parts touch each other, and together they have all keys. */
+  /** Creates a sharded space. The shards' ranges are contiguous and cover all keys. */
   | { readonly type: 'createWide'; readonly name: string; readonly parts: readonly NewPart[] }
   /**
-   * Makes a part that is to get the keys of another one from `at` on. All copies are founders. It has no effect if the
-   * other part has another version.
+   * Creates a child shard for the keys from `at` on, with all replicas as founders. A no-op unless `version` matches
+   * the parent's record.
    */
   | ({ readonly type: 'cut'; readonly number: GroupId; readonly at: Uint8Array } & Pick<
       SpaceRecord,
       'version' | 'wanted' | 'copies'
     >)
-  /** Says that such a part is open, or else deletes it, because it never will be. */
+  /** Marks a child shard as open, or deletes it if its split was aborted. */
   | { readonly type: 'settle'; readonly number: GroupId; readonly isOpen: boolean }
-  /** Says from which zone a strong space is to be led. An empty zone means that any will do. */
+  /** Sets a strong space's preferred leader zone. An empty zone clears it. */
   | { readonly type: 'lead'; readonly number: GroupId; readonly zone: string }
-  /** Gives a user of `default` a number, by which records in other spaces can name this user. */
+  /** Assigns a user of `default` a numeric id, which records in other spaces can refer to. */
   | { readonly type: 'numberUser'; readonly user: string }
 
 export type NewPart = PartBounds & Pick<SpaceRecord, 'wanted' | 'copies'>
@@ -153,7 +144,7 @@ const COPIES: Fields<Copies> = {
 }
 export const spaceName: Codec<string> = checked(text(), isStoredSpaceName, 'a name that no space has')
 const user = text()
-/** All releases take bytes that are no text for an empty name, and every server must take the same entries. */
+/** All releases decode invalid UTF-8 as an empty zone. Keep that: every server must accept the same entries. */
 const zone = checked(
   { ...text(), get: (reader) => strictText(getBytes(reader)) ?? '' },
   isPlaceName,
@@ -181,7 +172,6 @@ export function encodeSpaceChange(change: SpaceChange): Uint8Array {
   return concatBytes(finishWriter(writer))
 }
 
-/** The failure is protocol-error. */
 export function decodeSpaceChange(bytes: Uint8Array): Result<SpaceChange> {
   const reader = startReader(bytes)
   const kind = kindOf(reader, getU8(reader))
@@ -207,7 +197,6 @@ export function encodeSpaceRecord(space: SpaceRecord): Uint8Array {
   return concatBytes(finishWriter(writer))
 }
 
-/** The failure is protocol-error. */
 export function decodeSpaceRecord(bytes: Uint8Array): Result<SpaceRecord> {
   const reader = startReader(bytes)
   const version = getU8(reader)

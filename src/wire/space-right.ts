@@ -1,12 +1,9 @@
-/**
- * What a user may do with all values of an available space. The numbers of these rights are in logs and in messages of
- * clients, so they never change.
- */
+/** A user's permission on a whole available space. The numbers are persisted and on the wire, so they never change. */
 export type SpaceRight = 'read' | 'write' | 'readwrite'
 
 export const RIGHTS: readonly [undefined, ...SpaceRight[]] = [undefined, 'read', 'write', 'readwrite']
 
-/** Returns 0 if there is no right. */
+/** Returns 0 for no permission. */
 export function numberOfRight(right: SpaceRight | undefined): number {
   return RIGHTS.indexOf(right)
 }

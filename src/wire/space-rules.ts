@@ -1,43 +1,38 @@
-/** How many copies a space can have, and which names spaces, their parts and the places of servers can have. */
+/** Limits on the replication factor, and valid names for spaces, shards, zones and machines. */
 import type { GroupId } from '../base/index.ts'
 
-/** The limit is the largest sensible number of voters. */
+/** The largest sensible number of Raft voters. */
 export const MAX_SPACE_COPIES = 7
-/** While copies move, a space may have more of them than it wants. */
+/** During a move, a space may have more replicas than its replication factor. */
 export const MAX_LISTED_COPIES: number = 2 * MAX_SPACE_COPIES
 
 /** Names are DNS labels, so that they can be part of host names, file names and names in Kubernetes. */
 const MAX_SPACE_NAME_BYTES = 63
 const PART_NAME = /^([a-z0-9-]{1,63})\.[1-9][0-9]{0,4}$/
 
-/** Returns the name under which a part is asked for. No user can give a space such a name. */
+/** The name by which a shard is addressed. It is not a valid name for a user's space. */
 export const partNameOf = (space: string, number: GroupId): string => `${space}.${number}`
 
-/**
- * Returns the name of the wide space to which a part with this name belongs, or undefined if no part has such a name.
- */
+/** The name of a shard's sharded space, or undefined if `name` is not a shard name. */
 export const wideNameOf = (name: string): string | undefined => PART_NAME.exec(name)?.[1]
 
 /**
- * The space in which files are kept. No user can give a space such a name, so it never meets one of theirs, and only
- * servers may ask it. Releases before its level end at a record with this name.
+ * The object metadata space, which only servers may access. Its name cannot collide with a user's space. Releases older
+ * than its feature level exit on a record with this name.
  */
 export const FILES_SPACE = '.files'
 
-/** Whether users can give a space this name. */
+/** Whether a user may give a space this name. */
 export function isSpaceName(name: string): boolean {
   return name.length <= MAX_SPACE_NAME_BYTES && /^[a-z0-9](?:[a-z0-9-]*[a-z0-9])?$/.test(name)
 }
 
-/** Whether a space can have this name. */
+/** Whether the name is valid in the catalogue, which includes shards and the object metadata space. */
 export function isStoredSpaceName(name: string): boolean {
   return isSpaceName(name) || name === FILES_SPACE || wideNameOf(name) !== undefined
 }
 
-/**
- * Tells whether this can be the name of a zone or a machine. The rule is that of Kubernetes labels. An empty name means
- * that the server has none.
- */
+/** Whether this is a valid zone or machine name, by the rule for Kubernetes labels. Empty means unset. */
 export function isPlaceName(name: string): boolean {
   return /^[\w.-]{0,253}$/.test(name)
 }

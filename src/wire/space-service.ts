@@ -1,6 +1,6 @@
 /**
- * `skein.v1.Spaces`: the messages that create, list, move and delete spaces. Any server accepts these calls. A field's
- * number never changes, and new fields may be added.
+ * Messages of `skein.v1.Spaces`, which creates, lists, moves and deletes spaces. Any server accepts these calls. Field
+ * numbers never change; fields may be added.
  */
 import { EMPTY } from '../base/index.ts'
 import type { MessageCodec } from '../messages/index.ts'
@@ -18,21 +18,21 @@ import {
 export const SPACE_PATHS = {
   create: '/skein.v1.Spaces/Create',
   /**
-   * Takes a `CreateSpaceRequest`. It is a call of its own, so that servers which know no available spaces refuse it and
-   * do not create a strong one.
+   * Takes a `CreateSpaceRequest`. A separate method, so that older servers reject it instead of creating a strong
+   * space.
    */
   createAvailable: '/skein.v1.Spaces/CreateAvailable',
   /** Takes a `CreateSpaceRequest`. The strong space rejects clients until a backup has been restored into it. */
   reserve: '/skein.v1.Spaces/Reserve',
-  /** Takes a `CreateWideRequest`, and answers with the parts of the new space. */
+  /** Takes a `CreateWideRequest` and returns the new space's shards. */
   createWide: '/skein.v1.Spaces/CreateWide',
-  /** Takes a `PartsRequest`, and answers with the parts of the wide space in the order of their keys. */
+  /** Takes a `PartsRequest` and returns the space's shards in key order. */
   parts: '/skein.v1.Spaces/Parts',
-  /** Takes a `CutSpaceRequest`, and answers with the new part, which gets its keys afterwards. */
+  /** Takes a `CutSpaceRequest` and returns the child shard, which receives its keys afterwards. */
   cut: '/skein.v1.Spaces/Cut',
   delete: '/skein.v1.Spaces/Delete',
   list: '/skein.v1.Spaces/List',
-  /** Takes a `CreateSpaceRequest` with another number of copies. */
+  /** Takes a `CreateSpaceRequest` with the new replication factor. */
   resize: '/skein.v1.Spaces/Resize',
   move: '/skein.v1.Spaces/Move',
   drain: '/skein.v1.Spaces/Drain',
@@ -41,118 +41,105 @@ export const SPACE_PATHS = {
   users: '/skein.v1.Spaces/Users',
 } as const
 
-/** The metadata that names a call's space. */
+/** The gRPC metadata key that selects a call's space. */
 export const SPACE_METADATA = 'skein-space'
-/**
- * Marks a call that another server has passed on. The server that gets it must answer it, or say that it has no copy.
- */
+/** Marks a forwarded call. The receiver must serve it or report that it has no replica, never forward it again. */
 export const PASSED_ON_METADATA = 'skein-passed-on'
-/** Marks a write to the space for files that makes room, so it may use the rest of the quota. */
+/** Marks a write to the object metadata space that frees storage, and so may use the reserved rest of the quota. */
 export const FREES_METADATA = 'skein-frees'
-/** Marks a read whose client trusts the clocks of the servers. Servers that do not know it make an ordinary read. */
+/** Requests a lease read. Older servers ignore it and serve an ordinary read. */
 export const TRUST_CLOCKS_METADATA = 'skein-trust-clocks'
 
 export type SpaceCopyView = {
-  /** The id of the server with the copy, as in the list of members. */
+  /** The member id of the replica's server. */
   readonly memberId: bigint
   readonly name: string
-  /**
-   * Empty if the copy stays. A copy that is `joining` does not have everything yet. A copy that is `leaving` is removed
-   * after it has been replaced.
-   */
+  /** Empty for a settled replica, `joining` while it catches up, `leaving` until it has been replaced. */
   readonly state: string
-  /** Why the copy joins or leaves: one of `CopyReason`. */
+  /** Why the replica is joining or leaving: a `CopyReason`. */
   readonly reason: string
   /** The server's zone and machine. Empty if the server has none. */
   readonly zone: string
   readonly machine: string
-  /** The answering server has no connection with it. */
+  /** The responding server is disconnected from the replica's server. */
   readonly isAway: boolean
-  /** The disk of the copy's server is full, so the copy stores nothing. */
+  /** The server's disk is full, so the replica cannot store writes. */
   readonly isFull: boolean
 }
 
 /** A space as clients see it. */
 export type SpaceView = {
   readonly name: string
-  /**
-   * The cluster id in the headers of this space's answers. A space that is deleted and created again has another one.
-   */
+  /** The cluster id in this space's response headers. It changes if the space is recreated. */
   readonly clusterId: bigint
-  /** How many copies there should be. */
+  /** The replication factor. */
   readonly wanted: number
   readonly copies: readonly SpaceCopyView[]
-  /** The server that leads the space. 0 if the answering server does not know it. */
+  /** The leader's member id. 0 if the responding server does not know it. */
   readonly leader: bigint
-  /** True for an available space, which accepts writes at every copy and has no leader. */
+  /** True for an available space, which is leaderless and accepts writes at every replica. */
   readonly isAvailable: boolean
-  /**
-   * The size of everything that the space stores, including its history. 0 if the answering server does not know it.
-   */
+  /** The space's total size, including its history. 0 if unknown. */
   readonly sizeBytes: number
-  /** The writes of the last minute plus one. 0 if the answering server does not know them. */
+  /** Writes in the last minute, plus one. 0 if unknown. */
   readonly writesAndOne: number
-  /** The zone from which the space is to be led. Empty if any will do. */
+  /** The preferred leader zone. Empty if there is none. */
   readonly leadZone: string
-  /** The wide space to which this part belongs. Empty if it is a space of its own. */
+  /** For a shard, the name of its sharded space. Otherwise empty. */
   readonly partOf: string
-  /**
-   * The first key of the part, and the first one after it. Each is empty if there is no such bound, and both are if the
-   * caller may not use the space.
-   */
+  /** The shard's key range [start, end). Empty means unbounded; both are empty if the caller lacks permission. */
   readonly partStart: Uint8Array
   readonly partEnd: Uint8Array
-  /** The part from which this one is getting its keys. Empty once it has them and is open. */
+  /** The parent shard while a split is in progress. Empty once this shard is open. */
   readonly cutFrom: string
   /**
-   * Why it gets them: a person has `asked`, or the other part is large by its `size`, or because new keys come at its
-   * `end`, or because of its `load` of writes. For a large part that is not cut because one folder has nearly
-   * everything this is `folder-full`. Otherwise empty.
+   * The reason for the split: `asked` by an operator, or a `CutReason`. `folder-full` for a large shard that cannot be
+   * split because one partition key holds nearly all its data. Otherwise empty.
    */
   readonly cutWhy: string
 }
 
 export type CreateSpaceRequest = { readonly name: string; readonly copies: number }
-/** Each cut is the first key of another part. */
+/** `cuts` are the split keys: each is the first key of a shard. */
 export type CreateWideRequest = CreateSpaceRequest & { readonly cuts: readonly Uint8Array[] }
-/** `at` is the first key of the new part. */
+/** `at` is the first key of the child shard. */
 export type CutSpaceRequest = { readonly name: string; readonly at: Uint8Array }
 export type DeleteSpaceRequest = { readonly name: string }
-/** `from` and `to` are ids of members. */
+/** `from` and `to` are member ids. */
 export type MoveSpaceRequest = { readonly name: string; readonly from: bigint; readonly to: bigint }
-/** An empty zone means that any will do. */
+/** An empty zone clears the leader zone preference. */
 export type LeadSpaceRequest = { readonly name: string; readonly zone: string }
 /**
- * Moves all copies away from the member, or with `undo` allows it to have copies again. If `member` is 0, nothing
- * changes. `diskLost` says that nothing is to be had from the member's disk any more, so no copy there is waited for.
+ * Drains all replicas from `member` (0: changes nothing), or with `undo` lets it host replicas again. `diskLost`
+ * declares its data unrecoverable, so the drain does not wait for its replicas.
  */
 export type DrainRequest = { readonly member: bigint; readonly undo: boolean; readonly diskLost: boolean }
-/** Sets what a user of `default` may do in an available space. `right` is one of the numbers in space-right.ts. */
+/** Sets the permission of a user of `default` on an available space. `right` is a number from space-right.ts. */
 export type AllowRequest = { readonly name: string; readonly user: string; readonly right: number }
 /** `serializable` means the same as in `ListSpacesRequest`. */
 export type SpaceUsersRequest = { readonly name: string; readonly serializable: boolean }
-/** The answer to `Allow` and `Users`: the users who may use the space, besides root. */
+/** The response to `Allow` and `Users`: the users other than root who may access the space. */
 export type SpaceUsersResponse = { readonly users: readonly SpaceUserView[] }
 export type SpaceUserView = { readonly name: string; readonly right: number }
 export type ListSpacesRequest = {
-  /** The server answers from its own state, even if the home group has no leader. */
+  /** Reads the server's local state, which works even if the home group has no leader. */
   readonly serializable: boolean
   /**
-   * The client knows wide spaces. Otherwise each is listed as one available space, because an older program would take
-   * each part for a strong space.
+   * The client understands shards. Otherwise each sharded space is listed as one available space, because an older
+   * client would mistake each shard for a strong space.
    */
   readonly parts: boolean
 }
 export type PartsRequest = {
-  /** The name of a wide space. */
+  /** The name of a sharded space. */
   readonly name: string
-  /** The client has found that the parts which it knows are old, so the server asks a leader for newer ones. */
+  /** The client's shard map is stale, so the server must get a newer one from a leader. */
   readonly fresh: boolean
 }
-/** The answer to every call. It contains the space that was created, changed or deleted, or all spaces. */
+/** The response to every call: the created, changed or deleted space, or all spaces. */
 export type SpacesResponse = {
   readonly spaces: readonly SpaceView[]
-  /** Members that must have no copies. Only the answers to `List` and `Drain` contain them. */
+  /** The drained members. Set only by `List` and `Drain`. */
   readonly drained: readonly DrainedView[]
 }
 export type DrainedView = { readonly memberId: bigint; readonly name: string }

@@ -1,4 +1,4 @@
-/** Records with checksums: whatever way they are cut, the bytes come back, and no change of one bit gets through. */
+/** Checksummed records round-trip however they are chunked, and every bit flip is detected. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -12,7 +12,7 @@ function streamOf(sizes: readonly number[]): Uint8Array {
   return concatBytes(sizes.flatMap((sizeBytes) => recordsOf(bytesOf(sizeBytes))))
 }
 
-/** Returns what the reader hands over if the stream comes in pieces of this size, and whether it found a change. */
+/** Feeds the stream in pieces of this size. Returns the delivered bytes and whether all checksums matched. */
 function readIn(stream: Uint8Array, pieceBytes: number): { readonly content: Uint8Array; readonly isWhole: boolean } {
   const taken: Uint8Array[] = []
   const read = createSumReader(crc32, (bytes) => void taken.push(bytes))
@@ -23,7 +23,7 @@ function readIn(stream: Uint8Array, pieceBytes: number): { readonly content: Uin
 
 const SIZES = fc.array(fc.integer({ min: 0, max: 150_000 }), { minLength: 1, maxLength: 4 })
 
-test('what was written is read, however the network cuts it', () => {
+test('a stream round-trips however the network chunks it', () => {
   fc.assert(
     fc.property(SIZES, fc.integer({ min: 1, max: 70_000 }), (sizes, pieceBytes) => {
       const { content, isWhole } = readIn(streamOf(sizes), pieceBytes)
@@ -34,7 +34,7 @@ test('what was written is read, however the network cuts it', () => {
   )
 })
 
-test('a flipped bit is found, and nothing of its record or later ones is handed over', () => {
+test('a flipped bit is detected, and neither its record nor later ones are delivered', () => {
   fc.assert(
     fc.property(SIZES, fc.nat(), fc.nat({ max: 7 }), (sizes, place, bit) => {
       const stream = streamOf(sizes)

@@ -1,12 +1,11 @@
 /**
- * Checksums for what servers send to each other's ports without TLS. The checksum of TCP misses one damaged packet of
- * some 65,000, and a server computes a new one for what it stores, so it would keep a changed byte as content. The
- * stream is cut into records:
+ * Checksummed framing for server-to-server streams without TLS. TCP's checksum misses about one corrupt packet in
+ * 65,000, and the receiver would store the corrupt bytes under a fresh checksum.
  *
- *     BEGINNING                        8 bytes, from the side that has connected
+ *     preamble                         8 bytes, from the connecting side
  *     length (4), CRC-32 (4), bytes    a record of at most 64 KiB
  *
- * Each CRC-32 continues the one before it, so it also shows a record that is missing or comes twice.
+ * Each CRC-32 continues the previous one, so missing or duplicated records are detected too.
  */
 import { concatBytes, readU32, startsWith, writeU32 } from '../base/index.ts'
 import type { World } from '../world/index.ts'
@@ -14,22 +13,22 @@ import { lengthWord, RECORD_BYTES, recordLength } from './record-length.ts'
 
 export type Checksum = World['checksum']
 
-/** NUL, "sums", CR, LF, SUB. No other protocol of the port begins like this. */
+/** NUL, "sums", CR, LF, SUB. No other protocol on the port starts like this. */
 export const SUMS_BEGINNING: Uint8Array = Uint8Array.of(0, 0x73, 0x75, 0x6d, 0x73, 13, 10, 26)
 const HEAD_BYTES = 8
 
-/** Returns 'need-more' only if `bytes` may still become the beginning of such a stream. */
+/** Returns 'need-more' only while `bytes` is a proper prefix of the preamble. */
 export function recogniseSums(bytes: Uint8Array): 'yes' | 'no' | 'need-more' {
   if (startsWith(bytes, SUMS_BEGINNING)) return 'yes'
   return startsWith(SUMS_BEGINNING, bytes) ? 'need-more' : 'no'
 }
 
-/** A longer record is sent apart from its head, because copying it would cost more than a second array. */
+/** A longer record is sent separately from its header, because copying costs more than a second buffer. */
 const LARGEST_COPIED_BYTES = 4_096
 
 /**
- * Returns a function that makes records of the next bytes of a stream. What it returns must be sent in this order, and
- * at once: a packet of its own for the head of a record would cost more than its bytes.
+ * Returns a function that frames bytes as checksummed records. Send its buffers in order and in one write, so that a
+ * header does not cost a packet of its own.
  */
 export function createSummer(checksum: Checksum): (bytes: Uint8Array) => readonly Uint8Array[] {
   let sum = 0
@@ -49,15 +48,15 @@ export function createSummer(checksum: Checksum): (bytes: Uint8Array) => readonl
 }
 
 /**
- * Returns a function that takes the next bytes of such a stream, and hands over the content of each record that has
- * come whole. It returns false if something was changed on its way. Then nothing more may be given to it.
+ * Returns a function that consumes stream bytes and passes each verified record to `take`. It returns false on
+ * corruption, and must not be called again after that.
  */
 export function createSumReader(checksum: Checksum, take: (bytes: Uint8Array) => void): (bytes: Uint8Array) => boolean {
   const head = new Uint8Array(HEAD_BYTES)
   let headBytes = 0
   let leftBytes = 0
   let sum = 0
-  /** The content of a record that has not come whole. Nobody may see it before its checksum was compared. */
+  /** The incomplete record, withheld until its checksum is verified. */
   let pieces: Uint8Array[] = []
 
   return (bytes) => {

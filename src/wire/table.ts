@@ -1,11 +1,9 @@
 /**
- * Describes binary formats by tables: which fields a record has, in their order, and of which kind each is. One table
- * both writes and reads, so a new field is one line. The numbers and byte strings themselves are those of
- * peer-bytes.ts, and so is what happens to malformed bytes: the reader notes a fault, and whoever reads the whole
- * refuses it.
+ * Table-driven binary codecs: one table of fields defines both encoder and decoder. Primitives and error handling come
+ * from peer-bytes.ts: the reader records a fault, and the top-level decoder rejects the input.
  *
- * A record is read at about half the speed of code that was written for it, which is some 20 ns for each field. What is
- * read very often is therefore described by hand: see peer-raft.ts and causal.ts.
+ * Decoding takes about 20 ns per field, half the speed of hand-written code, so hot formats are written by hand: see
+ * peer-raft.ts and causal.ts.
  */
 import type { GroupId, LogIndex, MemberId, Result, Term } from '../base/index.ts'
 import { concatBytes, strictText, utf8 } from '../base/index.ts'
@@ -38,13 +36,12 @@ import {
   startWriter,
 } from './peer-bytes.ts'
 
-/** Writes and reads one kind of value. */
 export type Codec<T> = {
   readonly put: (writer: Writer, value: T) => void
   readonly get: (reader: Reader) => T
-  /** No value takes fewer bytes. So a length that cannot be true is refused before memory is allocated for it. */
+  /** The minimum encoded size, used to reject impossible list lengths before allocating. */
   readonly leastBytes: number
-  /** A record has no property for this field if there is no value. */
+  /** Omit the property from the decoded record if its value is undefined. */
   readonly isLeftOut?: true
 }
 
@@ -59,14 +56,14 @@ export const flag: Codec<boolean> = { put: putFlag, get: getFlag, leastBytes: 1 
 export const term: Codec<Term> = { put: putCount, get: getTerm, leastBytes: 8 }
 export const index: Codec<LogIndex> = { put: putCount, get: getIndex, leastBytes: 8 }
 export const member: Codec<MemberId> = { put: putU64, get: getMember, leastBytes: 8 }
-/** The number of a group. Every u32 is a valid one. */
+/** A Raft group id. Every u32 is valid. */
 export const group: Codec<GroupId> = { put: putU32, get: (reader) => getU32(reader) as GroupId, leastBytes: 4 }
-/** A byte string with its length. What is read is a view. */
+/** A length-prefixed byte string. Decodes to a view of the input. */
 export const bytes: Codec<Uint8Array> = { put: putBytes, get: getBytes, leastBytes: 4 }
-/** The same, but what is read is a copy, because it is kept longer than the memory from which it comes. */
+/** Like `bytes`, but decodes to a copy, for values that outlive the input buffer. */
 export const ownBytes: Codec<Uint8Array> = { ...bytes, get: (reader) => getBytes(reader).slice() }
 
-/** A text of at most so many bytes in UTF-8. Longer ones are written, and refused when they are read. */
+/** A UTF-8 string. The length limit is enforced when decoding, not when encoding. */
 export function text(mostBytes: number = Infinity): Codec<string> {
   return {
     put: (writer, value) => putBytes(writer, utf8(value)),
@@ -80,7 +77,7 @@ export function text(mostBytes: number = Infinity): Codec<string> {
   }
 }
 
-/** One of a few values, written as its position in the list. `first` is the number of the first one. */
+/** An enum, encoded as `first` plus the value's index in `words`. */
 export function word<T extends string | boolean | undefined>(
   what: string,
   words: readonly [T, ...T[]],
@@ -97,7 +94,7 @@ export function word<T extends string | boolean | undefined>(
   }
 }
 
-/** Refuses values that are read and break a rule. `why` says what they are. */
+/** Rejects decoded values that fail the predicate, with `why` as the error. */
 export function checked<T>(codec: Codec<T>, keepsRule: (value: T) => boolean, why: string): Codec<T> {
   return {
     ...codec,
@@ -109,7 +106,7 @@ export function checked<T>(codec: Codec<T>, keepsRule: (value: T) => boolean, wh
   }
 }
 
-/** A flag, and the value if there is one. */
+/** A presence flag, then the value if present. */
 export function optional<T>(codec: Codec<T>): Codec<T | undefined> {
   return {
     put(writer, value) {
@@ -121,17 +118,17 @@ export function optional<T>(codec: Codec<T>): Codec<T | undefined> {
   }
 }
 
-/** The same for a property that a record does not have if there is no value. */
+/** Like `optional`, but an absent value omits the property from the decoded record. */
 export function leftOut<T>(codec: Codec<T>): Codec<T | undefined> {
   return { ...optional(codec), isLeftOut: true }
 }
 
-/** A property that is not written here, because whoever writes the record has said it before. */
+/** A property that takes no bytes here, because the caller encodes it ahead of the record. */
 export function elsewhere<T>(): Codec<T | undefined> {
   return { put: () => undefined, get: () => undefined, leastBytes: 0, isLeftOut: true }
 }
 
-/** The number of items, and the items. */
+/** A u32 count, then the items. */
 export function list<T>(item: Codec<T>, least: number = 0, most: number = Infinity): Codec<readonly T[]> {
   return {
     put(writer, items) {
@@ -149,14 +146,14 @@ export function list<T>(item: Codec<T>, least: number = 0, most: number = Infini
   }
 }
 
-/** The codec of each property, in the order in which they are written. */
+/** The codec of each property, in wire order. */
 export type Fields<T> = { readonly [K in keyof T]-?: Codec<T[K]> }
 
 export function record<T extends object>(fields: Fields<T>): Codec<T> {
   return recordOf(fields, undefined)
 }
 
-/** If there is a `type`, each record that is read has it. */
+/** If `type` is given, it is set on every decoded record. */
 function recordOf<T extends object>(fields: Fields<T>, type: string | undefined): Codec<T> {
   const codecs = Object.entries(fields) as [keyof T, Codec<T[keyof T]>][]
   return {
@@ -179,7 +176,7 @@ type Kinds<T extends { readonly type: string }> = {
   readonly [K in T['type']]: readonly [tag: number, fields: Fields<Omit<Extract<T, { readonly type: K }>, 'type'>>]
 }
 
-/** A tag u8 that tells the type, and the fields that this type has. A tag is never used for another type. */
+/** A tagged union: a u8 tag, then that variant's fields. Tags are never reused. */
 export function oneOf<T extends { readonly type: string }>(what: string, kinds: Kinds<T>): Codec<T> {
   type Kind = readonly [type: T['type'], tag: number, body: Codec<object>]
   const all = Object.entries(kinds).map(([type, entry]): Kind => {
@@ -198,7 +195,7 @@ export function oneOf<T extends { readonly type: string }>(what: string, kinds: 
       const kind = byTag.get(getU8(reader))
       if (kind !== undefined) return kind[2].get(reader) as T
       fault(reader, `unknown ${what}`)
-      // Nobody uses what is read after a fault.
+      // The result is discarded after a decoding fault.
       return {} as T
     },
     leastBytes: 1 + Math.min(...all.map(([, , { leastBytes }]) => leastBytes)),
@@ -211,7 +208,7 @@ export type Format<T> = {
   readonly decode: (bytes: Uint8Array) => Result<T>
 }
 
-/** What stands alone in a log entry or in a record of the state. It begins with its version, unless it has none. */
+/** A top-level format for a log entry or stored record, prefixed with its version byte if it has one. */
 export function format<T>(what: string, version: number | undefined, codec: Codec<T>): Format<T> {
   return {
     encode(value) {
