@@ -139,7 +139,7 @@ test('one server, with the revision bumped: what was before is compacted', async
   assert.equal((JSON.parse(made.stdout) as { revision: number }).revision, revision + 1_000)
   assert.match((await skein(arguments_)).stderr, /is not empty/)
   const second = await skein(['restore', file, '--data', join(directory.path, 'again'), '--name', 'S1', ...cluster])
-  assert.match(second.stdout, /start it with: .*server --name S1 --data .*again --cluster-token again …/)
+  assert.match(second.stdout, /start it with: .*server --name S1 --data .*again --cluster \S+ --cluster-token again$/m)
 
   const { startSkein } = await import('../cli.testkit.ts')
   const server = startSkein(['server', '--name', 'S1', '--data', data, '--cluster-key-file', key, ...cluster])
