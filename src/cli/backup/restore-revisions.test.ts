@@ -158,38 +158,36 @@ story('a restored space equals its backup despite faults', { server: SERVER }, a
   assert.deepEqual(order, STEPS)
 })
 
-story(
-  'a space rejects clients from its creation until its users are in place',
-  { server: { bcryptCost: 4 } },
-  async (it) => {
-    const shop = await createShop(it)
-    await shop.put('secret', '1')
-    await shop.users.add('root', 'secret')
-    await shop.users.grant('root', 'root')
-    await shop.users.enable()
-    const asRoot = connectClient(worldOf(it), {
-      endpoints: it.cluster.endpoints,
-      auth: { username: 'root', password: 'secret' },
-    })
-    const file = await backUp(it, asRoot.space('shop'))
-    const stranger = clientOf(it).space('copy')
-    const step: Step = async (entry, send) => {
-      await stranger.users.status()
-      const soon = { timeoutMs: 300 }
-      await assert.rejects(stranger.put('secret', '2', soon), { code: 'restoring' })
-      await assert.rejects(stranger.get('secret', soon), { code: 'restoring' })
-      await assert.rejects(stranger.users.list(soon), { code: 'restoring' })
-      await assert.rejects(stranger.users.enable(soon), { code: 'restoring' })
-      await assert.rejects(backUp(it, stranger, 'half'), { code: 'restoring' })
-      // The answer to the first attempt is lost.
-      await send(entry)
-      return send(entry)
-    }
-    await restore(it, file, { step })
-    await assert.rejects(stranger.get('secret'), { code: 'authentication-failed' })
-    assert.equal(text((await asRoot.space('copy').get('secret'))?.value ?? EMPTY), '1')
-  },
-)
+const FAST_LOGINS = { server: { bcryptCost: 4 } }
+
+story('a space rejects clients from its creation until its users are in place', FAST_LOGINS, async (it) => {
+  const shop = await createShop(it)
+  await shop.put('secret', '1')
+  await shop.users.add('root', 'secret')
+  await shop.users.grant('root', 'root')
+  await shop.users.enable()
+  const asRoot = connectClient(worldOf(it), {
+    endpoints: it.cluster.endpoints,
+    auth: { username: 'root', password: 'secret' },
+  })
+  const file = await backUp(it, asRoot.space('shop'))
+  const stranger = clientOf(it).space('copy')
+  const step: Step = async (entry, send) => {
+    await stranger.users.status()
+    const soon = { timeoutMs: 300 }
+    await assert.rejects(stranger.put('secret', '2', soon), { code: 'restoring' })
+    await assert.rejects(stranger.get('secret', soon), { code: 'restoring' })
+    await assert.rejects(stranger.users.list(soon), { code: 'restoring' })
+    await assert.rejects(stranger.users.enable(soon), { code: 'restoring' })
+    await assert.rejects(backUp(it, stranger, 'half'), { code: 'restoring' })
+    // The answer to the first attempt is lost.
+    await send(entry)
+    return send(entry)
+  }
+  await restore(it, file, { step })
+  await assert.rejects(stranger.get('secret'), { code: 'authentication-failed' })
+  assert.equal(text((await asRoot.space('copy').get('secret'))?.value ?? EMPTY), '1')
+})
 
 story('leases wait for the end of a restore, and then expire with their keys', {}, async (it) => {
   const shop = await createShop(it)
