@@ -1,8 +1,7 @@
 /**
- * Lets a new server join a running cluster. It looks for the member with its own address. If there is none, it adds
- * one, which becomes a voter after it has caught up. It keeps trying for a while, because servers may be down and the
- * cluster may have no leader for a moment. Before all that it checks that both sides have the same cluster key.
- * Otherwise the cluster would get a member that can never connect.
+ * Joins a new server to a running cluster. It first verifies the cluster key, so that the cluster never adds a member
+ * that cannot connect. Then it claims the member with its own address, or adds one, which is promoted to voter once
+ * caught up. It retries while servers are down or there is no leader.
  */
 import type { Failure, FailureCode, Result } from '../base/index.ts'
 import { clusterId, EMPTY, err, failure, memberId, ok, utf8 } from '../base/index.ts'
@@ -27,21 +26,18 @@ import { addressOfUrl } from '../world/index.ts'
 const CALL_MS = 3_000
 const DIAL_MS = 2_000
 const PAUSE_MS = 500
-/** After this time the last refusal becomes the result. */
+/** Overall join timeout, after which the last error is returned. */
 const PATIENCE_MS = 30_000
 
-/** These refusals pass: if several servers join at the same time, the cluster takes them one after another. */
+/** Transient errors: the cluster admits concurrent joiners one at a time. */
 const BUSY: ReadonlySet<FailureCode> = new Set(['config-change-refused', 'not-enough-started', 'too-many-learners'])
 
 const NO_METADATA: ReadonlyMap<string, string> = new Map()
 
-/** With `again`, another server, or the same one a little later, may accept. */
+/** `again` marks a retryable failure. */
 type Answer = Result<Beginning> | { readonly again: Failure }
 
-/**
- * If the server cannot join at once, `tell` is called once, because otherwise nothing would be heard of it until it has
- * joined.
- */
+/** Returns the join function. If no endpoint accepts at first, `tell` gets one warning, so the wait is not silent. */
 export function askToJoin(world: World, tls: TlsOptions | undefined, tell: (message: string) => void): AskToJoin {
   return ({ endpoints, address, name, clusterKey }, done) => {
     const startMs = world.clock.monotonicMs()
@@ -54,7 +50,7 @@ export function askToJoin(world: World, tls: TlsOptions | undefined, tell: (mess
         if ('ok' in answer) return done(answer)
         const { message } = answer.again
         world.diagnostics.log('warn', 'not-joined-yet', { endpoint, message })
-        // The first endpoint may be down while the next one is up, so all are tried before anything is reported.
+        // Warn only after every endpoint was tried once.
         if (at + 1 === endpoints.length)
           tell(`it has not joined yet, and goes on for ${PATIENCE_MS / 1_000} s: ${message}`)
         if (world.clock.monotonicMs() - startMs >= PATIENCE_MS) return done(err(answer.again))
@@ -88,7 +84,7 @@ function askOne(world: World, connection: ServerConnection, asked: Asked, done: 
       if (ended.status.code === GRPC_STATUS.ok && ended.outcome === 'answered') return answered(ended.message ?? EMPTY)
       const { error, again, mayHaveEffect } = judge(endpoint, ended, writes)
       if (error.code === 'unimplemented' && server === undefined) return done(err(notSkein(endpoint)))
-      // The change may have been made already. Then the next attempt finds this server in the list of members.
+      // The member may have been added already. The retry will find it in the member list.
       const isDone = mayHaveEffect || error.code === 'peer-url-exists'
       done(again === 'never' && !isDone && !BUSY.has(error.code) ? err(error) : { again: error })
       return undefined
@@ -128,8 +124,7 @@ function askOne(world: World, connection: ServerConnection, asked: Asked, done: 
     const decoded = decodeMemberListResponse(bytes)
     if (!decoded.ok) return done(decoded)
     const { members } = decoded.value
-    // A member that is being replaced may have the same address, and may look as if it had never started. It is not
-    // this server.
+    // A member being replaced may have the same address and look unstarted, but it is not this server.
     const isReplaced = ({ id, leaves }: Member): boolean =>
       leaves === true || members.some(({ replaces }) => replaces === id)
     const isHere = ({ peerUrls }: Member): boolean => peerUrls.some((url) => addressOfUrl(url) === address)
@@ -147,8 +142,8 @@ function askOne(world: World, connection: ServerConnection, asked: Asked, done: 
     return undefined
   }
 
-  // The list comes from the server that was asked, which may not have applied the newest changes. A linearizable read
-  // first brings it up to date. Otherwise a server that replaces a lost member could be taken for the lost one.
+  // The endpoint's member list may be stale, so a linearizable read comes first. Otherwise a replacement server could
+  // be mistaken for the lost member.
   const anything = encodeRangeRequest({ ...RANGE_DEFAULTS, key: utf8('/'), countOnly: true })
   const askWho = (cluster: bigint): void =>
     call('/etcdserverpb.KV/Range', anything, false, () =>
@@ -162,8 +157,7 @@ function askOne(world: World, connection: ServerConnection, asked: Asked, done: 
     const decoded = decodeProveKeyResponse(bytes)
     if (!decoded.ok) return done(decoded)
     if (equalProofs(decoded.value.proof, proveKey(clusterKey, nonce, cluster))) {
-      // If the cluster has authentication, a server with the cluster key may act as root. The token is sent only to a
-      // server that has proved that it has the key too.
+      // The cluster key grants root. Send the root token only after the peer has proved that it has the key.
       authorized = new Map([['token', rootToken(world, clusterKey)]])
       return askWho(cluster)
     }

@@ -1,10 +1,10 @@
-/** The hosts by which clients know this server and the other members. */
+/** The host names and addresses by which clients know the cluster's members. */
 import type { Requests, ServerOptions } from '../server/index.ts'
 import { advertisedBy } from '../server/index.ts'
 import type { Address } from '../world/index.ts'
 import { addressOfUrl, parseAddress } from '../world/index.ts'
 
-/** The addresses at which clients reach the members. */
+/** The members' client addresses. */
 export function memberAddresses(requests: Pick<Requests, 'members'>): readonly Address[] {
   const addresses: Address[] = []
   requests.members(false, 0, (answer) => {
@@ -14,7 +14,7 @@ export function memberAddresses(requests: Pick<Requests, 'members'>): readonly A
   return addresses
 }
 
-/** The list of members can change, so the result asks for it each time. */
+/** Returns a getter, because the member list can change. */
 export function knownHosts(options: ServerOptions, requests: Pick<Requests, 'members'>): () => readonly string[] {
   return () => {
     const addresses = [options.listen, advertisedBy(options) ?? '']

@@ -1,6 +1,6 @@
 /**
- * Leads reads and watches past a copy on this server that is far behind. If no other server can answer, that copy does:
- * old values are better than none.
+ * Routes reads and watches away from a local replica that lags far behind. If no other server can serve them, the local
+ * replica does: stale data beats none.
  */
 import { failure } from '../base/index.ts'
 import { toStatus } from '../etcd/index.ts'
@@ -20,15 +20,15 @@ const FAR_BEHIND = failure(
 )
 
 export interface LateReads {
-  /** Returns the servers that should answer this call instead of the copy here. There are none if it is up to date. */
+  /** The servers that should serve this call instead of the local replica. Empty if it is up to date. */
   othersFor(path: string, name: string, call: Pick<Call, 'metadata'>, message?: Uint8Array): readonly Address[]
-  /** Serves a watch here, and ends it once the copy gets far behind, so that its client goes on at another server. */
+  /** Serves a watch locally, and closes it if the replica falls far behind, so that the client fails over. */
   watch(path: string, name: string, handler: StreamHandler): StreamHandler
 }
 
 export function createLateReads({ late, spaces, memberId }: Pick<Server, 'late' | 'spaces' | 'memberId'>): LateReads {
   const open = new Map<object, { readonly name: string; readonly end: () => void }>()
-  /** Servers with copies that can be written, so that they are not behind for the same reason. */
+  /** Other reachable replicas whose disk is not full, and which so do not lag for the same reason. */
   const ableFor = (name: string): readonly Address[] => {
     const able = spaces
       .servers()
@@ -79,7 +79,7 @@ export function createLateReads({ late, spaces, memberId }: Pick<Server, 'late' 
   }
 }
 
-/** The same call, which tells before it is finished. */
+/** Wraps a stream to run a hook just before `finish`. */
 class HeardCall implements StreamCall {
   readonly metadata: StreamCall['metadata']
   readonly commonName: StreamCall['commonName']

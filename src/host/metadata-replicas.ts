@@ -23,7 +23,7 @@ export type MetadataReplicas = {
   readonly end: () => void
 }
 
-/** `leads` says whether this server leads the metadata's Raft group. */
+/** `leads` tells whether this server leads the object metadata's Raft group. */
 export function manageMetadataReplicas(
   { clock }: Pick<World, 'clock'>,
   { spaces, tasks }: Pick<Server, 'spaces' | 'tasks'>,
@@ -48,12 +48,12 @@ export function manageMetadataReplicas(
     end,
     resize(ask, session, deadlineMs, done) {
       const resize = (): void => spaces.resize(ask, session, deadlineMs, done)
-      // Any other number differs from the default, and so speaks for itself.
+      // Only a resize to the default needs a pin: any other replication factor shows that the operator chose it.
       if (ask.name !== FILES_SPACE || ask.copies !== DEFAULT_COPIES) return resize()
       const untilMs = Math.min(deadlineMs, clock.monotonicMs() + TIMEOUT_MS)
       const pin = { compare: [], success: [putting(REPLICAS_PINNED_KEY, EMPTY)], failure: [] }
       return store.commit(pin, { untilMs, frees: true }, (pinned) =>
-        // Without the space, the resize reports that it is unknown.
+        // If the metadata space does not exist, let the resize report that.
         pinned.ok || pinned.error.code === 'InvalidAccessKeyId' ? resize() : done(err(failureOf(pinned.error))),
       )
     },

@@ -1,4 +1,4 @@
-/** Adds metrics of the port, the process and its disk to those of the server. */
+/** Adds listener, object storage, process and disk metrics to the member's. */
 import type { Labels } from '../base/index.ts'
 import { Metrics } from '../base/index.ts'
 import type { MethodStats, PortStats } from '../port/index.ts'
@@ -45,8 +45,7 @@ export function addPort(to: Metrics, stats: PortStats): void {
   for (const method of methods) {
     for (const [code, name] of CODES.entries()) {
       const count = method.handled[code] ?? 0
-      // Most methods never end with most codes, so counters that are 0 are left out. They would be the largest part of
-      // the output.
+      // Omit zero counters: most methods never return most codes, and they would dominate the output.
       if (count > 0 || code === 0)
         to.counter('grpc_server_handled_total', 'Calls ended, by how.', count, { grpc_code: name, ...labelsOf(method) })
     }
@@ -68,8 +67,7 @@ function labelsOf({ path, type }: MethodStats): Labels {
 }
 
 /**
- * Adds the times of certificates in seconds. The alert compares the time left with the whole time, because certificates
- * may be valid for hours or for years.
+ * Adds certificate lifetimes in seconds. The alert uses remaining over total, as validity ranges from hours to years.
  */
 export function addValidities(to: Metrics, validities: PortStats['validities'], wallMs: number): void {
   const left = 'Until the certificate, or the authority that issued it, ends.'
@@ -108,7 +106,7 @@ function addFiles(to: Metrics, { stored, damage, refused, roomBytes, lastBackupM
   if (lastBackupMs !== undefined) to.gauge('skein_backup_last_success_timestamp_seconds', last, lastBackupMs / 1000)
 }
 
-/** Of the placement groups only the weakest is reported. */
+/** Adds failure margins: one per space, and one for the weakest placement group. */
 function addMargins(to: Metrics, spaces: ReturnType<Spaces['margins']>, weakest: FilesFigures['weakest']): void {
   const help = 'How many more servers the group can lose, as this server sees it. Negative if it is unavailable.'
   for (const { space, margin } of spaces) to.gauge('skein_failure_margin', help, margin, { space })
@@ -116,7 +114,7 @@ function addMargins(to: Metrics, spaces: ReturnType<Spaces['margins']>, weakest:
   to.gauge('skein_failure_margin', help, weakest.margin, { space: FILES_SPACE, placement_group: `${weakest.number}` })
 }
 
-/** Adds the requests for S3. What nobody has asked for is left out. */
+/** Adds S3 request metrics, omitting unused operations. */
 function addFileRequests(to: Metrics, { operations, open, receivedBytes, sentBytes }: RequestFigures): void {
   const ended = 'Answered requests for files. The code is that of S3, or OK.'
   for (const [operation, figures] of operations)

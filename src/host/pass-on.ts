@@ -1,7 +1,7 @@
 /**
- * Passes calls for spaces on to the ports of servers that have a copy. A call keeps its metadata, so sessions, users
- * and deadlines also count there. It is marked as passed on, and the server that gets it never passes it on again. If
- * that server has no copy, it says so. Then the call certainly had no effect, and the next server is asked.
+ * Forwards a space's calls to servers that have a replica. Metadata is kept, so sessions, users and deadlines apply
+ * there too. A forwarded call is marked and never forwarded again. A server without a replica rejects it with no
+ * effect, and the next one is tried.
  */
 import { failure } from '../base/index.ts'
 import type { Ended, OpenStream } from '../client/index.ts'
@@ -14,12 +14,12 @@ import { GRPC_STATUS } from '../http/index.ts'
 import type { Address } from '../world/index.ts'
 import type { Pool } from './pool.ts'
 
-/** Callbacks for a stream that is being passed on. */
+/** Callbacks of a forwarded stream. */
 export type StreamEnds = {
   readonly onMessage: (message: Uint8Array) => void
-  /** Called when the server takes messages again, after `send` had returned false. */
+  /** Called when the stream is writable again after `send` returned false. */
   readonly onWritable: () => void
-  /** Called if the server has no copy or could not be reached, and has answered nothing. */
+  /** Called if the target has no replica or is unreachable, and has sent no response. */
   readonly onElsewhere: () => void
   readonly onEnd: (status: GrpcStatus) => void
 }
@@ -27,12 +27,12 @@ export type StreamEnds = {
 type PassedOn = { readonly path: string; readonly metadata: Metadata; readonly untilMs: number }
 
 export interface PassOn {
-  /** Asks these servers one after the other. Calls `nobody` if none of them has a copy. */
+  /** Tries the servers in order. Calls `nobody` if none has a replica. */
   unary(
     asked: PassedOn & { readonly call: Call; readonly message: Uint8Array; readonly servers: readonly Address[] },
     nobody: () => void,
   ): void
-  /** Opens a stream to one server. Returns a function that cancels it. */
+  /** Opens a stream to one server. Returns a cancel function. */
   stream(
     asked: PassedOn & { readonly server: Address },
     opened: (stream: OpenStream) => void,
@@ -51,8 +51,8 @@ export function createPassOn(pool: Pool): PassOn {
       const isRead = effect === 'read'
       const isRepeatable = isRead || (effect === 'session' && call.metadata.has('skein-session'))
       /**
-       * What the caller is told if no other server answers. It is set once an attempt to write may have taken effect,
-       * because a refusal by another server then says nothing about that attempt.
+       * The status to return if no server succeeds. Set once a write may have taken effect, since a later rejection
+       * says nothing about that attempt.
        */
       let open: GrpcStatus | undefined
       const ask = (at: number): void => {
@@ -63,7 +63,7 @@ export function createPassOn(pool: Pool): PassOn {
         connection.call({ path, metadata: () => metadata, message, deadlineMs: untilMs }, (ended) => {
           release()
           const { status, outcome } = ended
-          // Another copy may have heard from the server that is away. If none has, the client gets this answer.
+          // Another replica may be fresh enough. If none is, the client gets this `stale` error.
           if (codeOf(ended) === 'stale') open ??= status
           if (isElsewhere(ended)) return ask(at + 1)
           if (outcome === 'unknown' && !isRead) open ??= toStatus(lost(server, status))

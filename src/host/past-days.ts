@@ -1,13 +1,12 @@
 /**
- * Counts for each space how long nothing could be written on each day. It follows from what the leaders have told all servers, by the same
- * function that makes the sentences. So the days agree with the list of outages, and each server can tell them for every space, wherever its
- * copies were in the meantime.
+ * Computes each space's daily write downtime from the replicated event history. It uses the same analysis as the
+ * incident list, so the two agree, and any server can report on any space.
  */
 import { type Past, storyOf } from '../health/index.ts'
 import type { Server } from '../spaces/index.ts'
 
 const COUNT_MS = 60_000
-/** An outage counts only after this time, because servers that have just started tell later what they know of it. */
+/** Delay before an outage is counted, because restarted servers report their events late. */
 const SETTLED_MS = 60_000
 
 export function countDays({
@@ -16,7 +15,7 @@ export function countDays({
   jobs,
   remembered,
 }: Pick<Server, 'tasks' | 'days' | 'jobs' | 'remembered'>): void {
-  /** Up to here all events were looked at, and nothing was left open. */
+  /** Cursor of the event history up to which everything is counted. */
   let mark: string | undefined
   tasks.begin({
     name: 'count-outages',
@@ -31,7 +30,7 @@ export function countDays({
   })
 }
 
-/** Returns whether there is nothing left to count later. */
+/** Adds settled outages to the daily totals. Returns false if some must be counted later. */
 function count(past: Past, days: Server['days']): boolean {
   const { outages, reigns } = storyOf(past)
   days.keepOnly(new Set(past.spaces.keys()))

@@ -1,6 +1,6 @@
 /**
- * Looks every five seconds at what this server does, and gives it to the history that the server keeps of itself. It
- * also looks when somebody asks for that history, so that the answer goes up to the present.
+ * Samples the server's metrics every five seconds for its metrics history, and also on each history request, so that
+ * the response is current.
  */
 import type { HistogramReader } from '../base/index.ts'
 import { ok } from '../base/index.ts'
@@ -10,7 +10,7 @@ import { PAST_FIGURE_NAMES, PAST_STEPS, type PastFigure } from '../wire/index.ts
 import type { Vitals, World } from '../world/index.ts'
 
 const LOOK_MS = PAST_STEPS[0].stepMs
-/** Several pages may ask at the same moment. */
+/** Minimum interval between samples: several consoles may ask at once. */
 const LEAST_MS = 500
 
 type Watched = {
@@ -20,7 +20,7 @@ type Watched = {
   readonly vitals: () => Vitals | undefined
 }
 
-/** Returns a function that looks at once. */
+/** Starts sampling. Returns a function that takes a sample now. */
 export function lookForPast({ world, server, ports, vitals }: Watched): () => void {
   const sent = createGrowth()
   const received = createGrowth()
@@ -43,7 +43,7 @@ export function lookForPast({ world, server, ports, vitals }: Watched): () => vo
     const writes = work.map((one) => one.writes)
     const reads = work.map((one) => one.reads)
     const figures: Readonly<Record<PastFigure, number>> = {
-      // If more has passed, the process stood still, and nobody has seen that time.
+      // Time beyond one interval means that the process was stalled, and counts as unobserved.
       ranMs: Math.min(forMs, LOOK_MS),
       writes: sumOf(writes, ({ done }) => done),
       writeMs: sumOf(writes, ({ ms }) => ms),
@@ -76,7 +76,7 @@ export function lookForPast({ world, server, ports, vitals }: Watched): () => vo
     everyMs: LOOK_MS,
     step(ended) {
       look()
-      // The next look comes at the end of a step, so that each step is complete at once.
+      // Align the next sample with the end of the time bucket, so that the bucket is complete at once.
       return ended(ok(), LOOK_MS - (server.clock.wallMs() % LOOK_MS))
     },
   })
@@ -87,7 +87,7 @@ function sumOf<T>(all: readonly T[], of: (one: T) => number): number {
   return all.reduce((sum, one) => sum + of(one), 0)
 }
 
-/** Returns a function that tells by how much a counter has grown since the last call. */
+/** Returns a function that yields a counter's increase since the last call. */
 function createGrowth(): (value: number) => number {
   let last: number | undefined
   return (value) => {
@@ -97,10 +97,7 @@ function createGrowth(): (value: number) => number {
   }
 }
 
-/**
- * Returns a function that tells the longest time that a histogram has counted since the last call, rounded up to one of
- * its bounds.
- */
+/** Returns a function that yields a histogram's maximum since the last call, rounded up to a bucket bound. */
 function createLongest(): (histogram: HistogramReader) => number {
   const seen: number[] = []
   return (histogram) => {

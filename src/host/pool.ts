@@ -1,10 +1,8 @@
 /**
- * Connections to the ports of other servers. A server takes a limited number of calls at once on each connection, and
- * streams stay open for long. So a further connection is made while many calls are open on all others. It stays for the
- * next time.
+ * A pool of gRPC connections to other servers. Concurrent calls per connection are limited and streams are long-lived,
+ * so a connection is added when all are busy, and kept.
  *
- * Without TLS the connections carry checksums as soon as every server understands them. Earlier ones end with their
- * last call then.
+ * Without TLS, connections use checksums once every server supports them. Older connections close when idle.
  */
 import type { ServerConnection } from '../client/index.ts'
 import { createServerConnection } from '../client/index.ts'
@@ -12,13 +10,13 @@ import { withSums } from '../port/index.ts'
 import type { Address, TlsOptions, World } from '../world/index.ts'
 
 const DIAL_MS = 2_000
-/** Less than what a server takes, which is `LIMITS.grpc.maxConcurrentCalls`. */
+/** Calls per connection: below the server's `LIMITS.grpc.maxConcurrentCalls`. */
 const MAX_CALLS = 1_000
 
-/** A connection for one call. */
+/** A pooled connection, borrowed for one call. */
 export type Line = {
   readonly connection: ServerConnection
-  /** Must be called once, when the call has ended. */
+  /** Call exactly once, when the call completes. */
   readonly release: () => void
 }
 
@@ -33,7 +31,7 @@ export function createPool(world: World, tls: TlsOptions | undefined, knowsSums:
   const servers = new Map<Address, Counted[]>()
   const summed = withSums(world)
   let areSumsKnown = false
-  /** The level of a cluster never falls. */
+  /** Cached, because the cluster feature level never decreases. */
   const wantsSums = (): boolean => tls === undefined && (areSumsKnown ||= knowsSums())
 
   const connect = (address: Address, others: Counted[]): Counted => {

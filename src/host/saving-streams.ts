@@ -1,4 +1,4 @@
-/** The streams by which root saves all files and brings them back. */
+/** The root-only streaming RPCs for backing up and restoring objects. */
 import { guardedStream } from '../etcd/index.ts'
 import type { StreamHandler } from '../port/index.ts'
 import { changedStream } from '../port/index.ts'
@@ -9,7 +9,7 @@ import type { SpaceServices } from './space-lookup.ts'
 
 const SNAPSHOT_PATH = '/etcdserverpb.Maintenance/Snapshot'
 
-/** Nobody but a server reaches the space for files itself, so this one asks for a snapshot of it in its own name. */
+/** Only servers may access the object metadata space, so this server requests its snapshot with the server token. */
 export function savingStreams(
   world: World,
   { requests, spaces }: Server,

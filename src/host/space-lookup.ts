@@ -1,7 +1,4 @@
-/**
- * Says who answers the calls of a space: the services of its copy on this server, which are made when they are first
- * needed, or other servers that have a copy.
- */
+/** Resolves a space name to the services of the local replica (created lazily) or to servers that have a replica. */
 import type { Failure } from '../base/index.ts'
 import { failure } from '../base/index.ts'
 import type { Call, Services, StreamHandler } from '../port/index.ts'
@@ -19,7 +16,7 @@ type CallServices = Pick<SpaceServices, 'unary' | 'streaming'>
 
 export type LookupContext = {
   readonly server: Pick<Server, 'spaces' | 'onCopyEnd' | 'late' | 'memberId'>
-  /** Makes the services of a copy. */
+  /** Creates the services of a local replica. */
   readonly servicesOf: (requests: Requests, part: WidePart | undefined) => SpaceServices
   readonly availableServicesOf: (copy: AvailableCopy) => CallServices
 }
@@ -30,10 +27,7 @@ export type SpaceRoute =
   | { readonly type: 'refused'; readonly why: Failure }
 
 export interface SpaceLookup {
-  /**
-   * Calls back with who can answer the call. If this server does not know the name, the space may have just been
-   * created, so a leader is asked first.
-   */
+  /** Resolves the route for a call. An unknown name first refreshes the catalogue: the space may be new. */
   look(call: Pick<Call, 'metadata'>, name: string, untilMs: number, found: (route: SpaceRoute) => void): void
   stop(): void
 }
@@ -48,9 +42,8 @@ export function createSpaceLookup({ server, servicesOf, availableServicesOf }: L
   })
 
   /**
-   * Finds the space of a call. `catalogue` says whether a leader has confirmed that this server knows every space
-   * (`confirmed`), or could not be asked (`unconfirmed`). The result is undefined if this server does not know the
-   * space and has not asked a leader yet.
+   * `catalogue` is the outcome of a refresh from the leader, if one was tried. Returns undefined if the space is
+   * unknown and the catalogue is not confirmed.
    */
   const find = (
     name: string,
@@ -76,7 +69,7 @@ export function createSpaceLookup({ server, servicesOf, availableServicesOf }: L
 
   return {
     look(call, name, untilMs, found) {
-      // Whoever has no access key could otherwise read and change all files.
+      // Hide the object metadata space from clients, or they could read and change all objects without an access key.
       if (name === FILES_SPACE && !spaces.isServer(call.metadata.get('token')))
         return found({ type: 'refused', why: unknownSpace(name, ['default']) })
       const wasPassedOn = call.metadata.has(PASSED_ON_METADATA)

@@ -1,7 +1,6 @@
 /**
- * Opens ports that serve a single space, for clients that cannot send Skein's metadata. Some clients of etcd replace
- * their endpoints by the addresses in the list of members (`Sync` in Go). So the list that such a port returns names
- * this space's port on each server, and not the server's main port.
+ * Per-space listeners, for clients that cannot send `skein-space` metadata. etcd clients may replace their endpoints
+ * from the member list (`Sync` in Go), so MemberList on such a port returns that space's port on each server.
  */
 import type { Failure, Result } from '../base/index.ts'
 import { concatBytes, err, failure, ok, whenAll } from '../base/index.ts'
@@ -22,30 +21,30 @@ const MEMBER_LIST = '/etcdserverpb.Cluster/MemberList'
 export type SpacePortsContext = {
   readonly world: World
   readonly server: Pick<Server, 'spaces'> & { readonly requests: Pick<Requests, 'refusalOfClients'> }
-  /** The addresses to listen on, by name of the space. */
+  /** Listen addresses, by space name. */
   readonly listen: Readonly<Record<string, Address>>
-  /** The address at which others reach this server. The ports of spaces are announced with the same host. */
+  /** The server's advertised address. Space ports are announced with the same host. */
   readonly advertise: Address
   readonly port: Omit<PortOptions, 'listen'>
-  /** Passes each call to the space that it names. */
+  /** Handlers that route each call to the space in its metadata. */
   readonly routes: Pick<SpaceServices, 'unary' | 'streaming'>
   readonly http: Pick<Services, 'http' | 'isProbe' | 'gateway' | 'cors' | 'hosts' | 'hostWhitelist'>
 }
 
 export type SpacePorts = {
-  /** Returns the ports that are open by now. */
+  /** The ports opened so far. */
   readonly ports: () => readonly Port[]
-  /** Opens none any more. */
+  /** Stops retrying ports that are not open yet. */
   readonly stop: () => void
 }
 
 const WAIT_MS = 100
 
 /**
- * Opens the ports one after the other. If one cannot be opened, those before it are closed.
+ * Opens the ports in order, and closes them all if one fails.
  *
- * A cluster that follows an etcd may be told to listen where the etcd still does. Such a port opens as soon as the etcd
- * has stopped, so that its clients need not know another address, nor wait for a server that starts.
+ * During a migration, the port for `default` may still be held by the etcd being mirrored. It is retried until that
+ * etcd stops, so its clients keep their address and need not wait for a restart.
  */
 export function openSpacePorts(context: SpacePortsContext, done: (result: Result<SpacePorts>) => void): void {
   const { world, server, listen, advertise } = context
@@ -132,11 +131,11 @@ function afterAll(steps: readonly ((done: () => void) => void)[], done: () => vo
   for (const step of steps) step(ended)
 }
 
-/** Returns the services of a port that belongs to one space. */
+/** The services of a single-space port. */
 function servicesOf(context: SpacePortsContext, name: string): Pick<Services, 'unary' | 'streaming'> {
   const { server, routes, port } = context
   const scheme = port.tls === undefined ? 'http' : 'https'
-  /** Returns undefined if the call names another space. */
+  /** Adds this port's space to the metadata. Returns undefined if the call names another space. */
   const metadataOf = ({ metadata }: { readonly metadata: Metadata }): Metadata | undefined => {
     const asked = metadata.get(SPACE_METADATA)
     return asked === undefined || asked === name ? new Map([...metadata, [SPACE_METADATA, name]]) : undefined
@@ -156,7 +155,7 @@ function servicesOf(context: SpacePortsContext, name: string): Pick<Services, 'u
     (call) => {
       const metadata = metadataOf(call)
       if (metadata !== undefined) return handler(changedStream(call, metadata))
-      // A call must not end before this function has returned.
+      // A stream must not be finished before its handler returns.
       context.world.endOfTurn(() => call.finish(other))
       return IGNORES
     }

@@ -1,7 +1,6 @@
 /**
- * Passes each call to its space, which the metadata `skein-space` names. A space is an etcd of its own, so each copy on
- * this server has services of its own. Calls for spaces without a copy here are passed on to other servers. Calls
- * without that metadata are for `default`, whose services get them at once.
+ * Routes each call to the space named by the metadata `skein-space` (default: `default`). Each space acts as a separate
+ * etcd, so each local replica has its own services. Calls for spaces without a local replica are forwarded.
  */
 import type { Failure } from '../base/index.ts'
 import { failure } from '../base/index.ts'
@@ -17,12 +16,12 @@ import type { LookupContext, SpaceServices } from './space-lookup.ts'
 import { createSpaceLookup } from './space-lookup.ts'
 import { PAUSE_MS, routeStream } from './stream-route.ts'
 
-/** How long a call without a deadline waits for a server that has a copy of its space. */
+/** Maximum time that a call waits for a server with a replica of its space. */
 const PATIENCE_MS = 7_000
 
 export type RoutingContext = LookupContext & {
   readonly world: World
-  /** The services of `default`, which also answer calls about the whole cluster. */
+  /** The services of `default`, which also serve cluster-wide calls. */
   readonly home: SpaceServices
   readonly passOn: PassOn
 }
@@ -32,14 +31,13 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
   const { spaces } = server
   const lookup = createSpaceLookup(context)
   const lateReads = createLateReads(server)
-  /** Functions that end the streams which are passed on or wait for a server. */
+  /** Close functions of the streams that are forwarded or still being routed. */
   const open = new Set<() => void>()
 
   const untilOf = (deadlineMs: number): number => Math.min(deadlineMs, world.clock.monotonicMs() + PATIENCE_MS)
 
   /**
-   * Returns the metadata for passing a call on. Another server cannot see the client's certificate, so this server
-   * vouches for its name by a token.
+   * Metadata for forwarding a call. The target cannot see the client certificate, so a token asserts its common name.
    */
   const vouched = ({ metadata, commonName }: Pick<Call, 'metadata' | 'commonName'>, name: string): Metadata => {
     if (commonName === undefined || commonName === '') return metadata
@@ -48,9 +46,7 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
     return token === undefined ? metadata : new Map([...metadata, ['token', token]])
   }
 
-  /**
-   * Returns a call for the copy here. If that copy answers that another one must decide, the other copies are asked.
-   */
+  /** Wraps a local call so that it is forwarded to the other replicas if the local one cannot serve it. */
   const orElsewhere = (path: string, name: string, message: Uint8Array, call: Call, untilMs: number): Call =>
     changedCall(call, {
       fail(status) {
@@ -146,16 +142,16 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
   }
 }
 
-/** With these failures, the copy here says that another one can answer the call. */
+/** Per RPC, the error code on which another replica is tried. */
 const ASKED_ELSEWHERE: ReadonlyMap<string, string> = new Map([
   [AVAILABLE_PATHS.read, 'stale'],
-  // A device's batch belongs to the server that was asked first.
+  // An offline client's batch must go to the server that it was first sent to.
   [DEVICE_PATHS.push, 'space-elsewhere'],
 ])
 
 const FOR_AVAILABLE: readonly string[] = [...Object.values(AVAILABLE_PATHS), ...Object.values(DEVICE_PATHS)]
 
-/** `default` is a strong space, so it refuses the calls of available ones. */
+/** `default` is a strong space, so it rejects the RPCs of available spaces. */
 const onlyAvailable: ReadonlyMap<string, UnaryHandler> = new Map(
   FOR_AVAILABLE.filter((path) => path !== AVAILABLE_PATHS.watch && path !== DEVICE_PATHS.pull).map((path) => [
     path,

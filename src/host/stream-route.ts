@@ -1,7 +1,6 @@
 /**
- * Leads one stream of a client to its space: to the services of the copy here, or to another server that has a copy.
- * The first server that answers keeps the stream. A message waits at the client while nobody takes it, because this
- * server would have to keep it.
+ * Routes one client stream to the local replica of its space or to a remote one. The first server that responds keeps
+ * the stream. Backpressure reaches the client, so this server buffers little.
  */
 import type { Failure } from '../base/index.ts'
 import { failure } from '../base/index.ts'
@@ -11,9 +10,9 @@ import type { StreamCall, StreamHandler, StreamHandlers } from '../port/index.ts
 import type { Address, World } from '../world/index.ts'
 import type { StreamEnds } from './pass-on.ts'
 
-/** How long to wait for the copies of a space that has just been created. They usually exist after this time. */
+/** Retry interval while a new space's replicas start up. */
 export const PAUSE_MS = 25
-/** The most messages of a stream, and bytes of them, that are kept until a server has answered it. */
+/** Limits on the messages and bytes buffered until a server responds. */
 const MAX_EARLY = 64
 const MAX_EARLY_BYTES = 262_144
 
@@ -25,26 +24,26 @@ export type StreamPlace =
 export type StreamRoute = {
   readonly world: Pick<World, 'clock' | 'endOfTurn'>
   readonly call: StreamCall
-  /** How long servers are looked for. */
+  /** Deadline for finding a server. */
   readonly untilMs: number
-  /** Functions that end the streams which are passed on or wait for a server. */
+  /** Close functions of the streams that are forwarded or still being routed. */
   readonly open: Set<() => void>
   readonly look: (decided: (place: StreamPlace) => void) => void
-  /** Opens the stream to another server. Returns a function that cancels it. */
+  /** Forwards the stream to another server. Returns a cancel function. */
   readonly passTo: (server: Address, opened: (stream: OpenStream) => void, ends: StreamEnds) => () => void
-  /** Returns the failure for the client if no server takes the stream. */
+  /** The error for the client if no server accepts the stream. */
   readonly nobody: () => Failure
 }
 
 export function routeStream({ world, call, untilMs, open, look, passTo, nobody }: StreamRoute): StreamHandlers {
-  /** The messages that the client has sent so far. Until a server has answered, they are repeated to the next one. */
+  /** The client's messages so far, replayed to each candidate server until one responds. */
   let early: Uint8Array[] | undefined = []
   let earlyBytes = 0
   let isHalfClosed = false
   let isOver = false
-  /** True while the server to which the stream is passed on takes no more messages. */
+  /** The upstream server is applying backpressure. */
   let isFull = false
-  /** True while the client is told to send no more messages. */
+  /** Reading from the client is paused. */
   let isPaused = false
   let here: StreamHandlers | undefined
   let remote: OpenStream | undefined
@@ -124,7 +123,7 @@ export function routeStream({ world, call, untilMs, open, look, passTo, nobody }
       },
     })
   }
-  // A call must not end before this function has returned.
+  // A stream must not be finished before its handler returns.
   world.endOfTurn(begin)
 
   return {

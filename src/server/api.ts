@@ -1,4 +1,4 @@
-/** Puts together what the APIs on the port can ask of this server. Each subject has a file of its own. */
+/** Assembles the `Requests` interface of one space from the parts in `requests/`. */
 import type { ClusterId, Failure } from '../base/index.ts'
 import { EMPTY, err, failure, latin1 } from '../base/index.ts'
 import { proveKey } from '../links/index.ts'
@@ -37,11 +37,11 @@ import { watchAs } from './users/user-watches.ts'
 export type Api = { readonly requests: Requests; close(): void }
 
 export type SpaceApi = Api & {
-  /** Adapts to a change of the copy's leader. Call it after each change. */
+  /** Call after each leader change of the replica's group. */
   onLeader(): void
 }
 
-/** Makes the API of one space at a server that has a copy of it. Questions about members go to the home group. */
+/** Creates the API of a space with a local replica. Membership requests go to the home group. */
 export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Replica): SpaceApi {
   const { world, options, settings, self, identity, directory, storage, links } = member
   const { electionTimeoutMs, heartbeatIntervalMs, requestTimeoutMs } = settings
@@ -64,7 +64,8 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Rep
     write: (write, done) =>
       checkSession(write.session, write.deadlineMs, (stale) => {
         if (stale !== undefined) return done(err(stale))
-        // However full this part is, the log must tell a client with an old map which part has the keys now.
+        // A misrouted write bypasses the quota, so that a client with a stale shard map is redirected even by a full
+        // shard.
         const admitted = (refusal: Failure | undefined): void =>
           refusal === undefined || isMisplacedWrite(replica, write) ? keys.write(write, done) : done(err(refusal))
         return quota.admit(write.costBytes ?? 0, admitted, {
@@ -118,7 +119,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Rep
   }
 }
 
-/** Makes the API of the space `default`, which belongs to the home group. */
+/** Creates the API of the space `default`, which lives in the home group. */
 export function createApi(member: MemberState, home: Replica, sizeBytes: ServedSpace['sizeBytes']): SpaceApi {
   const { identity, directory, leaderless } = member
   return createSpaceApi(
@@ -170,13 +171,10 @@ function statusOf({ settings, self, levels }: MemberState, { replica, serverOf }
   }
 }
 
-/**
- * How much larger an empty store is with lmdb than with bbolt. If this part counted, a small quota would allow no
- * write.
- */
+/** Extra size of an empty lmdb store over bbolt. Excluded from the quota, or a small quota would allow no write. */
 const EMPTY_LMDB_BYTES = 53_248
 
-/** Counts what the space has stored, without the keys that a part has given away and keeps for a while. */
+/** Tracks the space's stored bytes, excluding keys that a shard has split off but not yet deleted. */
 function storedOf({ world, storage }: MemberState, { space, replica }: ServedSpace): StoredBytes {
   return createStoredBytes(world, storage.engine, {
     space,
@@ -186,7 +184,7 @@ function storedOf({ world, storage }: MemberState, { space, replica }: ServedSpa
     },
     era() {
       const { store, bounds, cuts } = replica
-      // While old versions are being removed, each moment is an era of its own. A cut holds the removal up.
+      // While compaction removes old versions, no earlier measurement stays valid. A shard split pauses the removal.
       const isRemoving = store.hasOldVersions() && !holdsOldVersions(cuts)
       return `${store.oldVersionsRemovedTo()} ${isRemoving ? world.clock.monotonicMs() : ''} ${latin1(bounds?.end ?? EMPTY)}`
     },
@@ -210,7 +208,7 @@ function openQuota(
     return createPartQuota(options.quotaBytes, {
       sizeBytes,
       own: stored,
-      // During a cut no history is removed, so nobody waits for that.
+      // A shard split pauses compaction, so writes must not wait for it to free space.
       history: history && {
         ...history,
         makeRoom: (isFull) => !holdsOldVersions(replica.cuts) && history.makeRoom(isFull),
@@ -227,8 +225,8 @@ function openQuota(
     own,
     alarms: () => replica.alarms(),
     raise(bytes, done) {
-      // Nobody can disarm an alarm of the space for files. So none is raised there: each write is judged by itself, and
-      // succeeds once enough was deleted.
+      // The object metadata space raises no NOSPACE alarm, as it could not be disarmed. Each write is checked on its
+      // own.
       if (name === FILES_SPACE) return done()
       const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
       return replica.propose({ kind: 'alarm', bytes, session: undefined, deadlineMs }, (result) => {
@@ -246,13 +244,13 @@ const partFull = (name: string, sizes: string): Failure =>
 const folderFull = (name: string, sizes: string): Failure =>
   failure('folder-full', `one folder has nearly everything of the part ${name}: ${sizes}`)
 
-/** With so many deleted names in one folder, a page of its listing takes about a fifth of a second. */
+/**
+ * Revisions kept in the object metadata space. With this many tombstones under a prefix, a list page takes about 200
+ * ms.
+ */
 const MOST_FILE_REVISIONS = 50_000
 
-/**
- * Begins automatic compaction as the options say. If they say nothing, the oldest history is removed when room is
- * needed.
- */
+/** Starts auto-compaction as configured. By default, the oldest history is compacted when space runs low. */
 function startUpkeep(
   { world, options, settings, storage }: MemberState,
   { name, replica, sizeBytes }: ServedSpace,
@@ -269,8 +267,7 @@ function startUpkeep(
       )
     },
   }
-  // Nobody reads earlier versions of files, so they are removed as soon as their room is needed, also if the options
-  // keep the history of other spaces.
+  // Old revisions of object metadata are never read, so that space ignores the configured retention.
   const autoCompaction = name === FILES_SPACE ? undefined : options.autoCompaction
   if (autoCompaction !== undefined)
     return {
@@ -282,22 +279,19 @@ function startUpkeep(
     ...(name === FILES_SPACE && { mostRevisions: MOST_FILE_REVISIONS }),
     limitBytes: quotaOf(options.quotaBytes),
     store: () => replica.store,
-    // In a cluster with several spaces, the leader of each measures its size and tells all servers.
+    // With several spaces, each space's leader measures its size and broadcasts it.
     usedBytes: () => (own() === undefined ? storage.sizes().inUseBytes : (sizeBytes() ?? 0)),
     whenRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
   })
   return { history, stop: history.close }
 }
 
-/** Returns whether the options keep all history, for which 0 stands in etcd. */
+/** As in etcd, a retention of 0 keeps all history. */
 function keepsAll(options: AutoCompaction): boolean {
   return (options.mode === 'periodic' ? options.retentionMs : options.revisions) === 0
 }
 
-/**
- * Returns the shortest time to live of a lease, in seconds. As in etcd, it is one and a half election timeouts, rounded
- * up to whole heartbeats, because a lease must outlive an election.
- */
+/** The minimum lease TTL in seconds. As in etcd, 1.5 election timeouts, so that a lease outlives an election. */
 function leastLeaseTtl(electionTimeoutMs: number, heartbeatIntervalMs: number): number {
   const ticks = Math.floor(electionTimeoutMs / heartbeatIntervalMs)
   return Math.ceil((Math.floor((3 * ticks) / 2) * heartbeatIntervalMs) / 1_000)

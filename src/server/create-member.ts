@@ -1,4 +1,4 @@
-/** Makes the parts of a member, and ends them. */
+/** Constructs and closes the components of a member. */
 import type { MemberId } from '../base/index.ts'
 import { LEVELS } from '../base/index.ts'
 import { createLinks } from '../links/index.ts'
@@ -26,9 +26,7 @@ import { createStopper } from './groups/stopper.ts'
 import { createTransport } from './groups/transport.ts'
 import type { ServerOptions } from './types.ts'
 
-/**
- * Makes the parts in the order in which they need each other. Their callbacks run in later turns, when `member` exists.
- */
+/** Constructs the components in dependency order. Their callbacks run in later turns, after `member` is assigned. */
 export function createMember(context: MemberContext, first: Identity): MemberState {
   const { world, options, settings, storage } = context
   const { member: self, cluster } = first
@@ -93,38 +91,40 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
   return member
 }
 
-/** Returns 0 for a server on this machine, 1 for one in this zone, and 2 for any other. Nothing is held back without a distance. */
+/**
+ * Returns 0 for the same machine, 1 for the same zone, otherwise 2. Undefined disables lazy replication to that server.
+ */
 function distanceTo(context: MemberContext, level: number, server: MemberId): number | undefined {
-  // Servers of a lower level would need longer to replace a leader that holds entries back.
+  // Servers below this feature level would fail over more slowly from a leader that replicates lazily.
   if (level < LEVELS.promises) return undefined
   const here = context.settings.site
   const there = context.listener().siteOf(server)
   if (there === undefined) return undefined
   if (there.zone !== here.zone) return 2
-  // Servers that name no machine have one each.
+  // Servers without a machine label count as separate machines.
   return there.machine !== '' && there.machine === here.machine ? 0 : 1
 }
 
-/** How this server was told to reach the others. */
+/** The configured options for dialling peers. */
 const dialling = ({ options, settings }: MemberContext) => ({
   scheme: schemeOf(settings.peerTls),
   overrides: options.dialOverrides ?? {},
   given: options.cluster ?? [],
 })
 
-/** What a leader may do once every member knows it. */
+/** Leader features gated on the cluster feature level. */
 const allowedBy = (levels: MemberState['levels']) => ({
   mayNoteTime: () => levels.current >= LEVELS.times,
   mayAskPromises: () => levels.current >= LEVELS.promises,
 })
 
-/** What the groups that this server leads tell its memory. */
+/** Callbacks by which the groups that this server leads feed its event and job history. */
 const toldTo = ({ past, jobs }: Pick<MemberState, 'past' | 'jobs'>) => ({
   onWrites: past.tellOfSpace,
   onJobEnds: jobs.ended,
 })
 
-/** Opens the record of this server's past, and the exchange of such records with the others. */
+/** Opens the event and metrics history, and the exchange of events with peers. */
 function openPast(
   { world, options, settings }: MemberContext,
   { member, incarnation }: Identity,
@@ -149,7 +149,7 @@ function openPast(
   return { past, pastExchange, figures, days: createDays(kept), jobs: createJobs(kept) }
 }
 
-/** The scheme under which this server tells others its address. */
+/** The URL scheme that this server advertises. */
 const schemeOf = (tls: ServerOptions['tls']): string => (tls === undefined ? 'http' : 'https')
 
 function cardOf({ options, settings }: MemberContext, { member, instance, hasMoved }: Identity): Card {
@@ -164,11 +164,11 @@ function cardOf({ options, settings }: MemberContext, { member, instance, hasMov
   }
 }
 
-/** Ends everything that the member does by itself. What its groups have open is refused. */
+/** Stops the member's background work and fails its groups' pending requests. */
 export function closeMember(member: MemberState): void {
   const { leaderless, directory, groups, links, listener, tasks } = member
   member.isClosed = true
-  // This comes before the groups, because tasks would repeat proposals that a group refuses.
+  // Stop tasks before groups, or they would retry the proposals that a closing group rejects.
   tasks.close()
   leaderless.close()
   directory.close()
@@ -177,7 +177,7 @@ export function closeMember(member: MemberState): void {
   links.close()
 }
 
-/** Writes what this server remembers, once nothing happens to it any more. */
+/** Flushes and closes the history files. Call it after the last event. */
 export function closePast({ past, figures, days, jobs }: MemberState, done: () => void): void {
   past.close(() => figures.close(() => days.close(() => jobs.close(done))))
 }

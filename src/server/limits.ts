@@ -1,13 +1,10 @@
-/** All limits of a server, and what happens at each (ARCHITECTURE.md, law 7). Sizes are in bytes. */
+/** All limits of a server, and the behaviour at each (ARCHITECTURE.md, architecture rule 7). Sizes are in bytes. */
 
 export const LIMITS = {
-  /**
-   * A checkpoint of the engine starts when this number of bytes is not on disk, or when the oldest of them have
-   * waited for the time below.
-   */
+  /** The engine checkpoints at this many dirty bytes, or when the oldest has waited `checkpointDelayMs`. */
   checkpointBytes: 16_777_216,
   checkpointDelayMs: 2_000,
-  /** With this many bytes that are not on disk, nothing more is applied until the disk has caught up. */
+  /** Applying stalls at this many dirty bytes until the checkpoint catches up. */
   maxOverlayBytes: 134_217_728,
   segmentBytes: 67_108_864,
   markerDelayMs: 50,
@@ -15,10 +12,7 @@ export const LIMITS = {
   links: {
     /** This is twice the size of the largest request, with room for its envelope. */
     maxFrameBytes: 16_777_216,
-    /**
-     * The limit for each peer and connection. Beyond it control frames are dropped, because Raft repeats them, and bulk
-     * frames wait.
-     */
+    /** Send queue per peer connection. Beyond it, control frames are dropped (Raft retries) and bulk frames wait. */
     maxQueuedBytes: 33_554_432,
     redialMinMs: 20,
     redialMaxMs: 1_000,
@@ -28,10 +22,7 @@ export const LIMITS = {
   raft: {
     preVote: true,
     checkQuorum: true,
-    /**
-     * Programs that keep a clock right make it run up to a twelfth faster or slower for a while. Only reads by the clock
-     * depend on this limit.
-     */
+    /** Assumed clock drift bound, used only by lease reads. NTP daemons slew clocks by up to a twelfth. */
     maxDriftPpm: 200_000,
     maxAppendBytes: 1_048_576,
     maxInflightMessages: 256,
@@ -56,21 +47,15 @@ export const LIMITS = {
     maxHeaderListBytes: 65_536,
     callWindowBytes: 1_048_576,
     connectionWindowBytes: 4_194_304,
-    /**
-     * Clients send several writes at once in pieces, so parts of nearly all of them may be here. The limit is that of
-     * `replica.maxPendingBytes`, beyond which writes are refused anyway.
-     */
+    /** Partially received requests. Equals `replica.maxPendingBytes`, beyond which writes are rejected anyway. */
     maxPartialBytes: 67_108_864,
     maxOutputBytes: 67_108_864,
   },
-  /**
-   * All answers together that clients have not read yet. Beyond this limit, the client that has read nothing for the
-   * longest time is disconnected.
-   */
+  /** Total unread response bytes. Beyond this, the client that has stalled longest is disconnected. */
   maxUnreadBytes: 268_435_456,
-  /** Most client connections at once. More are reset on arrival. */
+  /** Further client connections are reset on accept. */
   maxConnections: 16_384,
   recogniseTimeoutMs: 10_000,
-  /** How long a stopping server waits for open calls. */
+  /** Grace period for in-flight calls at shutdown. */
   drainMs: 300,
 } as const

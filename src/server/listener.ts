@@ -1,7 +1,4 @@
-/**
- * The events that a member reports to the part of the server which keeps copies of spaces. Messages between copies use
- * the member's connections, and the home group has the catalogue.
- */
+/** The events that a member reports to the spaces module, which relies on its peer connections and its catalogue. */
 import type { MemberId } from '../base/index.ts'
 import type { Lane } from '../links/index.ts'
 import type { ReplicaEnvironment } from '../replica/index.ts'
@@ -12,23 +9,19 @@ export interface MemberListener {
   onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'spaces' | 'causal' }>): void
   onUp(peer: MemberId, lane: Lane): void
   onDown(peer: MemberId, lane: Lane): void
-  /** The bulk connection to this member has room again. */
+  /** The bulk connection to this peer is writable again. */
   onDrain(peer: MemberId): void
-  /** The home group has another leader, or has lost its leader. */
+  /** The home group's leader changed or was lost. */
   onLeader(): void
-  /** The members have changed, or the level that all of them know. */
+  /** The membership or the cluster feature level changed. */
   onMembers(): void
-  /** The catalogue of spaces has changed. */
   onSpaces(): void
-  /**
-   * Returns whether the server has large files, as far as this one has heard, or may have some because nothing
-   * was heard.
-   */
+  /** Whether the server is known to store blobs. True if it has not reported. */
   hasFiles(server: MemberId): boolean
-  /** Returns whether the server may have large files. The first answers are yes, until that was asked anew. */
+  /** Whether the server may store blobs. True until a fresh check says otherwise. */
   readonly mayHaveFiles: NonNullable<ReplicaEnvironment['mayHaveFiles']>
-  /** Returns the zone and the machine of a server, or undefined if it has not told them. */
+  /** A server's zone and machine, if it has reported them. */
   siteOf(server: MemberId): ServerSite | undefined
-  /** The member closes. Its groups are closed already, and its connections still exist. */
+  /** The member is closing: its groups are closed, its peer connections still open. */
   close(): void
 }

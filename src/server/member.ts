@@ -1,7 +1,4 @@
-/**
- * The state of a member, apart from its groups: its identity, its connections to the other members, and the membership
- * as this server knows it.
- */
+/** The per-member state shared by all groups: identity, peer connections and the local view of the membership. */
 import type { FailureCode, MemberId } from '../base/index.ts'
 import type { Links } from '../links/index.ts'
 import type { Task, Tasks } from '../tasks/index.ts'
@@ -32,11 +29,11 @@ export type MemberContext = {
   readonly settings: Settings
   readonly storage: Storage
   readonly onEvent: (event: ServerEvent) => void
-  /** Hashes and checks passwords, for all spaces. */
+  /** The password hasher, shared by all spaces. */
   readonly passwords: Passwords
-  /** Signs tokens, if they are JSON Web Tokens. */
+  /** Set if auth tokens are JWTs. */
   readonly jwt: JwtSigner | undefined
-  /** Returns the part of the server that gets the member's events. It exists from the turn after `createMember` on. */
+  /** Returns the receiver of the member's events. Valid from the turn after `createMember`. */
   readonly listener: () => MemberListener
 }
 
@@ -48,31 +45,31 @@ export type MemberState = MemberContext & {
   readonly links: Links
   readonly acceptPeer: (connection: Connection, firstBytes: Uint8Array) => ConnectionHandlers
   readonly transport: ServerTransport
-  /** Which functions members of different versions may use together. */
+  /** The feature levels of the cluster and its members. */
   readonly levels: Levels
   readonly clocks: MemberClocks
-  /** What this server does in the background. */
+  /** Background tasks. */
   readonly tasks: Tasks
-  /** What this server remembers of its past. */
+  /** The event history. */
   readonly past: Past
   readonly pastExchange: PastExchange
-  /** What this server did in each step of its past. */
+  /** The metrics history. */
   readonly figures: KeptFigures
-  /** How long nothing could be written to each space on each day. */
+  /** Daily write downtime per space. */
   readonly days: KeptDays
-  /** How many jobs queues have done while this server led their spaces. */
+  /** Hourly job counts of the queues in spaces that this server has led. */
   readonly jobs: KeptJobs
   readonly groups: Groups
-  /** Tells the cluster this server's name and addresses. */
+  /** The task that publishes this server's name and addresses to the membership. */
   readonly publishing: Task
   readonly stopper: Stopper
   readonly leaderless: Leaderless
-  /** How often another member refused this server or was refused by it. */
+  /** Peer handshakes rejected by either side. */
   refusals: number
-  /** Members to which there is no connection because one of the two refuses the other, with the reason. */
+  /** Peers that are disconnected after a rejected handshake, with the reason. */
   readonly refused: Map<MemberId, FailureCode>
-  /** Set once the cluster has removed this server, so that it stops. */
+  /** Set once this server is removed from the cluster and must stop. */
   isLeaving: boolean
-  /** Set once nothing may be written to the data directory any more. */
+  /** Set once the data directory must no longer be written. */
   isClosed: boolean
 }

@@ -1,6 +1,6 @@
 /**
- * Lists a server's figures for /metrics. They have etcd's names, types and labels if they mean the same
- * (`test/metrics.test.ts` compares them with etcd's own). Skein's own figures come beside them.
+ * The member's metrics for `/metrics`. Those with an etcd equivalent use etcd's names, types and labels (checked by
+ * `test/metrics.test.ts`).
  */
 import type { MemberId, Metric } from '../base/index.ts'
 import { KNOWN_LEVEL, Metrics } from '../base/index.ts'
@@ -18,7 +18,7 @@ export type Measured = {
   readonly stats: ReplicaStats
   readonly compactedRevision: number
   readonly leaderChanges: number
-  /** How often another member refused this server or was refused by it. */
+  /** Peer handshakes rejected by either side. */
   readonly refusals: number
   readonly refused: ReadonlyMap<MemberId, string>
   readonly reads: ReturnType<KeyRequests['stats']>
@@ -160,7 +160,7 @@ function addPeers(to: Metrics, { server, links, names, refusals, refused, versio
       })
   }
   for (const [peer, code] of refused)
-    // A member that was removed does not belong into these figures any more.
+    // Skip removed members.
     if (peers.includes(peer))
       to.gauge('skein_peer_refused', 'Peers without a connection because one refuses the other, by the reason.', 1, {
         peer: nameOf(peer),

@@ -1,6 +1,6 @@
 /**
- * Opens one member and closes it: its directory, its identity, its storage, its links, and the home group. Nothing is
- * answered before all of it stands, and a step that fails undoes those before it.
+ * Opens and closes a member: data directory, identity, storage, peer connections and home group. It serves only once
+ * all are open, and a failed step rolls back the earlier ones.
  */
 import type { Result } from '../base/index.ts'
 import { err, failure, ok } from '../base/index.ts'
@@ -30,7 +30,7 @@ import type { ClusterKey } from './storage/cluster-key.ts'
 import { findClusterKey, keepClusterKey, keyMissing } from './storage/cluster-key.ts'
 import type { MemberOptions, ServerEvent, ServerOptions } from './types.ts'
 
-/** Asks a running cluster to take this server as a member, and calls back with what the server needs to begin. */
+/** Asks a running cluster to add this server, and calls back with its bootstrap information. */
 export type AskToJoin = (
   question: {
     readonly endpoints: readonly Address[]
@@ -44,30 +44,29 @@ export type AskToJoin = (
 const CANNOT_JOIN: AskToJoin = (_question, done) =>
   done(err(failure('unimplemented', 'a server without the client cannot join a cluster')))
 
-/** What a member is opened with. */
 export type Opening<Listener extends MemberListener> = {
   readonly world: World
   readonly options: ServerOptions
   readonly onEvent: (event: ServerEvent) => void
   readonly join?: AskToJoin
-  /** Makes the part of the server that gets the member's events. It may use the member from the next turn on. */
+  /** Creates the receiver of the member's events. It may use the member from the next turn on. */
   readonly listen: (member: MemberState) => Listener
 }
 
 type Asked = Pick<Opening<MemberListener>, 'world' | 'options' | 'onEvent'>
 
-/** A member whose home group is recovered, and takes part from now on. */
+/** A running member with its home group recovered. */
 export type OpenedMember<Listener extends MemberListener> = {
   readonly member: MemberState
   readonly home: Replica
   readonly listener: Listener
-  /** The copies of spaces that have begun here. */
+  /** The persisted list of local space replicas. */
   readonly held: HeldCopies
   /** Makes everything durable, and unlocks the data directory. */
   readonly close: (done: () => void) => void
 }
 
-/** Opens a member. Failures: those of `settle`, of the disk, of `join`, and of the recovery of log and engine. */
+/** Opens a member. Errors: those of `settle`, the disk, `join`, and WAL and engine recovery. */
 export function openMember<Listener extends MemberListener>(
   asked: Opening<Listener>,
   done: (result: Result<OpenedMember<Listener>>) => void,
@@ -114,7 +113,7 @@ export function openMember<Listener extends MemberListener>(
 
 type Settled<Listener extends MemberListener = MemberListener> = Opening<Listener> & {
   readonly options: MemberOptions
-  /** Whether the cluster key was drawn at this start, and is not on disk yet. */
+  /** The cluster key was generated at this start and is not on disk yet. */
   readonly isKeyNew: boolean
   readonly settings: Settings
   readonly jwt: JwtSigner | undefined
@@ -124,7 +123,7 @@ function closing(member: MemberState, held: HeldCopies, release: () => void): (d
   return (done) => {
     closeMember(member)
     member.storage.close(() =>
-      // The directory may only be unlocked once nothing is written there any more.
+      // Unlock the data directory only after the last write.
       member.identity.whenIdle(() =>
         held.whenIdle(() =>
           closePast(member, () => {
@@ -137,7 +136,7 @@ function closing(member: MemberState, held: HeldCopies, release: () => void): (d
   }
 }
 
-/** Makes the data directory and locks it, because two servers on one directory would lose what they acknowledged. */
+/** Creates and locks the data directory: two servers sharing one would lose acknowledged writes. */
 function takeDirectory({ world, options, onEvent }: Asked, done: (result: Result<() => void>) => void): void {
   world.disk.makeDirectory(options.dataDirectory, (made) => {
     if (!made.ok) return done(made)
@@ -153,7 +152,7 @@ function takeDirectory({ world, options, onEvent }: Asked, done: (result: Result
   })
 }
 
-/** Finds the cluster key, and tells what a person should know of it. */
+/** Loads the cluster key and reports any warning about it. */
 function takeKey(
   { world, options, onEvent }: Asked,
   { beginning }: Settings,
@@ -214,20 +213,19 @@ function begin<Listener extends MemberListener>(
 
       groups.serve(home)
       onFirstMembership(member, home)
-      // A server without other members leads at once, before it serves.
+      // A single-member cluster elects its leader before it serves.
       if (home.status().role === 'leader') found(member)
       return done(ok({ member, home, listener }))
     }
     keepNewKey(opening, home, (kept) => {
       if (!kept.ok || identity.founded) return serve(kept)
-      // This is noted before the group takes part in anything. If the log is later without the group, it has lost what
-      // this server promised.
+      // Persist `founded` before the group takes part in Raft, so that a WAL without it is later detected as data loss.
       return member.identity.change({ founded: true }, serve)
     })
   })
 }
 
-/** A server whose cluster has others by now would be refused by all of them with a key that it has just drawn. */
+/** Persists a generated key, unless the cluster has other members, which would all reject it. */
 function keepNewKey({ world, options, isKeyNew }: Settled, home: Replica, done: (result: Result<void>) => void): void {
   if (!isKeyNew) return done(ok())
   const { members } = home.status().membership

@@ -1,4 +1,4 @@
-/** Checks the options and adds the defaults, so that a mistake is reported before anything is opened. */
+/** Validates server options and applies defaults before anything is opened. */
 import type { Failure, Result } from '../base/index.ts'
 import { asBytes, err, failure, ok } from '../base/index.ts'
 import type { Address, TlsOptions } from '../world/index.ts'
@@ -13,11 +13,11 @@ import type { ServerOptions } from './types.ts'
 
 export type Settings = {
   readonly name: string
-  /** The address that others connect to. */
+  /** The advertised address. */
   readonly address: Address
-  /** What to begin a cluster with from the given list. Undefined if there is none. */
+  /** Bootstrap information from the `cluster` option, if given. */
   readonly beginning: Beginning | undefined
-  /** The servers of the cluster to join. Empty if this server begins one. */
+  /** Endpoints of the cluster to join. Empty if this server bootstraps one. */
   readonly join: readonly Address[]
   readonly peerTls: TlsOptions | undefined
   readonly engine: 'lmdb' | 'memory'
@@ -30,13 +30,11 @@ export type Settings = {
 }
 
 const MIN_ELECTION_TIMEOUT_MS = 50
-/** This is long enough for an upgrade of the machine or a restart after a crash, which need no new copies elsewhere. */
+/** Long enough that a machine upgrade or crash restart does not trigger re-replication. */
 const REPLACE_AFTER_MS = 600_000
 const SPARE_COPY_DELAY_MS = { usual: 5, most: 100 } as const
 
-/**
- * Checks the options and adds the defaults. Failures: invalid-request, which names the option, and insecure-address.
- */
+/** Validates options and applies defaults. Errors: invalid-request (names the option), insecure-address. */
 export function settle(options: ServerOptions): Result<Settings> {
   const wrong = problem(options) ?? loginProblem(options)
   if (wrong !== undefined) return err(wrong)
@@ -57,15 +55,14 @@ export function settle(options: ServerOptions): Result<Settings> {
   })
 }
 
-/** Returns the address that others are told to connect to, if the options have one. */
+/** The advertised address, if configured. */
 export function advertisedBy({ name, advertise, cluster }: ServerOptions): Address | undefined {
   return advertise ?? cluster?.find((member) => member.name === name)?.address
 }
 
 /**
- * Returns the TLS options for connections with other members. Clients and members use one port: without `peerTls` the
- * options are those of `tls`, and `tls` alone says whether certificates are required. But the names that clients must
- * have are not those of members.
+ * TLS options for peer connections. Peers share the client port, so `peerTls` defaults to `tls` (without its allowed
+ * names), and only `tls` decides whether certificates are required.
  */
 export function peerTlsOf({ tls, peerTls }: Pick<ServerOptions, 'tls' | 'peerTls'>): TlsOptions | undefined {
   if (tls === undefined) return peerTls
@@ -74,8 +71,8 @@ export function peerTlsOf({ tls, peerTls }: Pick<ServerOptions, 'tls' | 'peerTls
 }
 
 /**
- * Returns the TLS options for clients. Members are clients too, when they ask to join and when their own command asks
- * them, so names that are allowed for members are allowed here.
+ * TLS options for clients. Allowed peer names are included, because members act as clients when joining and through the
+ * CLI.
  */
 export function clientTlsOf({ tls, peerTls }: Pick<ServerOptions, 'tls' | 'peerTls'>): TlsOptions | undefined {
   if (tls?.allowedCommonNames === undefined && tls?.allowedHostNames === undefined) return tls
@@ -93,7 +90,7 @@ function beginningOf({ cluster, clusterToken: token = '', name }: ServerOptions)
   return { cluster: id, member: memberIdOf(id, name), token, joined: false, members }
 }
 
-/** Says what is wrong with the options for copies. */
+/** Validates the replication and placement options. */
 function copiesProblem(options: ServerOptions): string | undefined {
   const { replaceAfterMs, spareCopyDelayMs: delayMs = 0, zone = '', machine = '' } = options
   if (!(typeof delayMs === 'number' && delayMs >= 0 && delayMs <= SPARE_COPY_DELAY_MS.most))
@@ -125,7 +122,7 @@ function loginProblem({ bcryptCost = BCRYPT_COST.usual, authTokenTtlMs = 1 }: Se
 
 function problem(options: ServerOptions): Failure | undefined {
   const bad = (message: string): Failure => failure('invalid-request', message)
-  // An application in plain JavaScript may pass values of any type.
+  // Plain JavaScript callers may pass any type.
   if (typeof options.name !== 'string' || options.name === '')
     return bad('the option name must be a text: this server, as `cluster` names it')
   if (typeof options.dataDirectory !== 'string' || options.dataDirectory === '')

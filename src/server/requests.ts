@@ -1,6 +1,6 @@
 /**
- * What the APIs on the port can ask of a server: the interface between a protocol's messages and the replicas. Every
- * call completes by callback, exactly once, in this turn or a later one.
+ * The interface between the protocol handlers and a server's replicas. Every call completes by callback exactly once,
+ * possibly synchronously.
  */
 import type { ClusterId, MemberId, Metric, Result, Term } from '../base/index.ts'
 import type { Failure, LeveledFunction } from '../base/index.ts'
@@ -27,55 +27,46 @@ export type WriteKind =
 
 export type Write = {
   readonly kind: WriteKind
-  /** The caller. The write is refused if that user may not do it. */
+  /** The caller, for authorization. */
   readonly by: Credentials
-  /** The client's message as it came, after validation. The log keeps these bytes. */
+  /** The client's validated message, stored unchanged in the Raft log. */
   readonly bytes: Uint8Array
   readonly session: ClientSession | undefined
-  /** How many bytes the write may add to the database, for the quota. Nothing if left out. */
+  /** Estimated database growth, for the quota. Default: 0. */
   readonly costBytes?: number
-  /**
-   * The deadline by the monotonic clock. The server's own limit applies as well. After the deadline the outcome
-   * is `timed-out`.
-   */
+  /** Monotonic deadline, capped by the server's request timeout. Past it, the result is `timed-out`. */
   readonly deadlineMs: number
 }
 
 export type Read = {
-  /** The caller. The read is refused if that user may not read all of it. */
+  /** The caller, who needs read permission for the whole range. */
   readonly by: Credentials
   readonly request: ReadRequest
-  /** Reads this server's own state without asking the leader, as etcd's `serializable` does. */
+  /** Reads local state without consulting the leader, like etcd's `serializable`. */
   readonly serializable: boolean
-  /** The client trusts the clocks of the servers, so a leader need not ask the others whether it still leads. */
+  /** Allows a lease read, which skips the leader's quorum round trip. */
   readonly trustsClocks?: boolean
   readonly deadlineMs: number
-  /**
-   * An object that all reads share whose answers use the same connection. It keeps one client from filling the memory.
-   */
+  /** Identifies the connection, to bound the memory used by one client's reads. */
   readonly client: object
-  /** Returns whether the client has given up. It is asked between the slices of a long read. */
+  /** Whether the client has cancelled. Polled between time slices of a long read. */
   readonly cancelled: () => boolean
-  /** Returns whether the client takes another answer now. If not, the callback is called once it does. */
+  /** Whether the connection can take another response. If not, `callback` runs once it can. */
   readonly hasRoom: (callback: () => void) => boolean
 }
 
-/** A watch's owner, and what it is told. */
+/** The callbacks of a watch stream. */
 export type Watching = WatchSink & {
-  /**
-   * Called when users or roles have changed. `refusal` says why a watch of these keys must end, or returns undefined if
-   * it goes on.
-   */
+  /** Called when users or roles change. `refusal` returns an error for a key range that may no longer be watched. */
   onRights(refusal: (keys: Pick<RangeRequest, 'key' | 'rangeEnd'>) => Failure | undefined): void
-  /** Ends a watch of keys that have gone to another part of a wide space. `reason` is for the client. */
+  /** Cancels a watch whose keys moved to another shard. `reason` is sent to the client. */
   onMoved?(watchId: number, reason: string): void
 }
 
 /** URLs are `http://HOST:PORT` or `https://HOST:PORT`. */
 export type MemberAsk =
   /**
-   * Adds a member. With `isLearner` it never votes by itself, otherwise it does once it has caught up. It takes the
-   * place of `replaces` if that is given.
+   * Adds a member, promoted to voter once caught up unless `isLearner`. It replaces the member `replaces`, if given.
    */
   | {
       readonly type: 'add'
@@ -93,17 +84,17 @@ export interface Requests {
   proveKey(nonce: Uint8Array): Uint8Array
   write(write: Write, done: (result: Result<Answer>) => void): void
   read(read: Read, done: (result: Result<Answer>) => void): void
-  /** Recognises callers, and decides what they may do in this space. */
+  /** Authentication and authorization for this space. */
   readonly users: Users
-  /** Does the same for the cluster with its members and spaces, by the users of the space `default`. */
+  /** Authentication and authorization for cluster-wide operations, by the users of `default`. */
   readonly clusterUsers: Users
   /** Opens a stream for watches, which must be closed. */
   watch(by: Credentials, sink: Watching): WatchStream
-  /** Answers questions about leases, which write nothing. The answer is undefined if the lease does not exist. */
+  /** Read-only lease requests. The result is undefined if the lease does not exist. */
   readonly leases: Pick<LeaseRequests, 'keepAlive' | 'timeToLive' | 'list'>
-  /** The shortest time to live of a lease, in seconds. A client that asks for less gets this. */
+  /** The minimum lease TTL in seconds. Shorter requests are raised to it. */
   readonly minLeaseTtl: number
-  /** Calls `lost` each time this server has known no leader for so long that clients should ask elsewhere. */
+  /** Calls `lost` whenever the leader has been unknown long enough that clients should fail over. */
   onLeaderless(lost: () => void): () => void
   /** Lists the members. With `linearizable`, a leader confirms first that the list is the newest. */
   members(
@@ -111,83 +102,69 @@ export interface Requests {
     deadlineMs: number,
     done: (result: Result<{ readonly members: readonly Member[]; readonly revision: number }>) => void,
   ): void
-  /**
-   * Changes the membership. Any server takes the request. Failures: the codes about members, and those of any write.
-   */
+  /** Changes the membership, from any server. Errors: the membership codes, and those of any write. */
   changeMembers(
     ask: MemberAsk,
     session: ClientSession | undefined,
     deadlineMs: number,
     done: (result: Result<Answer>) => void,
   ): void
-  /** Returns the alarms that are raised, as far as this server knows. */
+  /** The active alarms in the local state. */
   alarms(): readonly AlarmMember[]
   status(): ServerStatus
-  /** Returns the term of this server's copy. Every answer contains it. */
+  /** The local replica's Raft term, for response headers. */
   term(): Term
   /** Returns the size of the database on disk, and how much of it is in use. */
   storage(): { readonly sizeBytes: number; readonly inUseBytes: number }
-  /**
-   * Calls back once the versions that a compaction at `revision` hides are removed from this server's disk, or when
-   * it stops.
-   */
+  /** Calls back once the versions compacted at `revision` are physically removed, or at shutdown. */
   whenOldVersionsRemoved(revision: number, callback: () => void): void
-  /** Returns what this server does in the background. */
+  /** The status of the background tasks. */
   tasks(): readonly TaskStatus[]
-  /** Returns whether the disk of this server is full, so that it stores nothing. */
   isDiskFull(): boolean
   /**
    * Returns unused disk space of this server to the file system. Failures: too-many-requests, and those of the disk.
    */
   defragment(done: (result: Result<void>) => void): void
   /**
-   * Calls back with the whole state at one moment, as the parts of a file. It must be closed, and contains everything
-   * that was acknowledged before, unless no leader can be asked. Failures: too-many-requests. If the server stops
-   * first, there is no call. In etcd's format it has only what an etcd can keep.
+   * Opens a point-in-time backup, which the caller must close. It has every earlier acknowledged write, unless no
+   * leader is reachable. etcd's format omits data that etcd cannot hold. Errors: too-many-requests. No callback if the
+   * server stops first.
    */
   backup(format: BackupFormat, answer: (result: Result<Backup>) => void): void
   /**
-   * Computes a checksum of this server's keys at a revision, or at the newest for 0: its own, or the one that an etcd
-   * has for them. Failures: compacted, future-revision, too-many-requests.
+   * Hashes the local keys at a revision (0: latest), with Skein's or etcd's algorithm. Errors: compacted,
+   * future-revision, too-many-requests.
    */
   hashKeys(kind: HashKind, revision: number, done: (result: Result<KeysHash>) => void): void
   /** Says why clients are refused, because the cluster follows an etcd or the space is being restored. */
   refusalOfClients(): Failure | undefined
   /**
-   * What the cluster knows of the etcd that it follows, for how long it has been in this phase, and for how long nothing
-   * was heard of the follower. Undefined if it answers clients.
+   * The state of a migration from etcd: its record, the time in this phase, and the time since the mirroring process
+   * reported. Undefined once clients are served.
    */
   following(): { readonly record: FollowRecord; readonly lastsMs: number; readonly silentMs: number } | undefined
-  /** Says why the cluster cannot follow an etcd, because some servers do not know how. Undefined if all do. */
+  /** An error if the cluster feature level is too low to mirror an etcd. */
   lacksFollowing(): Failure | undefined
-  /** Hands leadership over, and is done once the other server leads. As in etcd, only the leader does this. */
+  /** Transfers leadership, and completes once the target leads. As in etcd, only the leader accepts this. */
   moveLeader(to: MemberId, deadlineMs: number, done: (result: Result<void>) => void): void
-  /**
-   * Says why this server is not ready yet, or returns undefined if it is. With `part`, only the lack of that part
-   * counts.
-   */
+  /** The reason the server is not ready, or undefined. `part` restricts the check to one condition. */
   problem(part?: ReadyPart): string | undefined
   /**
-   * Returns the highest level that every member has said that it knows. A member that this server has not heard from
-   * counts as one that knows no more than the cluster uses.
+   * The highest feature level that every member has reported. A silent member counts as the cluster's current level.
    */
   commonLevel(): number
-  /** Calls `wake` once, when it is worth asking for a job of this queue. Call the returned function to end the wait. */
+  /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
   awaitJob(queue: Uint8Array, wake: () => void): () => void
-  /**
-   * Says why the cluster does not use this function yet, or returns undefined if it does. This never raises the
-   * cluster's level.
-   */
+  /** An error if the feature is above the cluster feature level. Never raises the level. */
   lacks(name: LeveledFunction): Failure | undefined
-  /** Returns whether all servers know the names of the clients that hold leases. */
+  /** Whether the cluster feature level supports lease holder names. */
   keepsHolders(): boolean
-  /** Returns the cluster's time, or the reason why the cluster does not note when keys change. */
+  /** The cluster time, or an error if the feature level does not support change timestamps. */
   timeOfChanges(): Result<number>
   /**
-   * Lets the cluster use all functions of this version. After that, older servers cannot be members any more. Failures:
-   * `unimplemented`, which names the servers to upgrade, and those of any write.
+   * Raises the cluster to this version's feature level, which excludes older servers. Errors: `unimplemented`, naming
+   * the servers to upgrade, and those of any write.
    */
   finishUpgrade(deadlineMs: number, done: (result: Result<void>) => void): void
-  /** All metrics of this server. */
   metrics(): readonly Metric[]
 }

@@ -1,26 +1,23 @@
-/** What the APIs need to know of a space that this server has a copy of. */
+/** The view of a local space replica that the APIs need. */
 import type { ClusterId, MemberId, SpaceId } from '../base/index.ts'
 import type { Replica } from '../replica/index.ts'
 import type { Leaderless } from './groups/leaderless.ts'
 
-/** What a server knows of a space of which it has a copy. */
 export type ServedSpace = {
   readonly name: string
-  /** The cluster's id in the headers of the space's answers. */
+  /** The cluster id in this space's response headers. */
   readonly clusterId: ClusterId
   readonly space: SpaceId
   readonly replica: Replica
   readonly leaderless: Leaderless
-  /** Returns the server that has the copy. In the home group, a copy has the id of its server. */
+  /** Maps a replica id to its server. In the home group the two ids are equal. */
   readonly serverOf: (copy: MemberId) => MemberId | undefined
-  /** Returns the copy on the server. */
+  /** Maps a server to its replica's id. */
   readonly copyAt: (server: MemberId) => MemberId | undefined
-  /** Returns the size of the space, as its leader has told. Returns undefined as long as nobody has measured it. */
+  /** The space's size as reported by its leader, or undefined until measured. */
   readonly sizeBytes: () => number | undefined
-  /**
-   * Returns whether one folder has nearly everything, so that no cut makes room. Only parts of wide spaces have this.
-   */
+  /** Shards only: whether one partition key holds nearly all data, so that no split can help. */
   readonly hasFullFolder?: () => boolean
-  /** Returns whether this copy will vote but does not yet. */
+  /** Whether this replica is a learner awaiting promotion. */
   readonly isJoining: () => boolean
 }

@@ -1,11 +1,9 @@
 /**
- * Knows which server has which copy of a space. Raft's configuration and messages name copies, whose ids are never used
- * again, while connections lead to servers. So an old acknowledgement can never be taken for one of a newer copy on the
- * same server.
+ * Maps replica ids to servers. Raft addresses replicas, whose ids are never reused, so a stale acknowledgement cannot
+ * be credited to a newer replica on the same server.
  *
- * The catalogue says where the copies are. A server that is cut off from the home group has an old catalogue, and its
- * space must elect a leader nevertheless. So if a message begins a conversation with a copy that is not listed, it goes
- * to all servers. Only the server that has the copy answers, and the answer shows where the copy is.
+ * The mapping comes from the catalogue, which is stale on a server partitioned from the home group. Its spaces must
+ * still elect leaders, so votes and heartbeats for an unlisted replica are broadcast, and the reply reveals its server.
  */
 import type { GroupId, MemberId } from '../../base/index.ts'
 import type { RaftMessage } from '../../raft/index.ts'
@@ -13,45 +11,41 @@ import type { Transport } from '../../replica/index.ts'
 import type { SpaceRecord } from '../../wire/index.ts'
 
 export interface CopyAddresses {
-  /** Returns the server that has the copy, or undefined if it is not known. */
+  /** The server hosting the replica, if known. */
   serverOf(copy: MemberId): MemberId | undefined
   copyAt(server: MemberId): MemberId | undefined
-  /**
-   * Returns whether to accept a message that this server sends for this copy. If the catalogue does not list the copy,
-   * its server is known from then on.
-   */
+  /** Whether to accept a message from `server` for this replica. Learns the location of an unlisted replica. */
   accepts(server: MemberId, copy: MemberId): boolean
-  /** Returns the servers that may have a copy which the catalogue does not list. */
+  /** Servers that may host a replica missing from the catalogue. */
   others(): readonly MemberId[]
 }
 
 export type CopyAddressesContext = {
   readonly group: GroupId
   readonly spaces: () => readonly SpaceRecord[]
-  /** The ids of copies that have left the group for ever. */
+  /** Ids of replicas permanently removed from the group. */
   readonly removed: () => ReadonlySet<MemberId>
   readonly peers: () => readonly MemberId[]
 }
 
-/** Translates the ids of a space's copies to servers. If the space is deleted, no id has a server any more. */
+/** Maps a space's replica ids to servers. Once the space is deleted, no id resolves. */
 export function createCopyAddresses({ group, spaces, removed, peers }: CopyAddressesContext): CopyAddresses {
   let known: readonly SpaceRecord[] | undefined
   let record: SpaceRecord | undefined
-  /** Copies that have sent a message although the catalogue does not list them, with their servers. */
+  /** By server, replicas that sent a message but are missing from the catalogue. */
   const unlisted = new Map<MemberId, MemberId>()
   const listed = (): SpaceRecord['copies'] => {
     const now = spaces()
     if (now !== known) {
       const next = now.find(({ number }) => number === group)
-      // The catalogue may have newer copies on the same servers. Unlisted copies that still exist will send a message
-      // again.
+      // The new record may list newer replicas on the same servers. Live unlisted replicas will be learned again.
       if (next !== record) unlisted.clear()
       record = next
     }
     known = now
     return record?.copies ?? []
   }
-  // The newest copy on a server comes last in the list.
+  // A server's newest replica is listed last.
   const listedAt = (server: MemberId): MemberId | undefined => listed().findLast((copy) => copy.server === server)?.id
 
   return {
@@ -77,12 +71,11 @@ export function createCopyAddresses({ group, spaces, removed, peers }: CopyAddre
 }
 
 /**
- * These messages are small, and need an answer. All others are sent to copies that have answered, or are repeated
- * later.
+ * Message types broadcast for an unlisted replica: small, and they need a reply. Others follow a reply or are retried.
  */
 const OPENERS: ReadonlySet<RaftMessage['type']> = new Set(['vote', 'heartbeat'])
 
-/** Returns a transport that sends to copies through the connections of their servers. */
+/** Wraps a server-addressed transport so that it addresses replicas. */
 export function throughServers(transport: Transport, { serverOf, others }: CopyAddresses): Transport {
   return {
     sendRaft(to, message) {

@@ -1,6 +1,6 @@
 /**
- * The Raft groups of which this server has a copy. They share its log, engine and links; here each gets the frames,
- * link events and disk events that are its own.
+ * The Raft groups with a replica on this server. They share one WAL, engine and set of peer connections; this file
+ * dispatches frames, connection events and disk events to each.
  */
 import type { GroupId, MemberId, Result, SpaceId } from '../../base/index.ts'
 import { invariant } from '../../base/index.ts'
@@ -38,11 +38,11 @@ export type GroupEnvironment = Omit<
   | 'onWrites'
   | 'onJobEnds'
 > & {
-  /** Tells which servers have the group's copies. If it is left out, each copy has the id of its server. */
+  /** Maps the group's replicas to servers. If omitted, replica ids equal member ids. */
   readonly addresses?: CopyAddresses
 }
 
-/** A copy that serves here, and the ids by which its group names the copies on other servers. */
+/** A serving local replica, with its group's mapping from servers to replica ids. */
 export type ServingCopy = {
   readonly replica: Replica
   readonly self: MemberId
@@ -50,26 +50,23 @@ export type ServingCopy = {
 }
 
 export interface Groups {
-  /** All copies that serve, the home group's first. */
+  /** All serving replicas, the home group's first. */
   all(): readonly ServingCopy[]
-  /** Returns the copy here, or undefined if there is none or it is still being opened. */
+  /** The local replica, or undefined if it is absent or not serving yet. */
   get(group: GroupId): Replica | undefined
-  /** Returns whether the log contains anything of this group. */
+  /** Whether the WAL has records of this group. */
   has(group: GroupId): boolean
-  /** Returns what the log contains of this group. */
+  /** The group's state as recovered from the WAL. */
   recovered(group: GroupId): RecoveredGroup | undefined
   /**
-   * Recovers the copy of a group, or begins it. Other members' frames reach it only after `serve`, so that the caller
-   * can note on disk that the group has begun before the copy promises anything to anybody.
+   * Recovers or creates a replica. It gets peer frames only after `serve`, so the caller can persist its existence
+   * before it votes or acknowledges.
    */
   open(options: ReplicaOptions, environment: GroupEnvironment, done: (result: Result<Replica>) => void): void
   serve(replica: Replica): void
-  /** Closes the copy and refuses its open requests. Its data stays on disk. */
+  /** Closes the replica and fails its pending requests. Its data stays on disk. */
   close(group: GroupId): void
-  /**
-   * Removes everything of a closed group from this server's disk. If the server crashes meanwhile, this must be called
-   * again.
-   */
+  /** Deletes a closed group's data from disk. Must be repeated after a crash. */
   erase(group: GroupId, space: SpaceId, done: () => void): void
   closeAll(): void
   onFrame(from: MemberId, frame: PeerFrame): void
@@ -78,17 +75,17 @@ export interface Groups {
   onBulkDrain(peer: MemberId): void
 }
 
-/** What the copies of all groups have in common. */
+/** The environment shared by all replicas. */
 type OfAllGroups = Pick<ReplicaEnvironment, 'clocks' | 'mayNoteTime' | 'mayAskPromises' | 'tasks'> & {
-  /** Returns how far another server is from this one, as `ReplicaEnvironment` counts it for copies. */
+  /** Network distance to another server, on the scale of `ReplicaEnvironment`. */
   readonly distanceTo: (server: MemberId) => number | undefined
-  /** Hears since when and until when the writes of a group work that this server leads. */
+  /** Reports changes in the write availability of a group that this server leads. */
   readonly onWrites: (group: GroupId, told: WritesTold) => void
-  /** Hears which jobs of queues have ended in a group that this server leads. */
+  /** Reports finished queue jobs of a group that this server leads. */
   readonly onJobEnds: (group: GroupId, ends: readonly JobEnds[]) => void
 }
 
-/** An opened copy. It may not serve yet. */
+/** An open replica, possibly not serving yet. */
 type Copy = {
   readonly replica: Replica
   readonly self: MemberId
@@ -106,7 +103,7 @@ export function createGroups(
   const { log, engine } = storage
   const serving = new Map<GroupId, Copy>()
   const opened = new Map<GroupId, Copy>()
-  /** What the log contained when it was opened, without groups that were erased since. */
+  /** Groups recovered from the WAL at startup, minus those erased since. */
   const recovered = new Map(log.recovered.map((one) => [one.group, one]))
   let isClosed = false
 
@@ -118,7 +115,7 @@ export function createGroups(
     copy?.replica.close()
   }
 
-  /** Calls `tell` for each copy here, with the id that its group uses for the server's copy. */
+  /** Calls `tell` for each local replica, with the id of its peer replica on `server`. */
   const tellAll = (server: MemberId, tell: (replica: Replica, peer: MemberId) => void): void => {
     for (const { replica, addresses } of serving.values()) {
       const peer = addresses === undefined ? server : addresses.copyAt(server)
@@ -141,7 +138,7 @@ export function createGroups(
       invariant(!opened.has(group), 'group-opened-once', () => `group ${group}`)
       const direct = transport.of(group)
       const shared = {
-        // Only the home group's configuration contains the cluster's level.
+        // Only the home group's configuration holds the cluster feature level.
         levels: addresses === undefined ? levelsOf(group) : undefined,
         ...common,
         distanceTo(copy: MemberId) {
@@ -171,9 +168,9 @@ export function createGroups(
     erase(group, space, done) {
       invariant(!opened.has(group), 'erased-group-is-closed', () => `group ${group}`)
       const { start, end } = restoredInterval(space)
-      // The log's part is removed last: as long as the log contains the group, the rest may still be there.
+      // Erase the WAL records last: their presence shows that engine data may remain.
       engine.erase(group, start, end, () => {
-        // The log may be closed by then. The next start finds the group in it, and erases the group again.
+        // The WAL may be closed by now. The next start finds the group and erases it again.
         if (isClosed) return
         log.removeGroup(group, () => {
           recovered.delete(group)

@@ -1,4 +1,4 @@
-/** The group that every cluster has. It holds the membership, the catalogue of spaces, and the space `default`. */
+/** The Raft group that every cluster has. It holds the membership, the catalogue of spaces, and the space `default`. */
 import type { GroupId, SpaceId } from '../../base/index.ts'
 import { groupId, spaceId } from '../../base/index.ts'
 

@@ -1,23 +1,18 @@
 /**
- * Counts changes of the leader, and notices that this server has known no leader for some election timeouts. Listeners
- * are told once each time, so that watches can move to another server.
+ * Counts leader changes, and notifies listeners after several election timeouts without a leader, so that watches can
+ * fail over.
  */
 import type { MemberId } from '../../base/index.ts'
 import type { Timer, World } from '../../world/index.ts'
 
-/** How long a server may know no leader before listeners are told, in election timeouts. etcd waits as long. */
+/** Election timeouts without a leader before listeners are notified, as in etcd. */
 const GRACE = 3
 
 export interface Leaderless {
   changed(leader: MemberId | undefined): void
-  /**
-   * The number of times that this server has learned of a new leader. As in etcd, elections without a winner do not
-   * count.
-   */
+  /** Leader changes seen. As in etcd, failed elections do not count. */
   readonly changes: number
-  /**
-   * Calls `lost` each time this server has known no leader for too long. Returns a function that removes the listener.
-   */
+  /** Calls `lost` whenever the leader has been unknown for too long. Returns an unsubscribe function. */
   on(lost: () => void): () => void
   close(): void
 }
@@ -45,7 +40,7 @@ export function createLeaderless(world: World, electionTimeoutMs: number): Leade
       })
     },
     on(lost) {
-      // This is a new function each time, so that the same listener may be added twice.
+      // Wrapped, so that the same listener can be added twice.
       const listener = (): void => lost()
       listeners.add(listener)
       return () => listeners.delete(listener)

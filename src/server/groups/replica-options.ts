@@ -1,4 +1,4 @@
-/** Makes the options that all copies on this server share, whatever their group. */
+/** Builds the replica options that are common to all groups on this server. */
 import type { ReplicaOptions } from '../../replica/index.ts'
 import { LIMITS } from '../limits.ts'
 import type { MemberContext } from '../member.ts'

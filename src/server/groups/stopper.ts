@@ -1,15 +1,15 @@
 /**
- * The graceful stop of a member: it tells the others and hands the leadership of each group to the voter that is
- * furthest in the log. If so many servers stop together that no majority of a group stays, there is no handover.
+ * Graceful shutdown: notifies peers and transfers each group's leadership to its most up-to-date voter. Skips the
+ * transfer if the remaining voters would have no quorum.
  */
 import type { MemberId } from '../../base/index.ts'
 import type { World } from '../../world/index.ts'
 import type { ServingCopy } from './groups.ts'
 import type { ServerTransport } from './transport.ts'
 
-/** How long to wait for the notices of members that stop at the same moment. */
+/** How long to wait for shutdown notices from members that stop at the same time. */
 const NOTICE_MS = 25
-/** The longest wait for the successor, as a part of the election timeout. */
+/** Leader transfer timeout, as a fraction of the election timeout. */
 const HANDOVER_PART = 0.6
 
 export interface Stopper {

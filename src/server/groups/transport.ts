@@ -1,7 +1,7 @@
 /**
- * Carries frames between the replicas of different servers. The Raft messages of one turn to one peer leave as one
- * frame. A frame that cannot be decoded, or that speaks for another member, is logged and ignored: its sender has
- * proved that it has the cluster key, so this is a bug or another version.
+ * Carries frames between replicas on different servers, batching a turn's Raft messages per peer. An undecodable frame
+ * or one with a wrong sender id is logged and dropped: the peer is authenticated, so the cause is a bug or version
+ * skew.
  */
 import type { GroupId, MemberId } from '../../base/index.ts'
 import type { Lane, Links } from '../../links/index.ts'
@@ -13,18 +13,17 @@ import type { World } from '../../world/index.ts'
 import { HOME_GROUP } from './home-group.ts'
 
 export interface ServerTransport {
-  /** Returns the transport of one group's replica. */
   of(group: GroupId): Transport
   broadcast(frame: PeerFrame): void
   /** Sends a frame that belongs to no group. */
   send(to: MemberId, frame: PeerFrame): 'sent' | 'full' | 'down'
-  /** Decodes a frame of another member. Returns undefined if it must be ignored. */
+  /** Decodes a peer's frame. Returns undefined if it must be dropped. */
   decode(from: MemberId, frame: Uint8Array): PeerFrame | undefined
 }
 
 /**
- * Beyond this size the next Raft message begins a new frame. A leader may send a follower many full appends in one
- * turn; together they would be larger than a frame may be, and would be dropped every time.
+ * Batch size at which a new frame starts. One turn's appends could otherwise exceed the frame limit and be dropped on
+ * every retry.
  */
 const FRAME_BYTES = 1_048_576
 
@@ -37,7 +36,7 @@ function entryBytes({ message }: GroupMessage): number {
   return sizeBytes
 }
 
-/** Cuts the messages into as many frames as they need, which is nearly always one. */
+/** Splits messages into frames, nearly always one. */
 function inFrames(messages: readonly GroupMessage[], send: (frame: readonly GroupMessage[]) => void): void {
   let begin = 0
   let sizeBytes = 0
@@ -54,9 +53,8 @@ function inFrames(messages: readonly GroupMessage[], send: (frame: readonly Grou
 }
 
 /**
- * Returns whether a frame claims to come from another member than its sender. Only frames of the home group are judged
- * here, where a copy's id is its member's id. `groups.ts` judges the others: a server that does not know a new copy yet
- * must ignore that copy's messages, but not those of the home group in the same frame.
+ * Whether a home group frame claims another sender. `groups.ts` checks other groups per message, so that an unknown
+ * replica does not cause home group messages in the same frame to be dropped.
  */
 function speaksForAnother(frame: PeerFrame, from: MemberId): boolean {
   if (frame.type === 'raft')
@@ -64,7 +62,7 @@ function speaksForAnother(frame: PeerFrame, from: MemberId): boolean {
   return 'group' in frame && frame.group === HOME_GROUP && namesAnother(frame, from)
 }
 
-/** Returns whether a frame names another copy than the sender's. */
+/** Whether a proposal or snapshot frame names a replica other than its sender. */
 export function namesAnother(frame: PeerFrame, sender: MemberId): boolean {
   if (frame.type === 'proposal') return frame.server !== sender
   return frame.type === 'snapshotStart' && frame.from !== sender

@@ -1,7 +1,6 @@
 /**
- * Moves the copies of spaces and of files away from a member before it leaves the cluster, whichever command removes
- * it. Otherwise each removed server would take its copies with it, and after a few removals a space or a file could be
- * lost.
+ * Drains a member of space replicas and blobs before any command removes it. Otherwise successive removals could lose
+ * all replicas of a space or object.
  */
 import type { MemberId, Result } from '../../base/index.ts'
 import { err, failure, ok } from '../../base/index.ts'
@@ -10,20 +9,20 @@ import { isRemovalRefused } from '../../replica/index.ts'
 import { encodeSpaceChange, FILES_SPACE } from '../../wire/index.ts'
 import type { MemberState } from '../member.ts'
 
-/** How often to check the catalogue while copies move. */
+/** Catalogue polling interval during a drain. */
 const LOOK_MS = 50
-/** How many spaces a refusal names. */
+/** Maximum number of spaces named in the error. */
 const MAX_NAMES = 5
 
-/** `undo` lets copies come to the member again. It has to be called if the member stays after all. */
+/** `undo` cancels the drain. Call it if the member is not removed after all. */
 export type Cleared = { readonly undo: () => void }
 
 const ifLost = (name: string, id: MemberId): string =>
   `${name} does not answer, and may have writes that no other server has. If its disk is gone: skein member remove ${id.toString(16)} --disk-lost`
 
 /**
- * Calls back once the member has no copies. If the deadline comes first, the moves go on, and the next call joins them.
- * Failures: config-change-refused, which names the spaces, and those of any write.
+ * Drains the member and calls back once it has no replicas. After a timeout the drain continues, and a retry waits for
+ * it. Errors: config-change-refused (names the spaces), and those of any write.
  */
 export function clearOfCopies(
   { world, settings, directory, links, self, listener }: MemberState,
@@ -37,10 +36,10 @@ export function clearOfCopies(
     const names = home
       .spaces()
       .flatMap(({ name, copies }) => (copies.some(({ server }) => server === id) ? [name] : []))
-    // The content of large files is on more servers than the space that names them.
+    // Blobs are spread over more servers than the object metadata space.
     return names.includes(FILES_SPACE) || !listener().mayHaveFiles(id) ? names : [...names, FILES_SPACE]
   }
-  /** Only the server itself may have some writes of an available space. */
+  /** An unreachable server may hold unreplicated writes of an available space. */
   const isWaitedFor = (): boolean =>
     id !== self &&
     !links.isUp(id, 'control') &&
@@ -52,7 +51,7 @@ export function clearOfCopies(
   const wait = (undo: () => void): void => {
     const names = spacesThere()
     if (names.length === 0) return done(ok({ undo }))
-    // This answer has to reach the client before its own deadline ends the call.
+    // Give up early enough for the error to reach the client before its deadline.
     if (world.clock.monotonicMs() + 2 * LOOK_MS < untilMs) return void world.clock.setTimer(LOOK_MS, () => wait(undo))
     const member = directory.nameOf(id)
     const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : ''
@@ -61,17 +60,16 @@ export function clearOfCopies(
     return done(err(failure('config-change-refused', isWaitedFor() ? `${why}. ${ifLost(member, id)}` : why)))
   }
 
-  // A cluster that is still at level 0 has no spaces, so nothing has to move away.
+  // A cluster at feature level 0 has no spaces to drain.
   if (home.status().membership.level === 0) return done(ok({ undo: () => undefined }))
   return home.linearizable(untilMs, (fresh) => {
     if (!fresh.ok) return done(fresh)
     const { config, membership } = home.status()
     const isActive = (member: MemberId): boolean => member === self || links.isUp(member, 'control')
-    // The leader will refuse the removal, so nothing has to move for it.
+    // Skip the drain: the leader will reject the removal.
     if (isRemovalRefused(id, membership.members, { config, isActive })) return done(ok({ undo: () => undefined }))
     if (home.drained().has(id)) return wait(() => undefined)
-    // This is needed also if the member has no copies, because a space that is created at the same moment must not
-    // place one there.
+    // Drain even a member without replicas, so that a concurrently created space places none there.
     return drain(true, (drained) => (drained.ok ? wait(() => drain(false, () => undefined)) : done(drained)))
   })
 }

@@ -1,7 +1,6 @@
 /**
- * Keeps the members' wall clocks. Each member tells the others its clock when they connect, and then from time to time.
- * This file keeps their distances from the monotonic clock of this server. So if somebody sets the wall clock of this
- * server, only its own entry changes.
+ * Tracks the members' wall clocks, exchanged on connect and periodically. Offsets are kept against the local monotonic
+ * clock, so stepping the local wall clock changes only this server's entry.
  */
 import type { MemberId } from '../../base/index.ts'
 import { LEVELS } from '../../base/index.ts'
@@ -13,21 +12,18 @@ import type { Levels } from './levels.ts'
 import type { ServerTransport } from '../groups/transport.ts'
 
 const TELL_EVERY_MS = 10_000
-/**
- * The cluster's level may have risen meanwhile, and then members have to tell each other their clocks for the first
- * time.
- */
+/** Polls for the feature level at which members start exchanging clocks. */
 const LOOK_EVERY_MS = 1_000
 
 export interface MemberClocks {
   /**
-   * The clock of this server with the wall time on which most voters agree, so that one wrong clock ends no login and
-   * no upload. As long as this server has not heard from most of them, its own wall time counts.
+   * A clock with the voters' median wall time, so that one skewed clock expires no token or upload. Falls back to local
+   * time until a majority has reported.
    */
   readonly agreed: Pick<World, 'clock'>
-  /** Returns that wall time, or undefined as long as this server has not heard from most of them. */
+  /** The voters' median wall time, or undefined until a majority has reported. */
   agreedMs(): number | undefined
-  /** Returns the clocks of the voters of the home group. */
+  /** The wall clocks of the home group's voters. */
   look(): Clocks
   heard(from: MemberId, wallMs: number): void
   onUp(peer: MemberId): void
@@ -53,7 +49,7 @@ export function createMemberClocks({
   transport,
 }: ClocksContext): MemberClocks {
   const { clock } = world
-  /** How far each member's wall clock is ahead of this server's monotonic one. */
+  /** Each member's wall clock minus the local monotonic clock. */
   const ahead = new Map<MemberId, number>()
   let toldMs = Number.NEGATIVE_INFINITY
 

@@ -1,6 +1,6 @@
 /**
- * Lets a new cluster use all functions of its version from the beginning. A cluster that has begun with an older
- * version waits until an operator finishes its upgrade, because it cannot go back after that.
+ * Raises a new cluster to the newest feature level. An upgraded cluster instead waits for the operator, because raising
+ * the level rules out a downgrade.
  */
 import { NEWEST_FUNCTION } from '../../base/index.ts'
 import type { EndStep } from '../../tasks/index.ts'

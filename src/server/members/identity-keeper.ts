@@ -1,4 +1,4 @@
-/** Keeps the server's identity while it runs, and saves each change of it. */
+/** Holds the server's identity in memory and persists each change. */
 import type { Result } from '../../base/index.ts'
 import type { World } from '../../world/index.ts'
 import type { Identity } from './identity.ts'
@@ -8,7 +8,7 @@ import { createSaver } from '../storage/saver.ts'
 
 export interface IdentityKeeper extends Pick<Saver, 'whenIdle'> {
   readonly current: Identity
-  /** Changes parts of the identity. `done` is called with the outcome of saving them. */
+  /** Updates fields of the identity. `done` gets the result of persisting them. */
   change(part: Partial<Identity>, done: (saved: Result<void>) => void): void
 }
 

@@ -1,9 +1,8 @@
 /**
- * A server's identity across restarts: one small readable file that is replaced atomically. The instance id is drawn at
- * the first start, and tells a server from one with the same name and an empty disk. The incarnation grows with every
- * start. The file also notes that the log holds the beginning of the group, so that a log without it is known to have
- * lost acknowledged data. The list of first members stays here for ever; the present members are in the replicated
- * state.
+ * A server's persistent identity: a small JSON file, replaced atomically. The random instance id distinguishes it from
+ * a server with the same name and a wiped disk. The incarnation increases at every start. The file also records that
+ * the WAL was initialized, so a missing WAL is detected as data loss. It keeps the bootstrap members; current members
+ * are in the replicated state.
  */
 import type { ClusterId, GroupId, MemberId, Result } from '../../base/index.ts'
 import {
@@ -25,14 +24,14 @@ import { sha256 } from '@noble/hashes/sha2.js'
 /** A member of a new cluster, as in `s1=127.0.0.1:7701`. */
 export type BootstrapMember = { readonly name: string; readonly address: Address }
 
-/** A member as it was known when this server began. */
+/** A member as known at this server's first start. */
 export type FirstMember = { readonly id: MemberId; readonly name: string; readonly address: Address }
 
-/** What a server with an empty directory begins with. */
+/** The bootstrap information for a server with an empty data directory. */
 export type Beginning = {
   readonly cluster: ClusterId
   readonly member: MemberId
-  /** The token of a cluster that this server began; undefined if it joined one. */
+  /** The cluster token if this server bootstrapped the cluster, undefined if it joined. */
   readonly token: string | undefined
   readonly joined: boolean
   readonly members: readonly FirstMember[]
@@ -43,53 +42,46 @@ export type Identity = Omit<Beginning, 'members'> & {
   /** 16 random bytes. */
   readonly instance: Uint8Array
   readonly incarnation: bigint
-  /** Whether the log has ever contained the beginning of the home group. */
+  /** Whether the home group has ever been initialized in the WAL. */
   readonly founded: boolean
   /** The address at the last start. It is empty if an older version wrote this file. */
   readonly address: Address
-  /** True if the server has started at a new address that the cluster may not know yet. */
+  /** The address changed, and the cluster may not know yet. */
   readonly hasMoved: boolean
   /** The server was removed from its cluster and never starts again. */
   readonly removed: boolean
-  /**
-   * The server began its cluster alone, lost its disk after others had joined, and began again. It never starts
-   * again either.
-   */
+  /** The server bootstrapped alone, lost its disk after others joined, and bootstrapped again. It may never restart. */
   readonly lostDisk: boolean
   /**
-   * The level of the cluster (base/levels.ts), also of an entry of the log that is not committed yet. An older version
-   * has to refuse this directory from then on, because it could not read the log.
+   * The cluster feature level (base/levels.ts), including uncommitted raises. Older versions must reject this
+   * directory, as they cannot read its WAL.
    */
   readonly level: number
-  /** The first members of the cluster. */
   readonly bootstrap: readonly FirstMember[]
-  /** The instance ids of peers. Each is on disk before the peer's first message is answered. */
+  /** Peers' instance ids. Each is durable before that peer's first message is answered. */
   readonly peers: ReadonlyMap<MemberId, Uint8Array>
-  /** The level that each other member named when it last connected. */
+  /** The feature level that each peer reported when it last connected. */
   readonly peerLevels: ReadonlyMap<MemberId, number>
 }
 
 export type Wanted = { readonly name: string; readonly address: Address; readonly token: string | undefined }
 
 const FILE = 'identity.json'
-/** This text is in the file until a restore has completed the directory. */
+/** The identity file's content until a restore completes. */
 const RESTORING = 'a restore that has not ended'
 const FORMAT = 2
-/** Versions without levels refuse this format, and say that a newer version wrote the file. */
+/** Versions that predate feature levels reject this format as too new. */
 const FORMAT_WITH_LEVEL = 3
 const MAX_FILE_BYTES = 1024 * 1024
 
-/** Returns the first 8 bytes of a SHA-256 over the parts, as an id that is never 0. */
+/** A nonzero id from the first 8 bytes of the SHA-256 of `parts`. */
 function idOf(parts: readonly string[]): bigint {
   const digest = sha256(utf8(parts.map((part) => `${part.length}:${part}`).join('')))
   const id = new DataView(digest.buffer, digest.byteOffset).getBigUint64(0)
   return id === 0n ? 1n : id
 }
 
-/**
- * Returns the cluster's id. It is equal on all servers that were given the same names and token, whatever their
- * addresses.
- */
+/** Derives the cluster id from the token and member names, independent of addresses. */
 export function clusterIdOf(token: string, members: readonly BootstrapMember[]): ClusterId {
   return clusterId(idOf(['skein cluster', token, ...members.map((member) => member.name).sort()]))
 }
@@ -98,7 +90,7 @@ export function memberIdOf(cluster: ClusterId, name: string): MemberId {
   return memberId(idOf(['skein member', cluster.toString(16), name]))
 }
 
-/** Returns the cluster id that the answers of a space contain. Each life of a space has another one. */
+/** The cluster id in a space's response headers. It differs for each generation of the space. */
 export function lifeIdOf(cluster: ClusterId, space: GroupId): ClusterId {
   return clusterId(idOf(['skein space', cluster.toString(16), `${space}`]))
 }
@@ -117,9 +109,9 @@ export function readIdentity(
 }
 
 /**
- * Reads the identity, or makes it as `begin` says, raises the incarnation, and has it durable before `done`. Failures:
- * those of the disk and of `begin`, identity-damaged, data-newer, data-mismatch (another server, or a cluster of
- * another token), member-removed, wrong-instance.
+ * Loads the identity or creates it via `begin`, increments the incarnation, and persists it before `done`. Errors:
+ * those of the disk and of `begin`, identity-damaged, data-newer, data-mismatch (another server or cluster token),
+ * member-removed, wrong-instance.
  */
 export function openIdentity(
   world: World,
@@ -163,7 +155,7 @@ function refusalOf(found: Identity, wanted: Wanted, directory: string): ReturnTy
   return found.lostDisk ? lostDiskFailure(found, directory) : undefined
 }
 
-/** Returns the failure of a server that was removed from its cluster. It is also the answer to every later start. */
+/** The error of a removed member, also returned on every later start. */
 export function removedFailure(identity: Identity, directory: string): ReturnType<typeof failure> {
   const { name, member, cluster } = identity
   return failure(
@@ -173,7 +165,7 @@ export function removedFailure(identity: Identity, directory: string): ReturnTyp
   )
 }
 
-/** Returns the failure of a server that has lost its disk and then began its cluster again without the others. */
+/** The error of a server that lost its disk and then bootstrapped a second cluster. */
 export function lostDiskFailure(identity: Identity, directory: string): ReturnType<typeof failure> {
   const { name, member, address } = identity
   const why = `${name} (member ${member.toString(16)}) has lost its disk: the cluster that it once began goes on without it`
@@ -185,7 +177,7 @@ export function lostDiskFailure(identity: Identity, directory: string): ReturnTy
   }
 }
 
-/** Returns the commands that replace a server which has lost its disk. */
+/** The hint for replacing a member that has lost its disk. */
 export function giveItsPlace(name: string, address: Address): string {
   return `give its place to a new one: skein member replace ${name} NEW ${address} --endpoints ANOTHER-SERVER, then start NEW on an empty directory as that command says.`
 }
@@ -221,12 +213,12 @@ export function saveIdentity(
   world.disk.replace(`${directory}/${FILE}`, [utf8(`${json}\n`)], done)
 }
 
-/** Takes the directory's place for an identity, so that no server can start there before `saveIdentity`. */
+/** Writes a placeholder identity file, so that no server starts in the directory before `saveIdentity`. */
 export function reserveIdentity(world: World, directory: string, done: (result: Result<void>) => void): void {
   world.disk.replace(`${directory}/${FILE}`, [utf8(`${RESTORING}\n`)], done)
 }
 
-/** Returns a checksum over the fields in the order in which they are written. It reveals changes by hand. */
+/** Checksums the fields in their written order, which detects manual edits. */
 function checksumOf(world: World, fields: object): number {
   return world.checksum(utf8(JSON.stringify(fields)))
 }

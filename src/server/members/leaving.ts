@@ -1,13 +1,11 @@
-/** Ends a server's membership: the server stops, and never starts again on this data directory. */
+/** Handles removal from the cluster: the server stops and never restarts on this data directory. */
 import { lostDiskFailure, removedFailure } from './identity.ts'
 import type { MemberState } from '../member.ts'
 
-/**
- * The pause before a server with a full disk tries again to note that it has left. It runs until that has succeeded.
- */
+/** Retry interval for persisting the removal on a full disk. The server keeps running until it succeeds. */
 const SAVE_AGAIN_MS = 1_000
 
-/** Ends this server for good. The cluster has either removed it, or goes on without it after it has lost its disk. */
+/** Permanently stops a server that was removed, or that lost its disk and bootstrapped again. */
 export function leave(member: MemberState, why: 'removed' | 'lostDisk'): void {
   if (member.isLeaving) return
   member.isLeaving = true
@@ -17,7 +15,7 @@ export function leave(member: MemberState, why: 'removed' | 'lostDisk'): void {
   const save = (): void => {
     if (member.isClosed) return
     identity.change({ [why]: true }, (saved) => {
-      // Without the note, servers that were removed together could elect a leader among themselves at the next start.
+      // Unless the removal is persisted, members removed together could elect their own leader after a restart.
       if (!saved.ok && saved.error.code === 'disk-full') world.clock.setTimer(SAVE_AGAIN_MS, save)
       else member.onEvent({ type: 'removed', reason })
     })

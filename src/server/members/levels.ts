@@ -1,7 +1,6 @@
 /**
- * Which functions the members of a cluster may use together while their servers have different versions. base/levels.ts
- * lists the functions; ARCHITECTURE.md, "How do members of different versions work together?", has the rule and its
- * reasons.
+ * Cluster feature levels: which features a mixed-version cluster may use. base/levels.ts lists them; ARCHITECTURE.md,
+ * "How do members of different versions work together?", explains the rule.
  */
 import type { Failure, GroupId, LeveledFunction, MemberId, Result } from '../../base/index.ts'
 import {
@@ -22,29 +21,23 @@ import type { GroupLevels, Membership, Replica } from '../../replica/index.ts'
 import { encodeMemberChange } from '../../wire/index.ts'
 
 export interface Levels {
-  /** The cluster's level as far as this server has applied the home group's log. */
+  /** The cluster feature level in the locally applied home group state. */
   readonly current: number
-  /** The highest level that every member has said that it knows, at least `current`. */
+  /** The highest feature level that every member has reported, at least `current`. */
   readonly common: number
   /**
-   * Makes sure that every member knows the function, now and for ever, and only then calls `done` without a failure.
-   * The first time this raises the cluster's level, which is a write; afterwards it is answered at once. Whatever needs
-   * the function has to be proposed or sent after that. Failures: `unimplemented`, which names the servers to upgrade,
-   * and those of any write.
+   * Enables a feature permanently, raising the cluster feature level (a write) if needed. Use the feature only after
+   * `done` succeeds. Errors: `unimplemented`, naming the servers to upgrade, and those of any write.
    */
   readonly need: (name: LeveledFunction, deadlineMs: number, done: (result: Result<void>) => void) => void
-  /** Returns the failure `unimplemented` for a function that needs a higher level, with what to do about it. */
+  /** The `unimplemented` error for a feature above the cluster's level, with the remedy. */
   lacking(name: LeveledFunction): Failure
-  /** Returns whether a member has said that it does not know this function. */
+  /** Whether any member has reported a level too low for this feature. */
   isAnyOlder(name: LeveledFunction): boolean
-  /** Notes the protocol with which a connection to the member has begun. It shows the member's level. */
+  /** Records a peer's handshake protocol, which implies its feature level. */
   heard(member: MemberId, protocol: number): void
-  /** Notes the version that the member has told. */
   heardVersion(member: MemberId, version: string): void
-  /**
-   * Returns the version of another member, as the member has told it or as its level shows. Returns undefined if
-   * nothing was heard from the member.
-   */
+  /** A peer's reported version, or the one implied by its feature level. Undefined if it has never connected. */
   versionOf(member: MemberId): string | undefined
   readonly ofGroup: (group: GroupId) => GroupLevels
 }
@@ -59,22 +52,22 @@ export type LevelsContext = {
 }
 
 /**
- * Each level has a protocol number of its own, so that the handshake tells what a member knows. `level` is the
- * cluster's as this server knew it when it stopped.
+ * Each feature level has its own protocol number, so the handshake reveals a peer's level. `level` is the last
+ * persisted cluster level.
  */
 export function protocols(level: number): Pick<LinksOptions, 'lowestProtocol' | 'highestProtocol'> {
   return { lowestProtocol: protocolOf(level), highestProtocol: protocolOf(KNOWN_LEVEL) }
 }
 
 export function createLevels({ self, links, identity, home, requestTimeoutMs, nowMs }: LevelsContext): Levels {
-  /** The level of each member, as it has said since this server's start. */
+  /** The feature level that each peer has reported since this server started. */
   const heard = new Map<MemberId, number>()
   const versions = new Map<MemberId, string>()
   const inForce = new Map<GroupId, number>()
-  /** Callbacks that wait for a level that this server has asked for. */
+  /** Callbacks waiting for an in-flight raise, by level. */
   const raising = new Map<number, (() => void)[]>()
 
-  /** Returns the members that have said that they do not know the level. */
+  /** The members that reported a feature level below `level`. */
   const behind = ({ members }: Membership, level: number): Parameters<typeof needsUpgrade>[1] =>
     members
       .filter(({ id }) => id !== self && (heard.get(id) ?? level) < level)
@@ -86,8 +79,8 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
       }))
 
   /**
-   * Returns what each member has last said of its level, also before this server's start. Otherwise a member that is
-   * down would hold up every function.
+   * A peer's last reported level, also from before a restart, so that a member that is down does not block every
+   * feature.
    */
   const lastSaid = (member: MemberId): number | undefined =>
     heard.get(member) ?? identity.current.peerLevels.get(member)
@@ -107,13 +100,11 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
       const replica = home()
       if (replica === undefined) return done(err(failure('stopping', 'this server is shutting down')))
       if (replica.status().membership.level >= level) return done(ok())
-      // The leader decides. It is not asked if some member is too old, because that may be the leader, which would not
-      // understand the question.
+      // Fail locally if a member is too old: it may be the leader, which would not understand the proposal.
       const old = behind(replica.status().membership, level)
       if (old.length > 0) return done(err(needsUpgrade(level, old)))
       const others = raising.get(level)
-      // A cluster changes its configuration only once at a time, so several requests for the same level would delay
-      // each other. Later ones wait for the first.
+      // Raft allows one configuration change at a time, so concurrent requests for a level wait for the first.
       if (others !== undefined) return void others.push(() => levels.need(name, deadlineMs, done))
       const waiting: (() => void)[] = []
       raising.set(level, waiting)
@@ -124,7 +115,7 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
       return replica.propose(request, (result) => {
         raising.delete(level)
         if (result.ok) done(ok())
-        // An older server has begun to lead meanwhile.
+        // A server of an older version has become leader meanwhile.
         else if (result.error.code === 'protocol-error')
           done(err(needsUpgrade(level, behind(replica.status().membership, level))))
         else done(result)
@@ -145,10 +136,10 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
     heard(member, protocol) {
       const level = levelOf(protocol)
       heard.set(member, level)
-      // The server may have been replaced by an older one, which does not tell its version.
+      // The peer may have been downgraded to a release that does not report its version.
       versions.delete(member)
       if (identity.current.peerLevels.get(member) === level) return
-      // If this cannot be saved, which the keeper logs, the member has to be heard from again after a restart.
+      // Best effort: a failed save is logged, and the peer must report again after a restart.
       identity.change({ peerLevels: new Map([...identity.current.peerLevels, [member, level]]) }, () => undefined)
     },
     heardVersion: (member, version) => void versions.set(member, version),
@@ -163,7 +154,7 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
         inForce.set(group, level)
         const highest = Math.max(...inForce.values())
         links.requireProtocol(protocolOf(highest))
-        // A failure to save is logged by the keeper. An older version then ends at the log instead of the identity.
+        // Best effort: after a failed save (logged), an older version fails on the WAL instead of the identity file.
         if (highest !== identity.current.level) identity.change({ level: highest }, () => undefined)
       },
     }),

@@ -1,4 +1,4 @@
-/** Requests about the cluster's members: the list, changes of it, and who leads. */
+/** Membership requests: list, change, and leader transfer. */
 import type { FailureCode } from '../../base/index.ts'
 import { err, failure, memberId, ok } from '../../base/index.ts'
 import type { Replica } from '../../replica/index.ts'
@@ -16,10 +16,7 @@ const UNCERTAIN: ReadonlySet<FailureCode> = new Set(['timed-out', 'outcome-unkno
 
 export type MemberRequests = Pick<Requests, 'members' | 'changeMembers' | 'moveLeader'>
 
-/**
- * Makes the requests of one space's API. `copy` is the replica of that space, whose leader can be moved. The members
- * are those of the whole cluster.
- */
+/** Membership is cluster-wide. `moveLeader` applies to the group of the given space's replica. */
 export function createMemberRequests(
   member: MemberState,
   home: Replica,
@@ -43,7 +40,7 @@ export function createMemberRequests(
           else home.propose({ kind: 'member', bytes, session, deadlineMs: limit(deadlineMs) }, told)
         })
       }
-      // The leader would refuse this as well, but only at the deadline, because most refusals about members pass.
+      // Fail fast: the leader would reject this only at the deadline, as most membership rejections are transient.
       if (
         ask.type === 'promote' &&
         home.status().membership.members.some(({ id, leaves }) => id === ask.id && leaves)
@@ -56,7 +53,7 @@ export function createMemberRequests(
       return clearOfCopies(member, home, ask.id, deadlineMs, (cleared) => {
         if (!cleared.ok) return done(cleared)
         return change((result) => {
-          // A member that was replaced leaves by itself, which may be at this moment.
+          // A replaced member removes itself, possibly concurrently: treat that as success.
           if (
             wasMember &&
             !result.ok &&
@@ -66,7 +63,7 @@ export function createMemberRequests(
             const body = encodeMemberListResponse({ members: directory.list() })
             return done(ok({ body, revision: home.store.revision }))
           }
-          // The change was certainly refused, so the member stays, and may have copies again.
+          // The removal definitely failed, so cancel the drain.
           if (!result.ok && !UNCERTAIN.has(result.error.code)) cleared.value.undo()
           return done(result)
         })
@@ -91,7 +88,7 @@ export function createMemberRequests(
   }
 }
 
-/** Makes the change of the membership that a client asks for. A new member gets an id that no member has ever had. */
+/** Builds the membership change for a request. A new member gets a random id. */
 function changeOf(world: World, ask: MemberAsk): MemberChange {
   if (ask.type !== 'add') return ask
   const random = world.random.bytes(8)

@@ -1,10 +1,9 @@
 /**
- * Knows the other members of the cluster for all parts of a server: where to connect, which names to show, and the list
- * for clients. It follows the replicated membership. Until the server has applied that, it uses the list that it began
- * with.
+ * The member directory: peer addresses, names, and the member list for clients. It follows the replicated membership,
+ * and uses the bootstrap list until that is applied.
  *
- * A server that was away for long may not know the members that lead now. If an unknown member proves that it belongs
- * to the cluster, and was not removed, it is let in as a guest, so that it can bring this server up to date.
+ * After long downtime a server may not know the current leader. So an unknown, authenticated peer that was not removed
+ * is admitted as a guest, and can catch this server up.
  */
 import type { Failure, MemberId } from '../../base/index.ts'
 import { failure } from '../../base/index.ts'
@@ -17,13 +16,13 @@ import { addressOfUrl } from '../../world/index.ts'
 import type { BootstrapMember, FirstMember, Identity } from './identity.ts'
 import { giveItsPlace } from './identity.ts'
 
-/** The largest number of guests. A further one replaces the oldest. */
+/** A further guest evicts the oldest. */
 const MAX_GUESTS = 8
-/** How long the connection to a removed member stays, so that it learns of its removal. */
+/** How long a removed member stays connected, so that it learns of its removal. */
 const FAREWELL_MS = 1_000
 
 export interface Directory {
-  /** Adapts to the membership that was applied. */
+  /** Call with each newly applied membership. */
   changed(membership: Membership): void
   /** The ids of the members and guests to which this server keeps connections. */
   readonly peers: readonly MemberId[]
@@ -31,18 +30,15 @@ export interface Directory {
   nameOf(id: MemberId): string
   /** The address at which this server connects to another member. */
   addressOf(id: MemberId): Address | undefined
-  /** Returns the list of members that clients get. */
+  /** The member list for clients. */
   list(): readonly Member[]
   /** The entry of this server. It is undefined until the membership that contains it is applied here. */
   readonly own: MemberView | undefined
-  /**
-   * Returns whether this member may be at this address, as far as this server knows. If it may not, somebody has
-   * configured a wrong address.
-   */
+  /** Whether this member could be at this address. If not, an address is misconfigured. */
   mayBeAt(address: Address, id: bigint | undefined): boolean
-  /** Returns whether the applied membership contains this id, also as that of a removed member. */
+  /** Whether the applied membership has this id, as a current or removed member. */
   knows(id: MemberId): boolean
-  /** Lets in an unknown member that has proved that it has the cluster key. Returns false if it must be refused. */
+  /** Admits an unknown peer that has proved the cluster key. Returns false if it must be rejected. */
   admitGuest(id: MemberId): boolean
   /** Updates the connections after another instance id has become known. See `Identity.peers`. */
   setPeers(): void
@@ -54,9 +50,9 @@ export type DirectoryContext = {
   readonly self: MemberId
   readonly links: Pick<Links, 'setPeers'>
   readonly scheme: string
-  /** Addresses by member names. They are dialled instead of those that the cluster has agreed on. */
+  /** Addresses to dial instead of those in the membership, by member name. */
   readonly overrides: Readonly<Record<string, Address>>
-  /** The list that this server was started with. */
+  /** The member list from the startup options. */
   readonly given: readonly BootstrapMember[]
   readonly identity: () => Identity
 }
@@ -73,12 +69,12 @@ export function createDirectory({
   let membership: Membership = { members: [], removed: new Set(), level: 0 }
   let guests: readonly MemberId[] = []
   let farewell: Timer | undefined
-  /** Removed members to which this server is still connected, so that they learn of their removal. */
+  /** Removed members that stay connected until they learn of their removal. */
   let parting: readonly Peer[] = []
   let names = new Map<MemberId, string>()
   let peers: readonly Peer[] = []
 
-  /** Returns further addresses at which the member may answer, besides the one that the cluster has agreed on. */
+  /** Fallback addresses of a member, from the startup options and the bootstrap list. */
   const knownAddresses = (id: MemberId, name: string): readonly Address[] => [
     ...given.filter((member) => member.name === name).map(({ address }) => address),
     ...identity()
@@ -96,7 +92,7 @@ export function createDirectory({
     return { id, address, alternatives, instance: identity().peers.get(id) ?? agreed }
   }
 
-  /** A successor may have the name and the address of a member that leaves. Then they mean the successor. */
+  /** A replacement may reuse a leaving member's name and address, which then refer to the replacement. */
   const membersAsPeers = (): readonly Peer[] => {
     const known = membership.members.map(({ id, name, peerUrls }) => addressesOf(id, name, peerUrls))
     const taken = new Set(known.filter((_, at) => membership.members[at]?.leaves === false).flat())
@@ -106,9 +102,9 @@ export function createDirectory({
     })
   }
 
-  /** Returns the first members that the applied membership does not contain, without removed ones. */
+  /** Bootstrap members that are neither in the applied membership nor removed. */
   const unknown = (ids: ReadonlySet<MemberId>): readonly FirstMember[] =>
-    // Once the applied membership knows this server, it knows all others as well.
+    // A membership that contains this server supersedes the bootstrap list.
     ids.has(self) ? [] : identity().bootstrap.filter(({ id }) => !ids.has(id) && !membership.removed.has(id))
 
   const compute = (): void => {
@@ -172,13 +168,13 @@ export function createDirectory({
           peerUrls: [url(address)],
           clientUrls: [url(address)],
           isLearner: false,
-          // This server was told that it will vote when it joined. It learns later that it does.
+          // A joining server is a future voter before its membership entry says so.
           joining: id === self && identity().joined,
         }))
       }
       return staying.map((view) => {
         const message = memberMessage(view)
-        // First members have no address in the membership until they tell it.
+        // Bootstrap members have no address in the membership until they publish one.
         const [address] = message.peerUrls.length === 0 ? knownAddresses(view.id, view.name) : []
         if (address === undefined) return message
         const urls = [url(address)]
@@ -205,7 +201,7 @@ export function createDirectory({
   }
 }
 
-/** Returns the warning for a server that was started with another list of members than its cluster has agreed on. */
+/** A warning if the member list in the startup options differs from the replicated membership. */
 export function disagreement(given: readonly BootstrapMember[], { members }: Membership): string | undefined {
   if (given.length === 0 || members.length === 0) return undefined
   const staying = members.filter(({ leaves }) => !leaves)
@@ -227,10 +223,7 @@ export function disagreement(given: readonly BootstrapMember[], { members }: Mem
   return `${told}. From now on start it with --join ${others.map(addressOfUrl).join()} instead: should it lose its disk, it would begin a cluster of its own with this list`
 }
 
-/**
- * Returns the commands that help if a server was refused because it has lost its disk. Returns undefined if there was
- * another reason.
- */
+/** If peers rejected this server because it lost its disk, returns an error with recovery commands. */
 export function afterLostDisk(reason: Failure, name: string, address: Address): Failure | undefined {
   if (reason.code !== 'wrong-instance' || reason.details?.['by'] !== 'them') return undefined
   return {

@@ -1,4 +1,4 @@
-/** Reacts to the events of the connections to other members. */
+/** Handles the events of peer connections. */
 import type { Failure, MemberId } from '../../base/index.ts'
 import { LEVELS, protocolOf, VERSION } from '../../base/index.ts'
 import type { LinksHandlers } from '../../links/index.ts'
@@ -55,9 +55,8 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
     onStranger: (id) => member().directory.admitGuest(id),
     onRemoved: () => leave(member(), 'removed'),
     onChanged(by) {
-      // A server that began its cluster with others cannot do anything without them, so an operator decides about it.
-      // One that began alone would lead an empty cluster: a member that is unknown there belongs to the cluster that
-      // this server began before it lost its disk.
+      // A server bootstrapped with others has no quorum alone, so the operator decides. One bootstrapped alone would
+      // lead an empty cluster: the unknown peer belongs to the cluster it had before losing its disk.
       const { identity, directory } = member()
       const { joined, bootstrap } = identity.current
       if (!joined && bootstrap.length === 1 && !directory.knows(by)) leave(member(), 'lostDisk')
@@ -74,15 +73,14 @@ function onRefused(member: MemberState, peer: MemberId | undefined, reason: Fail
   member.refusals++
   if (peer !== undefined) member.refused.set(peer, code)
   world.diagnostics.log('error', 'peer-refused', { peer: name, code, message })
-  // The other server has not heard of this member yet, which is no error. And a server that leaves its cluster reports
-  // the reason itself.
+  // No event if the peer just has not learned of this member yet, or if this server is leaving and reports that itself.
   if (reason.details?.['reason'] === 'unknown-member' || member.isLeaving) return
   member.onEvent({ type: 'peer-refused', reason })
 }
 
 /**
- * Returns whether another member rightly answers at a peer's address. It may have replaced the peer, or may have come
- * to the same address later, and not every server has heard of that yet. Only the server that has dialled judges this.
+ * Whether a `wrong-member` rejection is due to stale membership: another member has legitimately taken over the peer's
+ * address. Only the dialling side decides this.
  */
 function isOutdated({ directory }: MemberState, peer: MemberId | undefined, { details }: Failure): boolean {
   const { reason, address, member } = { ...details }

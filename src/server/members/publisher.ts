@@ -1,7 +1,7 @@
 /**
- * Tells the cluster this server's name, addresses and instance id once it is a member, and again if they have changed
- * between two starts. Addresses that an operator has changed in the meantime stay. So it is noted on disk once the
- * cluster knows a new address: a server that ends before that has to tell it at the next start.
+ * Publishes this server's name, addresses and instance id to the membership after it joins, and after a restart that
+ * changed them. Addresses set by an operator are kept. A move stays flagged on disk until published, so it survives a
+ * crash.
  */
 import type { MemberId } from '../../base/index.ts'
 import { equalBytes, ok } from '../../base/index.ts'
@@ -11,7 +11,7 @@ import type { EndStep, Task, Tasks } from '../../tasks/index.ts'
 import { UNTIL_WOKEN } from '../../tasks/index.ts'
 import type { World } from '../../world/index.ts'
 
-/** After this time the server looks whether the cluster has what it was told. */
+/** Delay before rechecking that the membership has the published values. */
 const AGAIN_MS = 1_000
 
 export type Card = {
@@ -45,8 +45,7 @@ export function publishCard(context: PublishingContext): Task {
     const entry = own()
     if (entry === undefined || entry.role === 'leaving') return undefined
     const { id, name, peerUrl, clientUrl, instance } = card
-    // A server that has just started may not have applied its last published address yet. So it publishes the present
-    // one in any case.
+    // After a restart the last published address may not be applied yet, so a moved server always publishes.
     const tellsPeers = entry.peerUrls.length === 0 || hasMoved
     const isSame =
       entry.name === name &&

@@ -1,39 +1,34 @@
 /**
- * Decides whether this server is ready. A rolling update stops the next server as soon as this one is ready, so knowing
- * a leader is not enough: until this server has caught up and votes, the cluster may not survive the loss of another
- * one.
+ * Server readiness. A rolling update proceeds once this server is ready, so it must be a caught-up voter, not just know
+ * a leader.
  *
- * A server that had caught up may fall behind, for example because its disk was full or it was cut off. So each
- * question begins a new check. A probe is answered at once, from the results of earlier checks, so the second probe
- * after a change gets the right answer.
+ * A server can fall behind again (full disk, partition), so each probe starts a new check. Probes return the previous
+ * result at once, so a change shows on the second probe.
  *
- * While the cluster follows an etcd no server is ready, because it refuses all clients.
+ * No server is ready while the cluster mirrors an etcd, because it rejects all clients.
  */
 import type { Replica } from '../../replica/index.ts'
 import type { World } from '../../world/index.ts'
 import type { Settings } from '../options.ts'
 
 /**
- * The time for which a result counts, in election timeouts. Operators choose these by the distances between servers. A
- * server that needs longer for a check is taken to be behind.
+ * How long a check stays valid, in election timeouts (which scale with network latency). A slower check means lagging.
  */
 const RECENT = 2
 
 const JOINING = 'joining: it has no vote yet'
 
-/** What a ready server must have: a vote, and all data that was committed when it was asked. */
+/** The conditions of readiness: being a voter, and having applied all committed entries. */
 export type ReadyPart = 'vote' | 'data'
 
 export interface Readiness {
-  /**
-   * Says why the server is not ready, or returns undefined if it is. With `part`, only the lack of that part counts.
-   */
+  /** The reason the server is not ready, or undefined. `part` restricts the check to one condition. */
   problem(part?: ReadyPart): string | undefined
-  /** Checks again after a change of the leader, because the server may be able to catch up now. */
+  /** Rechecks after a leader change. */
   look(): void
 }
 
-/** `isJoining` tells whether this server will vote but does not yet. */
+/** `isJoining` tells whether this server is a learner awaiting promotion. */
 export function createReadiness(
   world: World,
   { requestTimeoutMs, electionTimeoutMs }: Pick<Settings, 'requestTimeoutMs' | 'electionTimeoutMs'>,
@@ -41,22 +36,19 @@ export function createReadiness(
   replica: Pick<Replica, 'status' | 'linearizable' | 'refusalOfClients'>,
 ): Readiness {
   const recentMs = RECENT * electionTimeoutMs
-  /** When the check that is under way began. */
+  /** Start time of the check in flight. */
   let askedMs: number | undefined
-  /**
-   * The time of the last successful check: this server had everything that was committed by then. Undefined if it has
-   * yet to catch up.
-   */
+  /** Start time of the last successful check. Undefined until the server has caught up. */
   let caughtUpMs: number | undefined
   const look = (): void => {
     const nowMs = world.clock.monotonicMs()
-    // A server without a leader does not know what it lacks.
+    // Without a leader, the server cannot tell how far behind it is.
     if (replica.status().leader === undefined) caughtUpMs = undefined
     else if (askedMs === undefined && (caughtUpMs === undefined || nowMs - caughtUpMs > recentMs)) ask(nowMs)
   }
   const ask = (nowMs: number): void => {
     askedMs = nowMs
-    // The read is confirmed once everything is applied here that was committed when it was asked for.
+    // A linearizable read completes once the commit index at its start is applied locally.
     replica.linearizable(nowMs + requestTimeoutMs, ({ ok }) => {
       askedMs = undefined
       caughtUpMs = ok ? nowMs : undefined

@@ -1,4 +1,4 @@
-/** Puts together what `/history` tells of this server's past. */
+/** Builds the response to `/history`. */
 import type { MemberId } from '../../base/index.ts'
 import { memberId } from '../../base/index.ts'
 import { spaceNameOf } from '../../replica/index.ts'
@@ -8,7 +8,7 @@ import type { MemberState } from '../member.ts'
 import { queuesOf } from './queues.ts'
 import type { Remembered } from './remembered.ts'
 
-/** So many events or spaces are written in one piece. */
+/** Events or spaces serialized per chunk. */
 const PIECE = 100
 
 export function remembered(member: MemberState): Remembered {
@@ -24,7 +24,7 @@ export function remembered(member: MemberState): Remembered {
   }
 }
 
-/** Returns the JSON text of a `HistoryAnswer` in pieces, none of which takes long to make. */
+/** Yields the JSON of a `HistoryAnswer` in chunks that are each cheap to produce. */
 export function* historyOf(
   member: MemberState,
   { after, figures, also }: AskedHistory,

@@ -1,6 +1,6 @@
 /**
- * For each space the time without writes on each of the last 90 days. These sums stay when the events have gone from which they were counted,
- * so nobody has to remember every outage of three months. Days are counted since 1970 in UTC.
+ * Write downtime per space for each of the last 90 days (UTC days since 1970). The totals outlive the events they were
+ * computed from.
  */
 import type { World } from '../../world/index.ts'
 import type { RowsFile } from './rows-file.ts'
@@ -9,25 +9,25 @@ import { openRowsFile } from './rows-file.ts'
 const FILE = 'past.days'
 const DAY_MS = 86_400_000
 const DAYS = 90
-/** A cluster has at most 500 spaces, 500 parts of wide ones, and `default`. */
+/** A cluster has at most 500 spaces, 500 shards, and `default`. */
 const ROWS = 1_024
-/** A row begins with its checksum, the number of the space, its first day, its newest day, and until when outages are counted. */
+/** Row layout: checksum, space number, first day, newest day, time counted up to, then the daily totals. */
 const [SPACE, SINCE, NEWEST, COUNTED, FIRST] = [1, 2, 3, 4, 6] as const
 const CELLS = FIRST + DAYS
 const CELL_BYTES = 4
 const PIECE = 50
 
 export interface KeptDays {
-  /** Whether the file is read. Nothing may be added before. */
+  /** Whether the file is loaded. Add nothing before. */
   isReady(): boolean
   has(space: number): boolean
-  /** Begins with a space of which something is known since this time. */
+  /** Starts tracking a space from the given time. */
   begin(space: number, sinceMs: number): void
-  /** Adds a time without writes that is over. What was added before does not count twice, so outages must come in the order of their ends. */
+  /** Adds a finished outage. Overlap with earlier ones is skipped, so outages must be added in order of end time. */
   add(space: number, fromMs: number, toMs: number): void
-  /** Forgets deleted spaces. */
+  /** Drops the rows of deleted spaces. */
   keepOnly(spaces: ReadonlySet<number>): void
-  /** Returns JSON of all sums, by the numbers of the spaces, in pieces. */
+  /** Yields the totals as JSON chunks, keyed by space number. */
   tell(): Generator<string, void, void>
   close(done: () => void): void
 }
@@ -35,9 +35,9 @@ export interface KeptDays {
 type DaysContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
   readonly directory: string
-  /** Names this server for ever. Nobody else reads its sums. */
+  /** Permanent id of this server. Rows written by another are ignored. */
   readonly owner: string
-  /** Returns the time on which most servers agree. */
+  /** The cluster's median wall time. */
   readonly wallMs: () => number
 }
 
@@ -60,7 +60,7 @@ export function createDays({ world, directory, owner, wallMs }: DaysContext): Ke
   const countedAt = (at: number): number => (at + COUNTED) / 2
 
   const dayAt = (at: number, day: number): number => at + FIRST + (day % DAYS)
-  /** Makes room for a day. The oldest ones give way. */
+  /** Advances the ring buffer to `day`, clearing the oldest days. */
   const reach = (at: number, day: number): void => {
     const newest = cells[at + NEWEST] as number
     for (let next = Math.max(newest, day - DAYS) + 1; next <= day; next++) cells[dayAt(at, next)] = 0
@@ -113,7 +113,8 @@ export function createDays({ world, directory, owner, wallMs }: DaysContext): Ke
     keepOnly(spaces) {
       const highest = Math.max(...spaces)
       for (const [space, row] of rowOf) {
-        // A server that lags does not know the newest spaces yet. Numbers only grow, so a lower one that is missing was deleted.
+        // A lagging server may not know the newest spaces. Numbers only increase, so only a missing lower one was
+        // deleted.
         if (spaces.has(space) || space > highest) continue
         cells.fill(0, row * CELLS, (row + 1) * CELLS)
         rowOf.delete(space)

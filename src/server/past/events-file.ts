@@ -1,9 +1,8 @@
 /**
- * The file in which a server keeps events, so that they are there after a restart. It never has more than `MOST_BYTES`.
+ * Persists the event history across restarts, in at most `MOST_BYTES`.
  *
- * Nothing here is synced, because no promise rests on it: a killed process loses nothing, and a power cut some seconds.
- * So each line has a checksum, and what does not fit it is left out. If the file cannot be written, the server goes on
- * without it, and tries again later.
+ * The file is never fsynced, as no guarantee depends on it: a process kill loses nothing, a power failure a few
+ * seconds. Lines with a bad checksum are skipped. After a write error the server continues and retries later.
  */
 import { strictText, utf8 } from '../../base/index.ts'
 import type { PastEvent } from '../../wire/index.ts'
@@ -12,18 +11,18 @@ import type { DiskFile, World } from '../../world/index.ts'
 
 const FILE = 'past.events'
 const MOST_BYTES = 256 * 1024
-/** When the file is full it begins anew, with the newest events up to this size. */
+/** A full file is rewritten with the newest events, up to this size. */
 const KEPT_BYTES = MOST_BYTES / 2
-/** The first line has a place of its own, because it is written again and again. */
+/** The first line holds the liveness heartbeat and is overwritten in place, so its size is fixed. */
 const FIRST_LINE_BYTES = 128
 const AGAIN_MS = 60_000
 const SUM_CHARS = 8
 
-/** The last sign of life of a run. */
+/** The last liveness heartbeat of an incarnation. */
 export type LastSign = { readonly atMs: number; readonly hasStopped: boolean }
 export type KeptEvents = {
   readonly events: readonly PastEvent[]
-  /** Some events could not be read any more. */
+  /** Some events were unreadable. */
   readonly isDamaged: boolean
   readonly lastSign: LastSign | undefined
 }
@@ -31,14 +30,14 @@ export type KeptEvents = {
 export interface EventsFile {
   add(events: readonly PastEvent[]): void
   sign(last: LastSign): void
-  /** Calls back once everything is written, or cannot be. */
+  /** Calls back once pending writes have completed or failed. */
   close(done: () => void): void
 }
 
 type EventsFileContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics'>
   readonly directory: string
-  /** Everything that is known, for a file that begins anew. */
+  /** All known events, for rewriting the file. */
   readonly all: () => readonly PastEvent[]
 }
 
@@ -50,7 +49,7 @@ export function openEventsFile(context: EventsFileContext, done: (kept: KeptEven
   let sizeBytes = 0
   let unsaved: PastEvent[] = []
   let sign: LastSign | undefined
-  /** What the first line says. */
+  /** The heartbeat currently in the file's first line. */
   let signed: LastSign | undefined
   let isAnew = false
   let isBusy = true
@@ -68,7 +67,7 @@ export function openEventsFile(context: EventsFileContext, done: (kept: KeptEven
   }
 
   const failed = (message: string): void => {
-    // The next attempt writes everything, so nothing has to be kept for it.
+    // The retry rewrites the whole file, so pending events need not be queued.
     isAnew = true
     unsaved = []
     againMs = clock.monotonicMs() + AGAIN_MS
@@ -96,14 +95,14 @@ export function openEventsFile(context: EventsFileContext, done: (kept: KeptEven
       lines.unshift(line)
     }
     unsaved = []
-    // What is told while this is written comes behind it.
+    // Events that arrive during the rewrite are appended afterwards.
     isAnew = false
-    // A file without a first line would lose the second one with it.
+    // Always write the first line, or the first event would be parsed as the heartbeat.
     write(0, [firstLine(), ...lines], () => {
       hasFailed = false
       sizeBytes = FIRST_LINE_BYTES + bytes
       isBusy = true
-      // If a crash comes before this, older lines follow the new ones, which nobody minds.
+      // A crash before the truncate leaves old lines after the new ones, which is harmless.
       file?.truncate(sizeBytes, () => {
         isBusy = false
         next()
@@ -153,7 +152,7 @@ export function openEventsFile(context: EventsFileContext, done: (kept: KeptEven
 
   return {
     add(events) {
-      // A file that begins anew gets everything that is known, so nothing has to wait for it.
+      // A pending rewrite includes all known events, so they need not be queued.
       if (!isAnew) unsaved.push(...events)
       next()
     },
@@ -180,7 +179,7 @@ function linesIn(bytes: Uint8Array): readonly string[] {
 }
 
 function asSign(text: string): LastSign | undefined {
-  // A newer version may have written something else.
+  // A newer version may have written another format.
   const found = /^\{"atMs":(\d{1,15}),"hasStopped":(true|false)\}$/.exec(text)
   return found === null ? undefined : { atMs: Number(found[1]), hasStopped: found[2] === 'true' }
 }

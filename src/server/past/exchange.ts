@@ -1,7 +1,6 @@
 /**
- * Lets servers tell each other what they remember, so that any one of them knows the whole story, also of a time in
- * which it was down itself. Each tells its own events at once. What got lost is found out by comparing: when two
- * servers connect, and once a minute. A server that has just started first reads what it knew before.
+ * Replicates the event history between servers, so that each knows all events, even from its own downtime. New events
+ * are pushed at once. Anti-entropy on connect and every minute repairs gaps, after the local file is loaded.
  */
 import type { MemberId } from '../../base/index.ts'
 import { LEVELS, protocolOf } from '../../base/index.ts'
@@ -12,11 +11,11 @@ import type { ServerTransport } from '../groups/transport.ts'
 import type { Past } from './past.ts'
 
 const COMPARE_EVERY_MS = 60_000
-/** One frame has at most this many events, so that no turn takes long. */
+/** Bounds the work per frame. */
 const EVENTS_PER_FRAME = 200
 
 export interface PastExchange {
-  /** Tells the others what has just happened here. */
+  /** Pushes new local events to the peers. */
   tell(events: readonly PastEvent[]): void
   onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'pastKnown' | 'pastEvents' }>): void
   onUp(peer: MemberId, protocol: number): void
@@ -30,12 +29,9 @@ type ExchangeContext = {
 }
 
 export function createPastExchange({ tasks, transport, past }: ExchangeContext): PastExchange {
-  /** The connected members that understand these frames. Others are never sent any. */
+  /** Connected peers whose version supports the event exchange. */
   const peers = new Set<MemberId>()
-  /**
-   * The servers that have been sent everything so far. Others get nothing new before they have said what they lack, so
-   * that nothing is left out.
-   */
+  /** Peers that have all events so far. Others get no pushes until they report what they lack, which avoids gaps. */
   const current = new Set<MemberId>()
   const compare = (peer: MemberId): void =>
     past().whenRead(() => void transport.send(peer, { type: 'pastKnown', ...past().known() }))

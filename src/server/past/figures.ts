@@ -1,9 +1,8 @@
 /**
- * Keeps the figures of this server's past in steps: the last two hours by five seconds, two days by the minute, and 90
- * days by the hour.
+ * The metrics history, as ring buffers at three resolutions: 2 hours by 5 seconds, 2 days by minute, 90 days by hour.
  *
- * Steps are numbered by the time on which most servers agree. Each row begins with the number of its step, and stands
- * at that number modulo the rows of its length, so an old row is known by its number.
+ * Time buckets ("steps") are numbered by the cluster's median clock. Each row stores its bucket number, which
+ * identifies stale rows.
  */
 import type { PastFigure } from '../../wire/index.ts'
 import { foldFigures, PAST_FIGURE_NAMES, PAST_FIGURES, PAST_STEPS } from '../../wire/index.ts'
@@ -12,7 +11,7 @@ import type { RowsFile } from './rows-file.ts'
 import { openRowsFile } from './rows-file.ts'
 
 const FILE = 'past.figures'
-/** A row begins with its checksum, the number of its step and the run of the server that wrote it last. */
+/** Row layout: checksum, bucket number, incarnation of the last writer, then the values. */
 const STEP = 1
 const RUN = 2
 const FIRST = 3
@@ -21,14 +20,13 @@ const CELL_BYTES = 4
 const ROWS = PAST_STEPS.reduce((sum, { rows }) => sum + rows, 0)
 const RAN = FIRST + PAST_FIGURE_NAMES.indexOf('ranMs')
 const FOLDS = Object.values(PAST_FIGURES)
-/** Clocks that are corrected by less than this have not been set. Time stands still for a moment then. */
+/** A smaller backward clock step is treated as a correction: time holds still until the clock catches up. */
 const CORRECTION_MS = 10_000
 /**
- * A row may have seen so much more than has passed of its step, because what lies across the end of a step counts for
- * one of the two.
+ * Tolerance for a row covering more time than its bucket has elapsed: a sample across a boundary counts for one bucket.
  */
 const ACROSS_MS = 1_000
-/** An answer is made in pieces of so many values. */
+/** Values serialized per chunk. */
 const PIECE = 500
 
 export type AskedFigures = {
@@ -38,12 +36,9 @@ export type AskedFigures = {
 }
 
 export interface KeptFigures {
-  /**
-   * Adds what has happened since the last call. Values stand in the order of `PAST_FIGURES`, and NaN is one that
-   * nobody knows.
-   */
+  /** Adds a sample covering the time since the last one. Values are in `PAST_FIGURES` order; NaN means unknown. */
   add(values: ArrayLike<number>): void
-  /** Returns JSON of the steps since a time, without the braces around it, in pieces. */
+  /** Yields the buckets since a time as JSON chunks, without the enclosing braces. */
   tell(asked: AskedFigures): Generator<string, void, void>
   close(done: () => void): void
 }
@@ -51,11 +46,11 @@ export interface KeptFigures {
 type FiguresContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
   readonly directory: string
-  /** Names this server for ever. Nobody else reads its figures. */
+  /** Permanent id of this server. Rows written by another are ignored. */
   readonly owner: string
-  /** Counts the starts of this server. */
+  /** This server's incarnation. */
   readonly run: number
-  /** Returns the time on which most servers agree. */
+  /** The cluster's median wall time. */
   readonly wallMs: () => number
 }
 
@@ -70,7 +65,7 @@ export function createFigures({ world, directory, owner, run, wallMs }: FiguresC
       owner: `figures 1 of ${owner}`,
     },
     () => {
-      // Such rows come from a copy of this directory that went on elsewhere.
+      // Rows from this or a later incarnation come from a copy of the directory that ran elsewhere.
       for (let at = 0; at < whole.length; at += CELLS)
         if ((whole[at + RUN] as number) >= run) whole.fill(0, at, at + CELLS)
       isLoaded = true
@@ -78,13 +73,12 @@ export function createFigures({ world, directory, owner, run, wallMs }: FiguresC
   )
   const whole = new Uint32Array(file.bytes.buffer)
   const cells = new Float32Array(file.bytes.buffer)
-  /** The step of each length to which was added last. */
+  /** The last bucket written, per resolution. */
   const present: (number | undefined)[] = []
   let lastMs = Number.NEGATIVE_INFINITY
 
   /**
-   * Whether the row already has a part of this step, which has come so far. Otherwise the clock was set back, and it
-   * begins anew.
+   * Whether the row holds an earlier part of this bucket. If it covers more than has elapsed, the clock was set back.
    */
   const goesOn = (at: number, step: number, passedMs: number): boolean =>
     whole[at + STEP] === step && (cells[at + RAN] as number) <= passedMs + ACROSS_MS
@@ -136,7 +130,7 @@ export function createFigures({ world, directory, owner, run, wallMs }: FiguresC
   }
 }
 
-/** Nobody reads more than four digits of a figure. */
+/** Rounds to four significant digits. */
 function short(value: number): string {
   return Number.isNaN(value) ? 'null' : String(Number(value.toPrecision(4)))
 }

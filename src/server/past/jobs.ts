@@ -1,8 +1,6 @@
 /**
- * How many jobs each queue has done in each hour of the last week, and how many have failed for good. A server counts while it leads the
- * queue's space, so the sum of all servers is the truth, and nobody has to tell anybody.
- *
- * There is room for 50 queues. If there are more, the busiest have it.
+ * Hourly counts of completed and permanently failed jobs per queue, for the last week. Only a space's leader counts, so
+ * the sum over all servers is the total. Tracks the 50 busiest queues.
  */
 import type { GroupId } from '../../base/index.ts'
 import { strictText, utf8 } from '../../base/index.ts'
@@ -15,35 +13,35 @@ const FILE = 'past.jobs'
 const HOUR_MS = 3_600_000
 const HOURS = 168
 const ROWS = 50
-/** A longer name is not counted. */
+/** Queues with longer names are not tracked. */
 const NAME_BYTES = 256
-/** A row begins with its checksum, the number of the space, its first hour, its newest hour, and the length of the name. */
+/** Row layout: checksum, space number, first hour, newest hour, name length, name, then the hourly counts. */
 const [SPACE, SINCE, NEWEST, LENGTH, NAME] = [1, 2, 3, 4, 5] as const
 const CELL_BYTES = 4
 const DONE = NAME + NAME_BYTES / CELL_BYTES
 const FAILED = DONE + HOURS
 const CELLS = FAILED + HOURS
-/** So many queues without a row are watched. */
+/** Limit on queues that are counted as candidates for a row. */
 const MOST_OTHERS = 1_000
 
-/** What a server has counted of one queue. Hours before it began to count are null. */
+/** One queue's hourly job counts on this server. Hours before tracking began are null. */
 export type CountedJobs = {
   readonly space: number
   readonly queue: string
-  /** The number of the first hour since 1970. */
+  /** The first hour, counted from 1970. */
   readonly from: number
   readonly done: readonly (number | null)[]
   readonly failed: readonly (number | null)[]
 }
 
 export interface KeptJobs {
-  /** Adds jobs that have ended in a space which this server leads. */
+  /** Counts finished jobs of a space that this server leads. */
   ended(space: GroupId, ends: readonly JobEnds[]): void
-  /** Forgets the queues of deleted spaces. */
+  /** Drops the queues of deleted spaces. */
   keepOnly(spaces: ReadonlySet<number>): void
-  /** Returns the last week of each queue, up to the present hour. */
+  /** Each queue's counts for the last week, up to the current hour. */
   told(): readonly CountedJobs[]
-  /** The same for a queue of which nothing was counted. */
+  /** All-null counts, for an untracked queue. */
   unknown(): Pick<CountedJobs, 'from' | 'done' | 'failed'>
   close(done: () => void): void
 }
@@ -51,17 +49,17 @@ export interface KeptJobs {
 type JobsContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
   readonly directory: string
-  /** Names this server for ever. Nobody else reads its counts. */
+  /** Permanent id of this server. Rows written by another are ignored. */
   readonly owner: string
-  /** Returns the time on which most servers agree. */
+  /** The cluster's median wall time. */
   readonly wallMs: () => number
 }
 
 export function createJobs({ world, directory, owner, wallMs }: JobsContext): KeptJobs {
   const rowOf = new Map<string, number>()
-  /** The jobs of queues without a row, since they were seen first. */
+  /** Job counts of queues without a row, since each was first seen. */
   const others = new Map<string, number>()
-  /** The fewest jobs that a queue with a row had when a row was last searched in vain. */
+  /** The smallest row total at the last failed search for a row to evict. */
   let searched = { hour: 0, least: 0 }
   let isLoaded = false
   const rowBytes = CELLS * CELL_BYTES
@@ -82,7 +80,7 @@ export function createJobs({ world, directory, owner, wallMs }: JobsContext): Ke
     return strictText(file.bytes.subarray(from, from + (cells[row * CELLS + LENGTH] as number))) ?? ''
   }
 
-  /** Makes room for the present hour. The oldest ones give way. */
+  /** Advances the ring buffer to `hour`, clearing the oldest hours. */
   const reach = (row: number, hour: number): void => {
     const at = row * CELLS
     const newest = cells[at + NEWEST] as number
@@ -93,10 +91,10 @@ export function createJobs({ world, directory, owner, wallMs }: JobsContext): Ke
   const sumOf = (row: number): number =>
     cells.subarray(row * CELLS + DONE, (row + 1) * CELLS).reduce((sum, count) => sum + count, 0)
 
-  /** Returns a free row, or that of a queue which has done less than `count` jobs. */
+  /** Returns a free row, or evicts a queue with fewer than `count` jobs. */
   const rowFor = (count: number): number | undefined => {
     const hour = hourNow()
-    // Sums only grow within an hour, so a busy queue without a row does not search again and again.
+    // Totals only grow within an hour, so the last failed search still holds.
     if (searched.hour === hour && count <= searched.least) return undefined
     const taken = new Map(Array.from(rowOf, ([key, row]) => [row, key]))
     let least: { readonly row: number; readonly sum: number } | undefined

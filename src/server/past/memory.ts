@@ -1,26 +1,26 @@
 /**
- * The events that a server knows, its own and those of others. Servers find out what another one lacks by the number of the newest event that
- * it has of each run. So a run never has a hole before that number that others could fill.
+ * The in-memory event history of all servers. Peers compare the highest event number per incarnation (a version
+ * vector), so there must be no gap below it that a peer could fill.
  */
 import type { PastEvent } from '../../wire/index.ts'
 import type { KeptEvents } from './events-file.ts'
 
 const MOST_EVENTS = 2_000
-/** At most so many of the kept events are about connections, so that a bad cable does not push out all others. */
+/** Cap on connection events, so that a flapping link cannot evict all others. */
 const MOST_OF_CONNECTIONS = 1_000
 
 export type KnownPast = {
-  /** There is no room for older events. */
+  /** The history is full, and events older than this are not wanted. */
   readonly sinceMs: number
-  /** The newest event of each run. */
+  /** The highest event number of each incarnation. */
   readonly runs: readonly { readonly run: string; readonly number: number }[]
 }
 
 export interface Memory {
   add(event: PastEvent): void
-  /** Adds what the file has. Call it before anything else is added. */
+  /** Loads the persisted events. Call it before adding any others. */
   restore(kept: KeptEvents): void
-  /** Adds what another server has told, and returns what was new. The events of a run must come in their order. */
+  /** Merges a peer's events and returns the new ones. Each incarnation's events must arrive in order. */
   hear(events: readonly PastEvent[]): readonly PastEvent[]
   /** Returns all events, the oldest first. */
   all(): readonly PastEvent[]
@@ -29,18 +29,18 @@ export interface Memory {
   missing(than: KnownPast): readonly PastEvent[]
 }
 
-/** An event, and how many had come before it in this run. */
+/** An event and its local arrival index. */
 type Known = { readonly event: PastEvent; readonly place: number }
 
 const keyOf = ({ run, number }: PastEvent): string => `${run} ${number}`
 
-/** `run` names this run of this server, in which marks are valid. */
+/** `run` identifies this incarnation. Cursors ("marks") are valid only within it. */
 export function createMemory(run: string): Memory {
   const known: Known[] = []
   let places = 0
-  /** The number of the newest event of each run, also if there was no room for it. */
+  /** The highest event number per incarnation, including evicted events. */
   const newest = new Map<string, number>()
-  /** What a damaged file still had. Others send it again, together with what was lost. */
+  /** Events salvaged from a damaged file, to deduplicate when peers resend everything. */
   let saved: ReadonlyMap<string, PastEvent> = new Map()
 
   const note = ({ run: one, number }: PastEvent): void => {
@@ -66,7 +66,7 @@ export function createMemory(run: string): Memory {
       const once = new Map(events.map((event) => [keyOf(event), event]))
       for (const event of once.values()) add(event)
       if (!isDamaged) return
-      // Others only send what is newer than the newest event that is known here, and would leave out what the damaged lines had.
+      // Reset the version vector, so that peers resend the events of the damaged lines.
       newest.clear()
       saved = once
     },

@@ -1,13 +1,13 @@
 /**
- * Remembers that a server leads whose version remembers nothing. Otherwise the time in which it led would look like one without a leader, and
- * people would be told of an outage that never was. This is needed only while a cluster is being upgraded.
+ * Records leadership on behalf of an older server that keeps no event history. Otherwise its term would be reported as
+ * an outage. Needed only during upgrades.
  */
 import type { GroupId, MemberId, Term } from '../../base/index.ts'
 import { LEVELS } from '../../base/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 
-/** Call it whenever a copy here gets to know a leader. */
+/** Call whenever a local replica learns of a leader. */
 export function tellOfOlderLeader(
   { past, levels, directory, self }: Pick<MemberState, 'past' | 'levels' | 'directory' | 'self'>,
   group: GroupId,

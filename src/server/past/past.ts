@@ -1,10 +1,10 @@
 /**
- * What this server remembers of its past: since when and until when writes worked, and which servers were away. `health/story.ts` makes
- * sentences of it.
+ * The event history: when writes were available and which servers were unreachable. `health/story.ts` turns it into
+ * incidents.
  *
- * Promises: (1) it has at most 2,000 events, and the file beside the log a fixed size; (2) connections that come and go push no
- * other events out; (3) times are those on which most servers agree; (4) nothing that a client is answered waits for it; (5) a start that
- * fails leaves no trace, so that nobody takes it for a time in which the server ran.
+ * Guarantees: (1) at most 2,000 events, in a file of bounded size; (2) flapping connections do not evict other events;
+ * (3) timestamps use the cluster's median clock; (4) no client response waits for it; (5) a failed start records
+ * nothing, so it is not mistaken for uptime.
  */
 import type { GroupId, Term } from '../../base/index.ts'
 import type { WritesTold } from '../../replica/index.ts'
@@ -16,14 +16,14 @@ import { openEventsFile } from './events-file.ts'
 import type { KnownPast } from './memory.ts'
 import { createMemory } from './memory.ts'
 
-/** Events of this time are told together, because a server may begin to lead hundreds of spaces at once. */
+/** Batching window for events: a server may become leader of hundreds of spaces at once. */
 const GATHER_MS = 50
-/** A server that has just started may have a wrong clock, and waits so long until the others have told theirs. */
+/** How long after startup events wait for the peers' clocks, since the local one may be wrong. */
 const CLOCKS_MS = 3_000
-/** If all servers are killed at once, only this tells when. */
+/** Interval of the on-disk heartbeat, the only record of when all servers were killed at once. */
 const SIGN_MS = 250
 
-/** What a leader tells of itself, a follower of a leader that tells nothing, or the copy of an available space. */
+/** An event about a space, from its leader, a follower of an older leader, or a replica of an available space. */
 type ToldOfSpace =
   | WritesTold
   | { readonly type: 'serves' | 'leaves' }
@@ -31,19 +31,19 @@ type ToldOfSpace =
   | { readonly type: 'follows'; readonly term: Term; readonly server: string }
 
 export interface Past {
-  /** Times in `news` are those of the monotonic clock. */
+  /** Records an event. Times in `news` are monotonic. */
   tell(news: PastNews): void
   tellOfSpace(space: GroupId, told: ToldOfSpace): void
-  /** Returns the events that are known, the oldest first. With the mark of an earlier answer, only those that have come since. */
+  /** The known events, oldest first. With the `mark` of an earlier result, only those added since. */
   since(mark?: string): { readonly mark: string; readonly events: readonly PastEvent[] }
-  /** Adds what another server has told. The events of a run must come in their order. */
+  /** Merges a peer's events. Each incarnation's events must arrive in order. */
   hear(events: readonly PastEvent[]): void
-  /** Returns how much of the past is known here, so that another server can find out what is missing. */
+  /** A summary of the known events, from which a peer computes what is missing. */
   known(): KnownPast
-  /** Calls back once it is known what earlier runs have left. Until then `known` and `missing` say too little. */
+  /** Calls back once persisted events are loaded. Until then `known` and `missing` are incomplete. */
   whenRead(then: () => void): void
   missing(than: KnownPast): readonly PastEvent[]
-  /** Writes what is left. Nothing may be told afterwards. */
+  /** Flushes pending events. Record none afterwards. */
   close(done: () => void): void
 }
 
@@ -51,9 +51,9 @@ export type PastContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics'>
   readonly directory: string
   readonly name: string
-  /** Names this run of this server for ever. */
+  /** Unique id of this incarnation. */
   readonly run: string
-  /** Returns the time on which most servers agree, or undefined if this server has not heard from them. */
+  /** The cluster's median wall time, or undefined until a majority has reported. */
   readonly agreedMs: () => number | undefined
   /** Called with new events of this server. */
   readonly onTold: (events: readonly PastEvent[]) => void
@@ -66,14 +66,14 @@ export function createPast({ world, directory, name, run, agreedMs, onTold }: Pa
   const beganMs = clock.monotonicMs()
   const memory = createMemory(run)
   let waiting: Waiting[] = []
-  /** For each space, the place of its last event among those that wait. */
+  /** Per space, the index of its last event in `waiting`. */
   const lastPlaces = new Map<GroupId, number>()
   let count = 0
   let isLoaded = false
   const afterReading: (() => void)[] = []
-  /** Whether this run has told that it has started. */
+  /** Whether this incarnation has recorded its `started` event. */
   let hasStarted = false
-  /** What is known of the run before this one. */
+  /** How the previous incarnation ended. */
   let before: { readonly aliveMs: number; readonly wasStopped: boolean } | undefined
   let isStopping = false
   let closing: (() => void) | undefined
@@ -122,7 +122,7 @@ export function createPast({ world, directory, name, run, agreedMs, onTold }: Pa
     for (const then of afterReading.splice(0)) then()
     if (closing !== undefined) finish(closing)
   })
-  /** Until this run has told how the one before it has ended, that one's last sign of life has to stay. */
+  /** Keep the previous incarnation's last heartbeat until the `started` event has recorded it. */
   const signLife = (hasStopped: boolean): void => {
     if (hasStarted) file.sign({ atMs: Math.round(wallMs()), hasStopped })
   }
@@ -138,13 +138,13 @@ export function createPast({ world, directory, name, run, agreedMs, onTold }: Pa
 
   return {
     tell(news) {
-      // Its connections end because it stops, and not because the others are away.
+      // Disconnects during shutdown do not mean that the peers are down.
       if (isStopping && news.type === 'away') return
       isStopping ||= news.type === 'stopping'
       add({ atMs: clock.monotonicMs(), news })
     },
     tellOfSpace(space, told) {
-      // An event must not join one that came before the last one of its space, because their order says what holds now.
+      // Merge only into an event after this space's last one, to preserve the order of its events.
       const after = lastPlaces.get(space) ?? -1
       const same = waiting.findIndex(
         ({ news, spaces }, place) =>
@@ -179,7 +179,7 @@ export function createPast({ world, directory, name, run, agreedMs, onTold }: Pa
 
 const termOf = (told: PastNews | ToldOfSpace): number | undefined => ('term' in told ? told.term : undefined)
 
-/** Why writes are refused, or who leads: spaces for which this differs are told apart. */
+/** The stall reason or leader name. Events that differ in it are not merged. */
 function aboutOf(told: PastNews | ToldOfSpace): string | undefined {
   return told.type === 'stalled' ? told.why : told.type === 'follows' ? told.server : undefined
 }

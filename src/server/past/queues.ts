@@ -1,4 +1,4 @@
-/** Puts together what `/history` tells of queues: what each has done in the last week, and how it is now. */
+/** Builds the queue section of `/history`: each queue's counts for the last week and its current state. */
 import type { GroupId } from '../../base/index.ts'
 import { spaceNameOf } from '../../replica/index.ts'
 import type { QueueOfPast } from '../../wire/index.ts'
@@ -6,7 +6,7 @@ import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 import type { CountedJobs } from './jobs.ts'
 
-/** Returns one queue after the other, because it takes some time to count the workers of each. Spaces without queues return undefined. */
+/** Yields queues one at a time, because counting workers is slow. Yields undefined for a space without queues. */
 export function* queuesOf(member: MemberState): Generator<QueueOfPast | undefined, void, void> {
   const { groups, jobs } = member
   const counted = new Map<number, CountedJobs[]>()
@@ -32,7 +32,7 @@ function* queuesIn(
   const names = new Set([...known.keys(), ...waits.keys()])
   if (names.size === 0) yield undefined
   for (const queue of names) {
-    // The server may have closed its database since the last one.
+    // The database may have closed since the last yield.
     if (member.isClosed) return
     const { from, done, failed } = known.get(queue) ?? nobody
     const waitsSinceMs = waits.get(queue)

@@ -1,9 +1,9 @@
-/** What a server knows of the past, in the form in which `health` makes sentences of it. */
+/** The event history in the form that `health` turns into incidents. */
 import type { PastEvent, SpaceOfPast } from '../../wire/index.ts'
 
-/** What this server knows of the past of all servers. */
+/** This server's view of the cluster's event history. */
 export type Remembered = {
-  /** It changes with each event that is added. */
+  /** A cursor that changes with each added event. */
   readonly mark: string
   readonly nowMs: number
   readonly servers: readonly string[]

@@ -1,28 +1,26 @@
 /**
- * A file of rows that all have the same length, and that are in memory as they are on disk. So there is nothing to
- * parse, to clean up or to grow: whoever keeps something gives it a row, and writes over the oldest one.
+ * A file of fixed-size rows with the same layout in memory and on disk, so it needs no parsing, compaction or growth.
  *
- * Promises: (1) the file has exactly its size, whatever happens; (2) a row that was damaged, torn, or written by
- * another server or version is empty; (3) a killed process loses the changes of less than a minute; (4) if the file
- * cannot be read or written, the server goes on without it, and tries again a minute later. Nothing is synced, because
- * no promise to clients rests on it.
+ * Guarantees: (1) the file size is constant; (2) a row that is corrupt, torn, or from another server or version reads
+ * as empty; (3) a process kill loses less than a minute of changes; (4) after an I/O error the server continues and
+ * retries a minute later. It is never fsynced, as no client guarantee depends on it.
  */
 import { utf8 } from '../../base/index.ts'
 import type { DiskFile, World } from '../../world/index.ts'
 
-/** Figures are up to five seconds old when they get here, so that all in all less than a minute is lost. */
+/** Save interval. Samples are up to 5 s old on arrival, so a crash loses less than a minute. */
 export const SAVE_MS = 50_000
 /** Each row begins with its checksum. */
 export const SEAL_BYTES = 4
-/** So many rows are checked in one turn. */
+/** Row checksums verified per turn. */
 const CHECKED_ROWS = 500
 
 export interface RowsFile {
-  /** All rows. The first `SEAL_BYTES` of each belong to the file. An empty row has only zeros. */
+  /** All rows. The first `SEAL_BYTES` of each are reserved for the checksum. An empty row is all zeros. */
   readonly bytes: Uint8Array
-  /** Says that a row must be written. */
+  /** Marks a row dirty. */
   changed(row: number): void
-  /** Writes what is left, and calls back once that is done, or cannot be. */
+  /** Flushes dirty rows and calls back, even if that fails. */
   close(done: () => void): void
 }
 
@@ -31,11 +29,11 @@ type RowsFileContext = {
   readonly path: string
   readonly rowBytes: number
   readonly rows: number
-  /** Names what may read these rows: the server, and the format. Rows with another owner are empty. */
+  /** Server and format id that seeds the checksums. Rows of another owner read as empty. */
   readonly owner: string
 }
 
-/** Calls `loaded` once the rows are there. Nothing may be changed before. */
+/** Calls `loaded` once the rows are read. Change none before. */
 export function openRowsFile(context: RowsFileContext, loaded: () => void): RowsFile {
   const { world, path, rowBytes, rows, owner } = context
   const { clock, disk, diagnostics } = world
@@ -57,7 +55,7 @@ export function openRowsFile(context: RowsFileContext, loaded: () => void): Rows
     hasFailed = true
   }
 
-  /** Returns the next rows that stand behind each other and have all changed. */
+  /** Takes the next contiguous range of dirty rows. */
   const take = (): { readonly from: number; readonly end: number } | undefined => {
     const [from] = changed
     if (from === undefined) return undefined
@@ -66,7 +64,7 @@ export function openRowsFile(context: RowsFileContext, loaded: () => void): Rows
     return { from, end }
   }
 
-  /** Writes what has changed, one write after another. */
+  /** Writes the dirty rows, one range at a time. */
   const save = (): void => {
     if (isBusy) return
     const next = file === undefined ? undefined : take()
@@ -80,7 +78,7 @@ export function openRowsFile(context: RowsFileContext, loaded: () => void): Rows
         hasFailed = false
         return save()
       }
-      // They are written with the next ones.
+      // Mark the rows dirty again for the next save.
       for (let row = from; row < end; row++) changed.add(row)
       failed(written.error.message)
       return finish()
@@ -101,7 +99,7 @@ export function openRowsFile(context: RowsFileContext, loaded: () => void): Rows
     else save()
   })
 
-  /** A file that was cut off, or that another version has written, gets its size again. What it lacks is empty. */
+  /** Opens the file and restores its size if it was truncated or written by another version. */
   const open = (): void => {
     if (isBusy) return
     isBusy = true

@@ -1,23 +1,19 @@
 /**
- * Lets workers wait for jobs, in one line for each queue. A new job wakes only the first worker in the line, which then
- * asks for it. So a thousand idle workers cost no more than one.
- *
- * A worker that was woken may find no job, because another one was quicker, and it may have gone. If the job is still
- * free after a moment, the next worker is woken.
+ * Wait queues of idle workers, one per job queue. A new job wakes only the first worker, which avoids a thundering
+ * herd. If the job is still unclaimed shortly after, the next worker is woken.
  */
 import { latin1 } from '../../base/index.ts'
 import type { Replica } from '../../replica/index.ts'
 import type { Timer, World } from '../../world/index.ts'
 
-/** A worker that was woken takes its job within this time, unless something is wrong. */
+/** Time for a woken worker to claim its job before the next one is woken. */
 const TAKES_MS = 50
-/** Each line is checked after this time in any case, for example because a snapshot has replaced the store. */
+/** Fallback polling interval, for changes without a notification such as an installed snapshot. */
 const LOOK_MS = 1_000
-/** The largest number of workers that are woken at once. */
 const MOST_WOKEN = 100
 
 export interface JobLines {
-  /** Calls `wake` once, when it is worth asking for a job. Call the returned function to leave the line. */
+  /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
   wait(queue: Uint8Array, wake: () => void): () => void
   close(): void
 }
@@ -90,16 +86,16 @@ export function createJobLines(
   }
 }
 
-/** Returns the names of up to `most` jobs that can be taken now, and the time at which the next delayed one can. */
+/** Returns up to `most` claimable jobs, and the time until the next delayed job is due. */
 function readyIn(
   { store, timeMs }: Pick<Replica, 'store' | 'timeMs'>,
   name: Uint8Array,
   most: number,
 ): { readonly items: readonly string[]; readonly nextInMs: number } {
   const queue = store.queues.find(name)
-  // The first worker that asks for a job makes the queue's index.
+  // Wake one worker: its claim builds the queue's index.
   if (queue === undefined || queue.restFrom !== undefined) return { items: ['index'], nextInMs: Infinity }
-  // The next check finds out whether the queue goes on.
+  // A later poll notices when the queue is resumed.
   if (store.queues.settings(queue).isPaused) return { items: [], nextInMs: Infinity }
   const items: string[] = []
   store.queues.visit(queue, 'free', (item) => items.push(latin1(item)) < most)
@@ -112,5 +108,5 @@ function readyIn(
   return { items, nextInMs }
 }
 
-/** The number of digits of the time with which a delayed job's name begins in the index. */
+/** Length of the timestamp prefix of a delayed job's index key. */
 const TIME_DIGITS = 15

@@ -1,10 +1,9 @@
 /**
- * Reads keys in slices, so that a long one does not hold up the others.
+ * Schedules range reads in time slices, so that a long read does not block others.
  *
- * All reads of a turn share one slice of time. Reads that are not finished go on in later turns: new ones first, then
- * the long ones in rotation, at least one of them a turn. Memory is bounded: no read begins for a client that has not
- * taken its earlier answers, each client's long reads run one after the other, and if unfinished results hold too much
- * together, only the largest of them goes on until it is done.
+ * All reads share one slice per turn. New reads run first, then long ones round-robin, at least one per turn. Memory is
+ * bounded: a read waits while its client has unread responses, each client runs one long read at a time, and if partial
+ * results grow too large, only the largest proceeds.
  */
 import type { Result } from '../../base/index.ts'
 import { err, failure } from '../../base/index.ts'
@@ -14,31 +13,23 @@ import type { World } from '../../world/index.ts'
 import type { Read } from '../requests.ts'
 import type { Users } from '../users/users.ts'
 
-/**
- * The longest time for all reads of one turn, and the number of records that are read before the clock is checked
- * again.
- */
+/** Time budget for all reads of a turn, and the records read between clock checks. */
 const SLICE_MS = 5
 const RECORDS_PER_LOOK = 250
-/** There is also a fixed limit, because the simulator's clock stands still during a turn. */
+/** A step limit is needed too, because the simulator's clock does not advance within a turn. */
 const LOOKS_PER_SLICE = 40
-/** The largest number of reads that may be under way. Further ones are refused. */
+/** Further concurrent reads are rejected. */
 const MAX_READS = 65_536
-/**
- * The largest number of bytes that unfinished results may have together. The last one may add up to mvcc's
- * MAX_RESPONSE_BYTES.
- */
+/** Memory limit for all partial results. The last read may exceed it by up to mvcc's `MAX_RESPONSE_BYTES`. */
 const MAX_HELD_BYTES = 268_435_456
 
-/** The part of a replica that is read. */
 export type ReadSource = Pick<Replica, 'bounds' | 'cuts'> & { readonly store: Pick<Replica['store'], 'read'> }
 
-/** A read that is under way. */
 type OpenRead = {
   readonly read: Read
   readonly done: (result: Result<Answer>) => void
   deadlineMs: number
-  /** Whether this read takes more than one step. A client may have only one such read under way. */
+  /** The read needs more than one step. Each client runs one such read at a time. */
   isLong: boolean
   store: ReadSource['store']
   cursor: ReturnType<ReadSource['store']['read']>
@@ -49,30 +40,27 @@ type KeyReadsContext = {
   readonly world: Pick<World, 'clock' | 'endOfTurn'>
   readonly source: ReadSource
   readonly users: Pick<Users, 'refusalOfRead'>
-  /** Returns when a read ends that begins now and was asked for until this time. */
+  /** Caps a client's deadline by the request timeout, counted from now. */
   readonly deadline: (asked: number) => number
 }
 
 export type KeyReads = KeyReadsContext & {
-  /** How many ranges were read since the start. */
+  /** Range reads since startup. */
   ranges: number
-  /** Reads that have not taken their first step, in their order. */
+  /** FIFO queue of reads that have not started. */
   fresh: OpenRead[]
-  /** Reads that have taken a step and go on, in their order. */
+  /** FIFO queue of partly completed reads. */
   begun: OpenRead[]
-  /** How many reads wait because their client has not taken earlier answers, or has a long read under way. */
+  /** Number of reads blocked on their client's unread responses or its running long read. */
   parked: number
-  /**
-   * Long reads that wait until another one of the same client has ended. Together they would have more than the client
-   * takes.
-   */
+  /** Per client, the long reads queued behind its running one. */
   readonly later: Map<object, OpenRead[]>
   heldBytes: number
-  /** When the first read of this turn began, or undefined before that, and how many steps the turn has left. */
+  /** Start time of this turn's first read, if any, and the steps left in the turn. */
   sinceMs: number | undefined
   looksLeft: number
   isClosed: boolean
-  /** Called at the end of a turn in which something was read. */
+  /** Continues queued reads at the end of a turn. */
   readonly goOn: () => void
 }
 
@@ -101,8 +89,8 @@ export function startKeyRead(
 ): void {
   if (openKeyReads(reads) >= MAX_READS)
     return done(err(failure('too-many-requests', `${MAX_READS} reads are under way at this server`)))
-  // Reading one key costs less than checking the rights for it first. But a user who may not read many keys must not
-  // keep this server busy with them.
+  // Authorize range reads up front, so a forbidden one costs no work. Point reads are cheap, and are checked only at
+  // the end.
   const refusal = isPoint(read) ? undefined : reads.users.refusalOfRead(read.by, read.request)
   if (refusal !== undefined) return done(err(refusal))
   reads.ranges++
@@ -111,7 +99,7 @@ export function startKeyRead(
   return beginInTime(reads, { read, done, deadlineMs, isLong: false, store, cursor, heldBytes: 0 })
 }
 
-/** Returns how many reads wait or are under way. */
+/** The number of queued and running reads. */
 export function openKeyReads({ fresh, begun, parked }: KeyReads): number {
   return fresh.length + begun.length + parked
 }
@@ -135,12 +123,12 @@ function beginInTime(reads: KeyReads, job: OpenRead): void {
   else reads.fresh.push(job)
 }
 
-/** Takes the read's first step, or lets it wait for its client or for memory. */
+/** Runs the read's first step, unless it must wait for its client or for memory. */
 function begin(reads: KeyReads, job: OpenRead): void {
   if (!isPoint(job.read) && holdsTooMuch(reads)) return void reads.fresh.push(job)
   const hasRoom = job.read.hasRoom(() => {
     reads.parked--
-    // The deadline counts from now on, because the read was only waiting for its client to take other answers.
+    // Restart the timeout: the read was only waiting for its client to consume responses.
     job.deadlineMs = reads.deadline(job.read.deadlineMs)
     beginInTime(reads, job)
   })
@@ -148,14 +136,13 @@ function begin(reads: KeyReads, job: OpenRead): void {
   else reads.parked++
 }
 
-/** Takes one step of a read. If that does not finish it, the read waits for its next step. */
+/** Runs one step of a read, and requeues it if unfinished. */
 function advance(reads: KeyReads, job: OpenRead): void {
   const { read } = job
   const result = look(reads, job)
   hold(reads, job, result === undefined ? job.cursor.sizeBytes() : 0)
   if (result === undefined) return goOnLater(reads, job)
-  // The user may have lost the right to read since the read began. A user without the right must not learn why the read
-  // failed either.
+  // Recheck permission, which may have been revoked. An unauthorized user must not see other errors either.
   const refusal = reads.users.refusalOfRead(read.by, read.request)
   job.done(refusal === undefined ? result : err(refusal))
   if (job.isLong) follow(reads, read.client)
@@ -167,11 +154,11 @@ function look(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
   if (reads.isClosed) return err(failure('stopping', 'this server is shutting down'))
   if (job.read.cancelled()) return err(failure('timed-out', 'the client has gone'))
   const { store, bounds, cuts } = reads.source
-  // Keys may have left this part since the read began, and it must not tell that they do not exist.
+  // A split may have moved keys out of this shard since the read began, and they must not be reported as absent.
   const misplaced = bounds === undefined ? undefined : misplacedRead({ bounds, cuts }, job.read.request)
   if (misplaced !== undefined) return err(misplaced)
   if (store !== job.store) {
-    // A received snapshot has replaced the state, so the read begins again on the new one.
+    // A Raft snapshot replaced the store: restart the read.
     job.store = store
     job.cursor = store.read(job.read.request)
   }
@@ -194,7 +181,7 @@ function goOnLater(reads: KeyReads, job: OpenRead): void {
     job.isLong = true
   }
   if (job.isLong) return void reads.begun.push(job)
-  // The read drops what it has gathered and begins again later, so that it holds no memory meanwhile.
+  // Discard the partial result, so that the read holds no memory while it waits.
   hold(reads, job, 0)
   job.cursor = job.store.read(job.read.request)
   reads.parked++
@@ -230,7 +217,7 @@ function goOn(reads: KeyReads): void {
   reads.begun = reads.begun.slice(next)
 }
 
-/** Returns the place of the read that holds most. */
+/** The index of the read with the largest partial result. */
 function largest(begun: readonly OpenRead[]): number {
   return begun.reduce((most, job, at) => (job.heldBytes > (begun[most] as OpenRead).heldBytes ? at : most), 0)
 }

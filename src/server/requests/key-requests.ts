@@ -1,4 +1,4 @@
-/** Reads, writes and watches of keys. Judges the caller, and waits until it is certain that the state is new enough. */
+/** Key reads, writes and watches: authenticates the caller and enforces the requested read consistency. */
 import type { Result } from '../../base/index.ts'
 import type { Answer, Replica, WatchSink, WatchStream } from '../../replica/index.ts'
 import type { CommandUser } from '../../wire/index.ts'
@@ -7,20 +7,19 @@ import type { Read, Write } from '../requests.ts'
 import type { Users } from '../users/users.ts'
 import { createKeyReads, openKeyReads, startKeyRead } from './key-reads.ts'
 
-/** How often a write is judged again because users or roles have changed on its way. */
+/** Retries of a write whose auth revision became stale before it was applied. */
 const MAX_JUDGED_AGAIN = 3
 
 export interface KeyRequests {
   write(write: Write, done: (result: Result<Answer>) => void): void
   read(read: Read, done: (result: Result<Answer>) => void): void
   watch(sink: WatchSink): WatchStream
-  /** Returns how many ranges were read since the start, and how many reads are waiting or under way. */
+  /** Range reads since startup, and the number queued or running. */
   stats(): { readonly ranges: number; readonly open: number }
-  /** Refuses the reads that are under way, because the state is about to be closed. */
+  /** Fails reads in progress, because the store is about to close. */
   close(): void
 }
 
-/** The part of a replica that is used here. */
 export type Source = Pick<Replica, 'propose' | 'linearizable' | 'bounds' | 'cuts'> & {
   readonly store: Pick<Replica['store'], 'read'>
   readonly watches: Pick<Replica['watches'], 'open'>
@@ -45,8 +44,7 @@ export function createKeyRequests(
         const user = caller.value
         if (user === undefined) return replica.propose({ kind, bytes, session, deadlineMs }, done)
         return replica.propose({ kind, bytes, session, user, deadlineMs }, (result) => {
-          // Users or roles have changed since the write was proposed, so it had no effect. It is judged again by the
-          // new ones.
+          // Users or roles changed after the proposal, so the write had no effect. Retry with the new auth revision.
           const isOld = !result.ok && result.error.details?.['etcd'] === 'ErrAuthOldRevision'
           if (isOld && attemptsLeft > 0 && !isSame(users.callerOf(by), user)) propose(attemptsLeft - 1)
           else done(result)
@@ -71,10 +69,7 @@ export function createKeyRequests(
   }
 }
 
-/**
- * Returns whether two reads have the same caller. A caller whose login is bound to one revision of users and roles
- * stays the same after they have changed.
- */
+/** Whether the caller's auth revision is unchanged, as for a token bound to one revision. A retry is then futile. */
 function isSame(now: ReturnType<Users['callerOf']>, before: CommandUser): boolean {
   return now.ok && now.value?.revision === before.revision
 }

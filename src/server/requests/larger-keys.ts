@@ -1,6 +1,4 @@
-/**
- * Tells whether a write makes keys larger than they are on this server. A full part of a wide space takes the others.
- */
+/** Tells whether a write would grow the stored keys and values. A full shard still accepts writes that do not. */
 import type { Replica } from '../../replica/index.ts'
 import type { RequestOp } from '../../messages/index.ts'
 import { decodeDoRequest, decodeKeyValue, decodePutRequest, decodeTxnRequest } from '../../messages/index.ts'
@@ -18,10 +16,7 @@ export function makesLarger(store: Store, { kind, bytes }: Pick<Write, 'kind' | 
   return !request.ok || growthOf(store, [{ type: 'txn', txn: request.value }]) > 0
 }
 
-/**
- * Returns how many bytes the operations add at most. What a range deletes is not counted, because it would have to
- * be read.
- */
+/** An upper bound on the bytes added. Range deletes are not credited, as that would require a scan. */
 function growthOf(store: Store, operations: readonly RequestOp[]): number {
   return operations.reduce((sum, operation) => {
     if (operation.type === 'txn') {

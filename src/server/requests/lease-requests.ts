@@ -1,7 +1,6 @@
 /**
- * Answers questions about leases that write nothing. Only the leader's clock knows how long a lease lasts, so
- * keep-alives and questions about time go to the leader. Lists of leases and of attached keys are read in slices from
- * this server's own state, once it is certain that this state is new enough.
+ * Read-only lease requests. Only the leader tracks expiry, so keep-alives and TTL queries go to it. Lists of leases and
+ * attached keys are linearizable local reads, done in time slices.
  */
 import type { Failure, Result } from '../../base/index.ts'
 import { err, failure, ok } from '../../base/index.ts'
@@ -9,13 +8,12 @@ import type { Replica } from '../../replica/index.ts'
 import type { World } from '../../world/index.ts'
 import type { Credentials, Users } from '../users/users.ts'
 
-/** A question about one lease. */
 export type LeaseQuestion = {
-  /** The caller. The question is refused if the lease has keys that this user may not read. */
+  /** The caller, who needs permission for all keys attached to the lease. */
   readonly by: Credentials
   readonly id: bigint
   readonly deadlineMs: number
-  /** Returns whether the client has given up. It is asked between the slices of a long answer. */
+  /** Whether the client has cancelled. Polled between time slices. */
   readonly cancelled: () => boolean
 }
 
@@ -24,7 +22,7 @@ export type LeaseInfo = {
   readonly grantedTtl: number
   readonly remainingMs: number
   readonly keys: readonly Uint8Array[]
-  /** The client that the lease was granted to. Undefined if it gave no name. */
+  /** The lease holder's name, if the client gave one. */
   readonly holder: string | undefined
   readonly revision: number
 }
@@ -39,7 +37,6 @@ const ITEMS_PER_TURN = 2_000
 const MAX_LISTS = 1_000
 const MAX_KEYS_BYTES = 33_554_432
 
-/** The part of a replica that is used here. */
 export type LeaseSource = Pick<Replica, 'askLease' | 'linearizable'> & {
   readonly store: Pick<Replica['store'], 'leases' | 'revision'>
 }
@@ -139,12 +136,11 @@ export function createLeaseRequests(
           done(
             ok({ ...times, keys, holder: source.store.leases.holderOf(question.id), revision: source.store.revision }),
           )
-        // The leader knows the lease, but this server may not have applied its grant yet, which also contains the
-        // holder's name.
+        // The leader knows the lease, but its grant, which has the holder's name, may not be applied here yet.
         if (!question.keys && !source.store.leases.has(question.id))
           return source.linearizable(deadlineMs, () => tell([]))
         if (!question.keys) return tell([])
-        // Once the read is confirmed, this server has every key that was attached before the question.
+        // The linearizable barrier makes every previously attached key visible locally.
         source.linearizable(deadlineMs, (confirmed) => {
           if (!confirmed.ok) return done(confirmed)
           const refusal = users.refusalOfLease(question.by, question.id, 'read')

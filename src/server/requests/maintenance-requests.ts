@@ -1,4 +1,4 @@
-/** Answers requests about the upkeep of this server: its disk, backups, checks of its data, and whether it is ready. */
+/** Maintenance requests: disk usage, defragmentation, backups, hashes, readiness and feature levels. */
 import { err, LEVELS, NEWEST_FUNCTION, ok } from '../../base/index.ts'
 import { openBackup, openEtcdSnapshot, settingsOf } from '../../replica/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
@@ -62,8 +62,7 @@ export function createMaintenanceRequests(
       })
     },
     backup(format, done) {
-      // If a write is half done, it would stay so in the restored cluster. So the backup waits until no such write is
-      // left.
+      // Wait for partly applied writes to finish, or the backup would restore them half done.
       const open = (): void =>
         replica.whenWhole(() => {
           // Half of a restore would pass for a complete backup.
@@ -85,9 +84,8 @@ export function createMaintenanceRequests(
                 ),
           )
         })
-      // The backup contains everything that was acknowledged before it was asked for. If no leader can confirm what
-      // that is, a majority may be lost for good, and this server's data may be all that is left. So the backup is made
-      // in any case.
+      // Try a linearizable barrier, so that the backup has all acknowledged writes. Proceed even if it fails: after
+      // permanent quorum loss, this replica may be all that is left.
       replica.linearizable(world.clock.monotonicMs() + settings.requestTimeoutMs, open)
     },
   }

@@ -1,8 +1,7 @@
 /**
- * Refuses writes of sessions that this space does not know. A session, by which a repeated write is recognised, belongs
- * to one life of one space, and Skein's client puts that life and a position in its log into the session's id. If a
- * write comes with the id of another life, an earlier space of the same name may have carried it out already, and this
- * one would do it again. If the position is one that this log has never reached, the space was restored from a backup.
+ * Rejects writes with stale client sessions, which deduplicate retries. A session id embeds the space's generation and
+ * a log index. With another generation, a deleted space of the same name may already have applied the write. An index
+ * that the log never reached means that the space was restored from a backup.
  */
 import type { ClusterId, Failure } from '../../base/index.ts'
 import { failure } from '../../base/index.ts'
@@ -29,8 +28,7 @@ export function createSessionCheck(
     const position = positionInSessionId(session.id) ?? 0
     const isReached = (): boolean => position <= engine.appliedIndex(replica.group)
     if (isReached()) return done(undefined)
-    // Another server told the client this position. If it exists, this server is behind, and has to catch up before it
-    // can judge.
+    // The client got this index from another server. This one may be lagging, so catch up before deciding.
     return replica.linearizable(deadlineMs, (confirmed) => {
       if (!confirmed.ok) done(failure('no-leader', confirmed.error.message))
       else done(isReached() ? undefined : stale(`the log has never had the position ${position}`))

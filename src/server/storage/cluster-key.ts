@@ -1,7 +1,7 @@
 /**
- * The cluster key in a server's own data directory. Access keys for files, logins and devices' tokens are computed from
- * the key, so it has to be the same after each restart. A server that is alone needs no key from its user: it draws one
- * at its first start and keeps it here. Others that join it later are given the same file.
+ * Stores the cluster key in the data directory. S3 access keys, auth tokens and offline-client tokens derive from it,
+ * so it must survive restarts. A standalone server generates one at first start; servers that join later are given that
+ * file.
  */
 import type { Failure, Result } from '../../base/index.ts'
 import { equalBytes, err, failure, fromHex, ok, text, toHex, utf8 } from '../../base/index.ts'
@@ -14,15 +14,15 @@ const MAX_FILE_BYTES = 4096
 
 export type ClusterKey = {
   readonly key: Uint8Array
-  /** True if the key was drawn just now. It must be on disk before the server answers anybody. */
+  /** The key was just generated, and must be persisted before the server serves requests. */
   readonly isNew: boolean
-  /** What a person should know of the key, if there is anything. */
+  /** A warning for the operator, if any. */
   readonly warning?: string
 }
 
 /**
- * Finds the key to use: the given one, else the kept one, else a new one for a server that is alone. Failures: those of
- * the disk, identity-damaged if the kept key cannot be read, and invalid-request if a server with others has none.
+ * Picks the configured key, else the stored one, else generates one for a standalone server. Errors: those of the disk,
+ * identity-damaged (unreadable key), invalid-request (no key in a multi-member cluster).
  */
 export function findClusterKey(
   { disk, random }: Pick<World, 'disk' | 'random'>,
@@ -42,7 +42,7 @@ export function findClusterKey(
   })
 }
 
-/** Keeps a new key durably, readable for its owner only. */
+/** Persists a new key, readable only by its owner. */
 export function keepClusterKey(
   { disk }: Pick<World, 'disk'>,
   directory: string,
@@ -52,7 +52,7 @@ export function keepClusterKey(
   disk.replace(`${directory}/${FILE}`, [utf8(`${toHex(key)}\n`)], done)
 }
 
-/** The failure of a server with others that has neither been given a key nor kept one. */
+/** The error for a server of a multi-member cluster that has no key. */
 export function keyMissing(): Failure {
   return {
     ...failure('invalid-request', 'a server of a cluster with others needs the option clusterKey'),
@@ -60,10 +60,7 @@ export function keyMissing(): Failure {
   }
 }
 
-/**
- * The given key counts, because its user has said so. The kept one stays in its file: with it everything that was
- * computed from it can be used again.
- */
+/** A configured key wins. The stored one is left in place, so credentials derived from it can be recovered. */
 function asGiven(key: Uint8Array, file?: { readonly path: string; readonly kept: Uint8Array }): ClusterKey {
   if (file === undefined || equalBytes(file.kept, key)) return { key, isNew: false }
   const warning =

@@ -1,9 +1,8 @@
 /**
- * Automatic compaction. `periodic` keeps the changes of the last `retentionMs`: it remembers the revision ten times an
- * interval and compacts to the revision that was the newest `retentionMs` ago, every `retentionMs` or every hour if
- * that is less. `revision` keeps the last `revisions`, and looks every five minutes. All servers remember, only the
- * leader proposes. Time is the monotonic clock's, so that a wall clock that jumps compacts nothing.
- * Source: etcd 3.4 `etcdserver/api/v3compactor` (periodic.go, revision.go).
+ * Auto-compaction. `periodic` retains `retentionMs` of history: it samples the revision ten times per interval, and
+ * compacts every `retentionMs` or every hour if that is shorter. `revision` retains the last `revisions`, checked every
+ * five minutes. All servers sample, only the leader proposes. It uses the monotonic clock, so wall clock jumps compact
+ * nothing. Source: etcd 3.4 `etcdserver/api/v3compactor` (periodic.go, revision.go).
  */
 import type { Failure } from '../../base/index.ts'
 import type { Timer, World } from '../../world/index.ts'
@@ -15,14 +14,12 @@ export type AutoCompaction =
 export type CompactorHost = {
   readonly leads: () => boolean
   readonly revision: () => number
-  /**
-   * Compacts everything before `revision`. Calls back without a failure if that is done, also if another server did it.
-   */
+  /** Compacts history before `revision`. Also succeeds if it was already compacted. */
   readonly compact: (revision: number, done: (problem: Failure | undefined) => void) => void
 }
 
 const HOUR_MS = 3_600_000
-/** How often the revision is noted in one interval. */
+/** Revision samples per interval. */
 const LOOKS = 10
 const REVISION_LOOK_MS = 300_000
 
@@ -49,25 +46,25 @@ export function startCompactor(world: World, options: AutoCompaction, host: Comp
 
 type Run = {
   readonly everyMs: number
-  /** Calls `compact` if something has to be compacted. `compact` calls `done` if it has succeeded. */
+  /** Calls `compact` if a compaction is due. `compact` calls `done` on success. */
   readonly look: (compact: (revision: number, done: () => void) => void) => void
 }
 
 function periodic(world: World, retentionMs: number, { leads, revision }: CompactorHost): Run {
   const intervalMs = Math.min(retentionMs, HOUR_MS)
   const everyMs = intervalMs / LOOKS
-  /** The revisions of the last `retentionMs`, the oldest first. There is one more than checks in that time. */
+  /** Number of revision samples that span `retentionMs`. */
   const kept = Math.floor(retentionMs / everyMs) + 1
   let revisions: number[] = [revision()]
   let lastMs = world.clock.monotonicMs()
-  /** Before the whole time has passed once, no change is old enough. */
+  /** The first compaction waits for a full retention period. */
   let waitMs = retentionMs
   return {
     everyMs,
     look(compact) {
       const [oldest = 0] = revisions
       const nowMs = world.clock.monotonicMs()
-      // A timer may end a little early. That is no reason to wait for another check.
+      // Tolerate a timer that fires slightly early.
       const isDue = nowMs - lastMs >= waitMs - everyMs / 2
       revisions = [...revisions, revision()].slice(-kept)
       if (!isDue || !leads()) return

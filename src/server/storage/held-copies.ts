@@ -1,7 +1,6 @@
 /**
- * Remembers which copies of spaces this server has begun, in a small readable file that is replaced atomically. The
- * file exists only once there has been a copy. The log cannot tell this: it contains the group, but not which of its
- * successive copies on this server wrote the entries.
+ * Persists which space replicas this server hosts, in a small JSON file that is created on first use and replaced
+ * atomically. The WAL records only the group, not which of its successive local replicas wrote the entries.
  */
 import type { GroupId, MemberId, Result } from '../../base/index.ts'
 import { err, failure, groupId, memberId, ok, text, utf8 } from '../../base/index.ts'
@@ -10,16 +9,15 @@ import type { Saver } from './saver.ts'
 import { createSaver } from './saver.ts'
 
 export type HeldCopy = {
-  /** The number of the space. */
   readonly space: GroupId
   readonly copy: MemberId
-  /** True while the copy is being deleted. The deletion goes on after a crash. */
+  /** The replica is being deleted. Deletion resumes after a crash. */
   readonly isLeaving: boolean
 }
 
 export interface HeldCopies extends Pick<Saver, 'whenIdle'> {
   readonly list: readonly HeldCopy[]
-  /** Saves what is known of the space's copy. `done` is called with the outcome. */
+  /** Persists the entry for a space's replica. */
   put(copy: HeldCopy, done: (saved: Result<void>) => void): void
   remove(space: GroupId, done: (saved: Result<void>) => void): void
 }
