@@ -1,12 +1,9 @@
-/** Keys, values and ranges of keys as applications give them: bytes, or strings that are encoded as UTF-8. */
+/** Helpers for keys, values and key ranges, which callers pass as bytes or UTF-8 strings. */
 import { asBytes, concatBytes, EMPTY, failure, handleRejection, isAwaitable, SkeinError, utf8 } from '../base/index.ts'
 
 export type Bytes = Uint8Array | string
 
-/**
- * Throws SkeinError `invalid-request` for anything but bytes and strings. Programs without types may pass a number, or
- * nothing.
- */
+/** Converts a string or bytes to bytes. Throws `invalid-request` for anything else. */
 export function toBytes(what: string, value: unknown): Uint8Array {
   if (typeof value === 'string') return utf8(value)
   const bytes = asBytes(value)
@@ -21,10 +18,10 @@ const typeName = (value: unknown): string => (Array.isArray(value) ? 'an array' 
 
 export type Interval = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
 
-/** One zero byte. As the start of a range it is the smallest key, and as its end etcd takes it for "no bound". */
+/** A single zero byte: the smallest key, and as a range end etcd's "no upper bound". */
 const ZERO: Uint8Array = new Uint8Array(1)
 
-/** The first key after all that begin with `prefix`, or ZERO (no bound) if there is none. */
+/** The range end for `prefix`, or `ZERO` (unbounded) if no key follows it. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let at = prefix.length - 1; at >= 0; at--) {
     const byte = prefix[at] as number
@@ -42,7 +39,7 @@ export function prefixInterval(prefix: Uint8Array): Interval {
   return { key: prefix.length === 0 ? ZERO : prefix, rangeEnd: prefixEnd(prefix) }
 }
 
-/** The range of a request: all keys that begin with a prefix, those in [key, rangeEnd), or the one key. */
+/** A request's key range: a prefix, [`key`, `rangeEnd`), or a single key. */
 export function keysOf(request: {
   readonly key?: Bytes | undefined
   readonly rangeEnd?: Bytes | undefined
@@ -64,7 +61,7 @@ export function keyAfter(key: Uint8Array): Uint8Array {
 
 const BYTE_FIELDS: ReadonlySet<string> = new Set(['key', 'rangeEnd', 'value'])
 
-/** Returns the same request with all keys, ends and values as bytes, in nested transactions as well. */
+/** Deep-copies a request, converting all keys, range ends and values to bytes. */
 export function withBytes<T>(request: T): T {
   if (Array.isArray(request)) return request.map((item: unknown) => withBytes(item)) as T
   if (typeof request !== 'object' || request === null || ArrayBuffer.isView(request)) return request

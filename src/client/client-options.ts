@@ -1,11 +1,11 @@
-/** The checks of a client's options, so that a mistake fails at once and names its cause. */
+/** Validates a client's options, so that misconfiguration fails fast with a clear cause. */
 import { failure, SkeinError } from '../base/index.ts'
 import { checkTypes } from './option-types.ts'
 import type { ClientOptions } from './types.ts'
 
 const LONGEST_NAME = 100
 
-/** Throws SkeinError `invalid-request` if an option cannot be right. `checkedEndpoint` checks each endpoint. */
+/** Throws `invalid-request` for invalid options. Endpoints are validated by `checkedEndpoint`. */
 export function checkOptions(options: ClientOptions): void {
   checkTypes(options)
   const { endpoints, auth, timeoutMs, metadata = {} } = options
@@ -22,7 +22,7 @@ export function checkOptions(options: ClientOptions): void {
   if (timeoutMs !== undefined && !(timeoutMs > 0)) refuse(`timeoutMs must be above 0, not ${timeoutMs}`)
 }
 
-/** Others read the name in one line, and a value that holds it must stay small. */
+/** A client's name is shown on one line and stored in values, so it must be short. */
 function checkName(name: unknown): void {
   if (name === undefined || name === null) return
   if (typeof name !== 'string' || name.trim() === '' || name.length > LONGEST_NAME || /[^\S ]|\p{Cc}/u.test(name))

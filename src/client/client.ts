@@ -1,4 +1,4 @@
-/** Puts a client together from its calls, which have one file for each subject. */
+/** Assembles a `Client` from the RPC layer and the feature modules. */
 import { sparing } from '../base/index.ts'
 import type { World } from '../world/index.ts'
 import type { AvailableSpace } from './available/available.ts'
@@ -37,8 +37,7 @@ import { openWatch } from './watches/watch.ts'
 import { createWatchStreams } from './watches/watch-streams.ts'
 
 /**
- * Makes a client, which connects when it is first used. Throws SkeinError `invalid-request` if an option cannot be
- * right.
+ * Creates a client, which connects on first use. Throws `invalid-request` for invalid options.
  *
  * ```ts
  * const client = connectClient(world, { endpoints: ['127.0.0.1:7701', '127.0.0.1:7702'] })
@@ -54,12 +53,12 @@ export function connectClient(world: World, options: ClientOptions): Client {
   const ttlLeases = createTtlLeases(leases.calls.grantLease)
   const watches = createWatches(calls, () => client)
 
-  /** A space has sessions, watches and leases of its own, so each has a client of its own. */
+  /** One client per space, because sessions, watches and leases are per space. */
   const opened = new Map<string, Client>()
   const openSpace = (name: string): Client => {
     const { space, spaces, memberList, memberAdd, memberRemove, memberUpdate, memberPromote } = face
     const own = connectClient(world, { ...options, metadata: inSpace(options.metadata, name) })
-    // Members and spaces are the cluster's affair, and repeated writes about them belong to its own sessions.
+    // Member and space calls are cluster-wide, and must use the home group's sessions.
     return { ...own, space, spaces, memberList, memberAdd, memberRemove, memberUpdate, memberPromote }
   }
 
@@ -84,7 +83,7 @@ export function connectClient(world: World, options: ClientOptions): Client {
       closed: closing.signal,
       time: createCommonTime(world, calls.connections),
       heard: () => ({ revision: calls.cluster.last.revision, atMs: calls.cluster.lastMs }),
-      // Each server wakes a worker for a new job, and all but one come in vain. So they all wait at the same server.
+      // Wait at the leader: each server wakes one worker per job, so spreading out would cause spurious wake-ups.
       awaitJob: createJobWaits(streamServersOf(calls, true, true), signals, closing.signal),
     }),
     ...createMemberCalls(call),
@@ -123,7 +122,7 @@ export function connectClient(world: World, options: ClientOptions): Client {
 
 type OpenedSpaces<Space> = { readonly space: (name: string) => Space; readonly close: () => void }
 
-/** Opens each space when it is first asked for, and keeps it until the client closes. */
+/** Opens each space lazily, and caches it until the client closes. */
 function openOnce<Space>(
   open: (name: string) => { readonly space: Space; readonly close: () => void },
 ): OpenedSpaces<Space> {
@@ -140,10 +139,7 @@ function openOnce<Space>(
   }
 }
 
-/**
- * Copies of an available space do not recognise a write that was sent to another one before. So a write of unknown
- * outcome is never sent again, which would count it twice.
- */
+/** Replicas of an available space cannot deduplicate each other's writes, so these clients never resend one. */
 function createAvailableSpaces(world: World, options: ClientOptions): OpenedSpaces<AvailableSpace> {
   return openOnce((name) => {
     const own = { ...options, resendWrites: false, staysAtServer: true, metadata: inSpace(options.metadata, name) }
@@ -164,7 +160,7 @@ function createAvailableSpaces(world: World, options: ClientOptions): OpenedSpac
   })
 }
 
-/** Parts of wide spaces are asked over the client's own connections, because there may be hundreds of them. */
+/** Shards share the client's connections, because there may be hundreds of them. */
 function createWideSpaces(calls: Calls, onCall: ClientOptions['onCall']): OpenedSpaces<WideSpace> {
   return openOnce((name) => {
     const made = openWide(calls, name, onCall)
@@ -172,10 +168,7 @@ function createWideSpaces(calls: Calls, onCall: ClientOptions['onCall']): Opened
   })
 }
 
-/**
- * A server refuses a whole stream, not single watches, if it has lost its leader. So watches that do not mind have one
- * of their own.
- */
+/** Uses two streams, with and without `requireLeader`, because a leaderless server rejects the whole stream. */
 function createWatches(calls: Calls, clientOf: () => Client): { watch: Client['watch']; close: () => void } {
   const led = createWatchStreams(streamServersOf(calls, true))
   const any = createWatchStreams(streamServersOf(calls, false))

@@ -1,7 +1,6 @@
 /**
- * Codecs turn an application's values into bytes and back. If a codec throws, the caller gets `codec-failed` with the
- * key and the codec's name, and what was thrown as the `cause`. Values are decoded when they are read. So one value
- * that cannot be decoded does not fail a whole range, watch or transaction, and its bytes can still be read.
+ * Codecs convert values to and from bytes. A codec's exception becomes the `cause` of a `codec-failed` error. Decoding
+ * is lazy, so one bad value does not fail a whole range, watch or transaction.
  */
 import type { Warn } from '../base/index.ts'
 import {
@@ -20,7 +19,7 @@ import {
 import { toBytes } from './bytes.ts'
 
 /**
- * Turns values into bytes and back. Both directions are synchronous and may throw.
+ * Converts values to and from bytes. Both directions are synchronous and may throw.
  *
  * ```ts
  * const dates: Codec<Date> = {
@@ -34,14 +33,14 @@ export interface Codec<T> {
   /** The codec's name in error messages, for instance `json`. */
   readonly name: string
   encode(value: T): Uint8Array
-  /** Must not change the bytes: others may read the same ones. */
+  /** Must not mutate `bytes`, which may be shared. */
   decode(bytes: Uint8Array): T
 }
 
-/** Reads bytes as they are. Strings may be written as well, and are encoded as UTF-8. */
+/** Raw bytes. Strings are also accepted when writing, and encoded as UTF-8. */
 const bytes: Codec<Uint8Array> = { name: 'bytes', encode: (value) => toBytes('the value', value), decode: (raw) => raw }
 
-/** Strings as UTF-8. Other bytes fail to decode, because a decoded string would not give the same bytes again. */
+/** UTF-8 strings. Invalid UTF-8 fails to decode, since it would not round-trip. */
 const utf8Text: Codec<string> = {
   name: 'text',
   encode(value) {
@@ -55,12 +54,12 @@ const utf8Text: Codec<string> = {
   },
 }
 
-/** JSON as UTF-8. Stored values are not checked against the type `T`, which is the caller's word. */
+/** UTF-8 JSON. Decoded values are not validated against `T`. */
 function json<T = unknown>(): Codec<T> {
   return {
     name: 'json',
     encode: encodeJson,
-    // A value that was written from a file may begin with a byte-order mark, which is no JSON.
+    // Strip a byte-order mark, which values written from files may have.
     decode: (raw) => JSON.parse(utf8Text.decode(raw).replace(/^\uFEFF/, '')) as T,
   }
 }
@@ -77,7 +76,7 @@ function encodeJson(value: unknown, warn?: Warn): Uint8Array {
 }
 
 /**
- * The codecs that come with the client. Any object with `name`, `encode` and `decode` is a codec as well.
+ * The built-in codecs. Any object with `name`, `encode` and `decode` also works.
  *
  * ```ts
  * const users = client.with({ codec: codecs.json<User>(), prefix: 'user/' })
@@ -90,8 +89,8 @@ export const codecs: Readonly<{
 }> = { bytes, text: utf8Text, json }
 
 /**
- * Returns the codec of an application with a warning about values of which it stores less than they are. Programs in
- * use may rely on what is stored. Throws `invalid-request` if it is no codec. `what` needs it, for instance "a queue".
+ * Validates a codec and wraps it to warn about lossy encoding (only a warning, as existing programs may rely on it).
+ * `what` names its user in errors, such as "a queue".
  */
 export function soundCodec<T>(what: string, codec: Codec<T> | undefined, warn: Warn | undefined): Codec<T> {
   if (typeof codec?.encode !== 'function' || typeof codec.decode !== 'function') {
@@ -103,7 +102,7 @@ export function soundCodec<T>(what: string, codec: Codec<T> | undefined, warn: W
     encode(value) {
       if (codec.encode === encodeJson) return encodeJson(value, warn)
       const encoded = codec.encode(value)
-      // Codecs of the application may write a Map in their own way. If it becomes an empty object, they do not.
+      // A custom codec may handle a Map itself, so check for loss only if the output is `{}`.
       const loss = isEmptyObject(encoded) ? jsonLossIn(value) : undefined
       if (loss !== undefined) warn?.('value-incomplete', describeLoss(loss))
       return encoded

@@ -1,4 +1,4 @@
-/** The client's calls for coordination. They are built from leases and transactions, so they work with etcd as well. */
+/** The client's coordination API. It is built on leases and transactions, so it also works with etcd. */
 import type { Barrier, DoubleBarrier } from './locks/barrier.ts'
 import { createBarrier, createDoubleBarrier } from './locks/barrier.ts'
 import type { Warn } from '../base/index.ts'
@@ -37,35 +37,30 @@ import type { StoreCalls } from './store-calls.ts'
 import { newName, writesRefused } from './whole-names.ts'
 
 /**
- * Locks, elections, queues and the like, each of which is known by its name: clients that give the same name use the
- * same thing. Names become keys of the store, or the beginnings of keys, so do not use one name for two kinds of
- * things.
+ * Locks, elections, queues and other primitives, shared by all clients that use the same name. Names become keys or key
+ * prefixes, so do not use one name for two kinds of primitive.
  */
 export interface CoordinationCalls {
   /**
-   * Waits for an exclusive lock, the same one as `etcdctl lock NAME`. Only one client holds it at a time.
+   * Acquires an exclusive lock, waiting if needed. Compatible with `etcdctl lock NAME`.
    *
    * ```ts
    * await using lock = await client.lock('reports', { timeoutMs: 5_000 })
    * await client.txn().if(lock.held).do(reports.op.put('latest', report)).commit()
    * ```
    *
-   * Rejects with `timed-out` or `cancelled` as the options say, with `lease-lost` if its lease ended while it waited,
-   * and as every call does. Nothing is held then.
+   * Besides the usual errors, rejects with `timed-out`, `cancelled`, or `lease-lost` if its lease expires while
+   * waiting. The lock is not held then.
    */
   lock(name: Bytes, options?: LockOptions): Promise<Lock>
   /** Takes the lock if it is free, and resolves with undefined if it is not. */
   tryLock(name: Bytes, options?: LockOptions): Promise<Lock | undefined>
-  /**
-   * Waits for a shared lock. Many clients hold it at once, but none while another one holds `lock(name)` or has waited
-   * longer for that.
-   */
+  /** Acquires a shared lock. It waits for any exclusive holder and for earlier exclusive waiters. */
   readLock(name: Bytes, options?: LockOptions): Promise<Lock>
-  /** Takes the shared lock if it can be had at once, and resolves with undefined if not. */
+  /** Acquires a shared lock if that needs no waiting, else resolves with undefined. */
   tryReadLock(name: Bytes, options?: LockOptions): Promise<Lock | undefined>
   /**
-   * Returns an election, in which one of many candidates leads and the others wait. It is the same one as `etcdctl
-   * elect NAME`.
+   * Returns a leader election, compatible with `etcdctl elect NAME`.
    *
    * ```ts
    * const leadership = await client.election('scheduler').campaign(hostname)
@@ -73,12 +68,12 @@ export interface CoordinationCalls {
    * ```
    */
   election(name: Bytes): Election
-  /** Returns a barrier, at which clients wait until somebody lifts it. */
+  /** Returns a barrier, which blocks waiting clients until it is lifted. */
   barrier(name: Bytes): Barrier
-  /** Returns a double barrier, which lets `parties` clients begin together and end together. */
+  /** Returns a double barrier, which `parties` clients enter together and leave together. */
   doubleBarrier(name: Bytes, parties: number): DoubleBarrier
   /**
-   * Returns a counter: a whole number that many clients can change at once.
+   * Returns an integer counter that many clients can update concurrently.
    *
    * ```ts
    * const visits = await client.counter('visits').add()
@@ -86,7 +81,7 @@ export interface CoordinationCalls {
    */
   counter(name: Bytes): Counter
   /**
-   * Returns a limit for the calls of each subject. It holds for all instances of an application together.
+   * Returns a per-subject rate limiter, shared by all instances of an application.
    *
    * ```ts
    * const logins = client.rateLimiter('logins', { limit: 5, windowMs: 60_000 })
@@ -95,7 +90,7 @@ export interface CoordinationCalls {
    */
   rateLimiter(name: Bytes, limit: RateLimit): RateLimiter
   /**
-   * Returns a queue of jobs. Each job is done by one worker at a time and completed once.
+   * Returns a job queue. A job is claimed by one worker at a time, runs at least once, and is completed once.
    *
    * ```ts
    * const mails = client.queue('mails', codecs.json<Mail>())
@@ -107,21 +102,20 @@ export interface CoordinationCalls {
    */
   queue<T>(name: Bytes, codec: Codec<T>): JobQueue<T>
   /**
-   * Resolves with the names of the queues that have jobs of any kind, or ticks of repeated jobs. A queue whose jobs are
-   * all done may have nothing in the store. To find them, the names of all keys are read, unless `prefix` says where to
-   * look.
+   * Lists the queues that have jobs or repeated jobs; a drained queue may have no keys. Scans all keys unless `prefix`
+   * is given.
    */
   queues(options?: QueuesOptions): Promise<readonly string[]>
 }
 
 type CoordinationParts = {
-  /** Warns of mistakes in the application's code. */
+  /** Emits rate-limited warnings about API misuse. */
   readonly warnSparingly: Warn
   /** Aborted when the client is closed. */
   readonly closed: AbortSignal
   readonly time: CommonTime
   readonly ttlLeases: TtlLeases
-  /** Returns the last revision that an answer to this client has named, and when. */
+  /** Returns the latest revision that this client has seen in a response, and when. */
   readonly heard: () => Heard
   readonly awaitJob: AwaitJob
 }
@@ -146,7 +140,7 @@ export function createCoordination(
     return known
   }
   const names = createNames(SECTIONS)
-  /** Checks a name, and returns it as a key or as the beginning of keys. */
+  /** Checks a name for collisions as a single key (`at`) or as a key prefix (`below`). */
   const at = (kind: string, name: Bytes): Bytes => {
     const key = text(toBytes('the name', name))
     names.useKey(`the ${kind} ${key}`, key)
@@ -179,7 +173,7 @@ export function createCoordination(
     queue(name, codec) {
       const parts = { ttlLeases, warnSparingly, closed, time, heard, awaitJob }
       queues ??= createQueues({ ...parts, world, client: clientOf(), leaving, names })
-      // What is in such a queue can still be done.
+      // A queue with a malformed name rejects writes, but its existing jobs can still be processed.
       const made = writesRefused([name], queues(name, codec), ['push', 'configure', 'pause', 'resume'])
       const push = (...given: Parameters<typeof made.op.push>): unknown => {
         newName('the name', name)

@@ -1,6 +1,5 @@
 /**
- * Judges the end of a call: which error to report, whether the call may have taken effect, and whether and where to try
- * again.
+ * Classifies a failed attempt: the error to report, whether it may have been applied, and whether and where to retry.
  */
 import type { Failure, FailureCode } from '../base/index.ts'
 import { failure, withTlsHint } from '../base/index.ts'
@@ -11,40 +10,34 @@ import type { Ended } from './calls/connection.ts'
 import { readRefusal, TOO_LARGE } from './calls/refusals.ts'
 import { FEWER_KEYS, wayOut } from './calls/ways-out.ts'
 
-/** The error of a read that was sent and got no answer, by gRPC status. Any other status means a lost connection. */
+/** The error code for a read that got no response, by gRPC status. Default: `connection-lost`. */
 const LOST: Readonly<Record<number, FailureCode>> = {
   [GRPC_STATUS.deadlineExceeded]: 'timed-out',
   // The server has reset the call with ENHANCE_YOUR_CALM.
   [GRPC_STATUS.resourceExhausted]: 'too-many-requests',
 }
 
-/** What the client makes of a call that did not succeed. */
+/** The classification of a failed attempt. */
 export type Verdict = {
   readonly error: Failure
   readonly mayHaveEffect: boolean
-  /**
-   * `elsewhere`: another server may answer at once. `later`: any server may answer after a pause. `never`: the answer
-   * is final.
-   */
+  /** `elsewhere`: retry on another server now. `later`: retry after a backoff. `never`: do not retry. */
   readonly again: 'never' | 'elsewhere' | 'later'
-  /** If every server ends the call like this, waiting does not help. */
+  /** If every server fails like this, fail fast instead of waiting. */
   readonly isHopeless: boolean
-  /** The server works, and the refusal is about this call. */
+  /** The server is healthy, and rejected only this call. */
   readonly isAnswer: boolean
-  /**
-   * A server has refused for a reason that ends watches and leases, because every server of the cluster would do the
-   * same.
-   */
+  /** Every server would reject this too, so watches and leases must fail instead of retrying. */
   readonly isFinal: boolean
 }
 
-/** Judges the end of a call that did not succeed. `writes` is true if the call may change something. */
+/** Classifies a failed attempt. `writes` is true if the call may have side effects. */
 export function judge(address: string, ended: Ended, writes: boolean): Verdict {
   const { status, outcome } = ended
   const details = { endpoint: address, grpcCode: status.code }
-  // Skein's servers begin their messages with this word, as etcd's do with theirs. Behind an address it only confuses.
+  // Strip Skein's message prefix, which is noise after the address.
   const text = status.message.replace(/^skein: /, '')
-  // The reasons why a connection ended name the address already.
+  // Connection errors already include the address.
   const message = text.includes(address) ? text : `${address}: ${text}`
   if (outcome === 'not-processed') {
     const error = withTlsHint(failure('unreachable', `no server answers at ${address}: ${status.message}`, details))
@@ -52,7 +45,7 @@ export function judge(address: string, ended: Ended, writes: boolean): Verdict {
     return { error, mayHaveEffect: false, again: 'elsewhere', isHopeless, isAnswer: false, isFinal: false }
   }
   if (outcome === 'unknown' && !writes && status.message.includes(TOO_LARGE)) {
-    // The answer is larger than the client accepts, and another server's would be as large.
+    // The response exceeds the client's size limit, and would from any server.
     const error = { ...failure('request-too-large', message, details), hint: FEWER_KEYS }
     return { error, mayHaveEffect: false, again: 'never', isHopeless: false, isAnswer: true, isFinal: false }
   }
@@ -87,15 +80,12 @@ const ENDS_STREAMS: ReadonlySet<FailureCode> = new Set<FailureCode>([
   'unimplemented',
 ])
 
-/**
- * Whether a watch or a lease ends by this error, because every server of the cluster would refuse it. What a proxy says
- * in the place of a server does not count: it passes when the server is back.
- */
+/** Whether this error is final for a watch or lease, because every server would return it. Proxy errors never are. */
 export function endsStreams({ code, details }: Failure): boolean {
   return ENDS_STREAMS.has(code) && details?.['maybeProxy'] !== true
 }
 
-/** Whether the proxy that gave this answer is likely to have a server again soon, so that waiting can help. */
+/** Whether a proxy's error suggests that its backend will return soon. */
 function isPassing({ code, httpStatus }: GrpcStatus): boolean {
   if (httpStatus !== undefined) return httpStatus >= 500 || httpStatus === 429
   return code === GRPC_STATUS.unavailable || code === GRPC_STATUS.unknown || code === GRPC_STATUS.internal
@@ -107,7 +97,7 @@ type Said = {
   readonly writes: boolean
 }
 
-/** Makes the error of a refusal. `said` is what the server said, and `code` what it means for this call. */
+/** Builds the error for a rejection. `said` is the server's code, and `code` the one to report. */
 function refused(code: FailureCode, said: FailureCode, message: string, { status, details, writes }: Said): Failure {
   const { httpStatus } = status
   if (httpStatus !== undefined) {
@@ -124,9 +114,7 @@ function refused(code: FailureCode, said: FailureCode, message: string, { status
   return { ...error, hint }
 }
 
-/**
- * After these refusals a pause helps. ELSEWHERE has those after which another server may help. All others are final.
- */
+/** Errors to retry after a backoff. Those in `ELSEWHERE` are retried on another server; all others are final. */
 const LATER: ReadonlySet<FailureCode> = new Set<FailureCode>([
   'too-many-requests',
   'transfer-in-progress',
@@ -137,7 +125,7 @@ const ELSEWHERE: ReadonlySet<FailureCode> = new Set<FailureCode>([
   'space-elsewhere',
   'stopping',
   'no-leader',
-  // Only the disk of the server that was asked is full.
+  // Only that one server's disk is full.
   'disk-full',
   'timed-out',
   'outcome-unknown',
@@ -145,8 +133,7 @@ const ELSEWHERE: ReadonlySet<FailureCode> = new Set<FailureCode>([
 ])
 
 function againAfter(code: FailureCode, isServers: boolean): Verdict['again'] {
-  // Another endpoint may lead past this proxy. Only a message that is too large for one proxy is too large for the next
-  // as well.
+  // Another endpoint may bypass this proxy. Only `request-too-large` would fail there as well.
   if (!isServers) return code === 'request-too-large' ? 'never' : 'elsewhere'
   if (LATER.has(code)) return 'later'
   return ELSEWHERE.has(code) ? 'elsewhere' : 'never'

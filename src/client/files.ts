@@ -1,7 +1,4 @@
-/**
- * Buckets and access keys for S3's API, which every server offers on its port. Files themselves are read and written
- * with the AWS SDK and other programs for S3.
- */
+/** Administers buckets and access keys for the S3 API. Objects are read and written with any S3 client. */
 import { EMPTY, failure, SkeinError, text, utf8 } from '../base/index.ts'
 import type {
   BucketCounts,
@@ -38,105 +35,108 @@ import type { CallOptions } from './types.ts'
 export type BucketInfo = {
   readonly name: string
   readonly createdMs: number
-  /** What the bucket had last night. Left out if it was made since then. Markers do not count. */
+  /** Usage from the last nightly count, without delete markers. Absent for newer buckets. */
   readonly counts?: BucketCounts
 }
 export type AccessKeyInfo = {
   readonly id: string
   readonly createdMs: number
-  /** The user to whom the key belongs. It is left out if the key belongs to root, or if the cluster had no users when it was made. */
+  /** The key's owner. Absent for root's keys, and for keys created before the cluster had users. */
   readonly user?: string
 }
 export type BucketRight = 'read' | 'readwrite'
-/** A user of `default`, and what this user may do with a bucket. */
+/** A user of the `default` space, and their permission on a bucket. */
 export type BucketUser = { readonly name: string; readonly right: BucketRight }
 
-/** A file that cannot be read whole, or could not be without some servers. */
+/** An object that is not fully readable, or would not be without the given servers. */
 export type LostFileInfo = {
   readonly bucket: string
   readonly key: string
   readonly sizeBytes: number
-  /** How many of its bytes no server has. They are 0 if the servers that have them are only away, or imagined to be lost. */
+  /** Bytes that no server has. 0 if their servers are only unreachable, or listed in `without`. */
   readonly lostBytes: number
-  /** The id of the version that cannot be read. Left out if its bucket kept no versions when it was written. */
+  /** The unreadable version's id. Absent if the object was written without versioning. */
   readonly version?: string
 }
 
 export type FilesCheck = {
   readonly files: readonly LostFileInfo[]
-  /** There are more such files than were asked for. */
+  /** More objects are affected than `limit` allowed to list. */
   readonly hasMore: boolean
-  /** What each server has of large files. `late` are parts of which it has no whole copy yet, and `unchecked` those that it has not looked at since it started. If it `isFull`, its disk takes no more files. */
+  /**
+   * Each server's blob status. `late` counts placement groups that it has not fully replicated, `unchecked` those not
+   * checked since it started; `isFull` means its disk is full.
+   */
   readonly servers: readonly FilesServer[]
-  /** How many members have all names and the small files, and how many of them would be left. */
+  /** The replicas of the object metadata (which includes small objects): now, and after losing `without`. */
   readonly nameCopies: number
   readonly nameCopiesLeft: number
-  /** How many copies no server makes yet: none has room for them, or the one that is to have them has not started. */
+  /** Replicas that no server is creating yet, for lack of space or because the target has not started. */
   readonly missing: number
 }
 
 export type FilesCheckOptions = CallOptions & {
-  /** Names only files of this bucket. */
+  /** Reports only objects in this bucket. */
   readonly bucket?: string
-  /** The ids of members that are imagined to be lost together with their disks. */
+  /** Simulates the loss of these members and their disks. */
   readonly without?: readonly bigint[]
-  /** The most files that are named. 10,000 if left out. */
+  /** The maximum number of objects to report. Default: 10,000. */
   readonly limit?: number
 }
 
 export type BucketVersions = {
-  /** With `off` a bucket still has the versions from before. */
+  /** The versioning state. `off` (suspended) keeps the existing versions. */
   readonly state: 'never' | 'on' | 'off'
-  /** After how many days the earliest lifecycle rule for the whole bucket expires them. Left out if there is none. */
+  /** Days until the earliest bucket-wide lifecycle rule expires noncurrent versions, if there is one. */
   readonly days?: number
   /** The enabled lifecycle rules that expire objects or versions, besides that of `keepVersions`. Left out if there are none. */
   readonly rules?: readonly RuleSummary[]
-  /** Rules that an older version has stored and that do not do what they say. Left out if there are none. */
+  /** Rules stored by an older release that do not work as written. Absent if there are none. */
   readonly flaws?: readonly RuleFlaw[]
 }
 
 export type UndeleteOptions = CallOptions & {
-  /** Only files whose names begin with this. */
+  /** Restores only objects whose keys have this prefix. */
   readonly prefix?: string
-  /** Only says which files would come back. */
+  /** Only reports which objects would be restored. */
   readonly dryRun?: boolean
-  /** Also files that a rule of the bucket has deleted. */
+  /** Also restores objects that a lifecycle rule deleted. */
   readonly expired?: boolean
-  /** Called for each object that comes back and that a lifecycle rule will expire. */
+  /** Called for each restored object that a lifecycle rule will expire. */
   readonly onExpiration?: (expiration: Expiration) => void
 }
 
-/** A file, or a folder whose name ends with a slash. */
+/** An object, or a folder (common prefix) whose key ends with a slash. */
 export type ListedFileInfo = {
   readonly key: string
-  /** Left out for a folder, as `modifiedMs` is. */
+  /** Absent for a folder, like `modifiedMs`. */
   readonly sizeBytes?: number
   readonly modifiedMs?: number
 }
 export type FileList = {
   readonly entries: readonly ListedFileInfo[]
-  /** Give this as `after` to get the next page. The last page has none. */
+  /** Pass as `after` to get the next page. Absent on the last page. */
   readonly next?: string
 }
 export type ListFilesOptions = CallOptions & {
-  /** Only names that begin with this, such as `2026/`. */
+  /** Lists only keys with this prefix, such as `2026/`. */
   readonly prefix?: string
-  /** `next` of the page before. */
+  /** The previous page's `next`. */
   readonly after?: string
-  /** The most entries of a page. 1,000 if left out. */
+  /** The maximum entries per page. Default: 1,000. */
   readonly limit?: number
 }
 
 export type BucketSize = {
   readonly files: number
   readonly sizeBytes: number
-  /** There are more files than were counted. */
+  /** The count is partial: there are more objects. */
   readonly hasMore: boolean
 }
 export type BucketSizeOptions = CallOptions & {
-  /** Only files whose names begin with this. */
+  /** Counts only objects whose keys have this prefix. */
   readonly prefix?: string
-  /** Ends after a moment, also if there are more files. */
+  /** Stops after one request, even if the count is incomplete. */
   readonly quick?: boolean
 }
 
@@ -144,47 +144,47 @@ const MOST_FILES = 10_000
 
 export interface FileCalls {
   readonly buckets: {
-    /** Makes a bucket. If there is one of this name, nothing changes. */
+    /** Creates a bucket. Does nothing if it exists. */
     create(name: string, options?: CallOptions): Promise<void>
     /** Deletes a bucket. Rejects with `invalid-request` if it has objects. */
     delete(name: string, options?: CallOptions): Promise<void>
     /** Lists all buckets for root, and for other users those that they may read. */
     list(options?: CallOptions): Promise<readonly BucketInfo[]>
-    /** Lists the users who may use a bucket, besides root. */
+    /** Lists the users, besides root, who have access to a bucket. */
     users(name: string, options?: CallOptions): Promise<readonly BucketUser[]>
     /**
-     * Gives a user of `default` a right to a bucket, in the place of an earlier one. It matters once authentication is
-     * enabled. Rejects with `invalid-request` if there is no such user or bucket.
+     * Sets a `default` user's permission on a bucket, which applies once authentication is enabled. Rejects with
+     * `invalid-request` if the user or bucket does not exist.
      */
     allow(name: string, user: string, right: BucketRight, options?: CallOptions): Promise<void>
-    /** Takes the user's right back. Rejects with `invalid-request` if there is none. */
+    /** Revokes the user's permission. Rejects with `invalid-request` if there is none. */
     disallow(name: string, user: string, options?: CallOptions): Promise<void>
-    /** Says whether a bucket keeps what is replaced or deleted. */
+    /** Resolves with a bucket's versioning state and lifecycle rules. */
     versions(name: string, options?: CallOptions): Promise<BucketVersions>
-    /** Keeps old versions of files for some days after they were replaced or deleted, or keeps no new ones from now on. */
+    /** Enables versioning and keeps noncurrent versions for `days`, or suspends it with `off`. */
     keepVersions(
       name: string,
       change: { readonly days: number } | 'off',
       options?: CallOptions,
     ): Promise<BucketVersions>
-    /** Puts back each file that existed so long ago and is deleted now, and resolves with their names. */
+    /** Restores the deleted objects that existed `withinMs` ago, and resolves with their keys. */
     undelete(name: string, withinMs: number, options?: UndeleteOptions): Promise<readonly string[]>
-    /** Lists the files and folders directly behind a prefix, a page at a time. */
+    /** Lists one page of the objects and folders directly under a prefix. */
     files(name: string, options?: ListFilesOptions): Promise<FileList>
-    /** Counts the files and their bytes, without old versions. A million files take some seconds. */
+    /** Counts the objects and their bytes, without noncurrent versions. A million objects take a few seconds. */
     size(name: string, options?: BucketSizeOptions): Promise<BucketSize>
     /**
-     * Resolves with the path of a file behind `host`, such as `files.example.com`. Whoever asks there for it within a minute downloads the file,
-     * as far as the caller may read it.
+     * Resolves with a presigned download path for an object on `host`. It is valid for a minute, with the caller's
+     * permissions.
      */
     address(name: string, key: string, host: string, options?: CallOptions): Promise<string>
-    /** Says which files cannot be read whole, and what servers still have to copy. */
+    /** Reports unreadable objects and the servers' replication backlog. */
     check(options?: FilesCheckOptions): Promise<FilesCheck>
   }
   readonly accessKeys: {
     /**
-     * Makes an access key for the caller, who may do with it what the caller may do. Its secret is told only here. Root
-     * can make keys for others, and names them in `user`.
+     * Creates an access key with the caller's permissions; root can create one for another `user`. The secret is
+     * returned only here.
      *
      * ```ts
      * const { id, secret } = await client.accessKeys.create()
@@ -195,7 +195,7 @@ export interface FileCalls {
      * ```
      */
     create(options?: CallOptions & { readonly user?: string }): Promise<AccessKeyInfo & { readonly secret: string }>
-    /** The key opens nothing any more once this is answered. */
+    /** Revokes an access key. It stops working by the time this resolves. */
     revoke(id: string, options?: CallOptions): Promise<void>
     /** Lists all keys for root, and for other users their own. */
     list(options?: CallOptions): Promise<readonly AccessKeyInfo[]>

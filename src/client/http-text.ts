@@ -1,6 +1,6 @@
 /**
- * Asks one server for a text over plain HTTP, such as its metrics. It goes over the connections of the `World`, so that
- * a page in a browser can ask as well, through its WebSocket.
+ * A plain HTTP GET, for instance of a server's metrics. It uses the World's network, so it also works in a browser,
+ * over its WebSocket.
  */
 import { text } from '../base/index.ts'
 import { createHttpGet } from '../http/index.ts'
@@ -11,11 +11,11 @@ export type TextAsked = {
   readonly path: string
   readonly tls?: TlsOptions | undefined
   readonly timeoutMs: number
-  /** A longer answer is given up. */
+  /** The maximum response size. */
   readonly maxBytes: number
 }
 
-/** Resolves with undefined if the server does not answer in time, or answers with another status than 200. */
+/** Resolves with the body, or undefined on a timeout or any status but 200. */
 export function askForText(world: Pick<World, 'network' | 'clock'>, asked: TextAsked): Promise<string | undefined> {
   const { address, path, tls, timeoutMs, maxBytes } = asked
   return new Promise((resolve) => {

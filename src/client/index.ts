@@ -1,17 +1,15 @@
 /**
- * client: the library with which an application uses a cluster. It speaks etcd v3, so it works with Skein and with
- * etcd.
+ * client: the client library. It speaks etcd v3, so it works with both Skein and etcd. `calls/` is the RPC layer; every
+ * other folder is a feature built on it.
  *
- * Promises: (1) every error is a SkeinError with a stable code, and says whether to try again; (2) a call is repeated
- * only if that cannot take effect twice. A write that may have taken effect is sent again only to a Skein server of the
- * same cluster, under the same session and number; (3) if the outcome of a write is unknown, the error says so; (4) a
- * server that is down, silent or unreachable is passed over within the call's deadline; (5) everything outside the
- * process is reached through a World, so that the client runs in the simulator.
- * Never: sends a write of unknown outcome to etcd again; keeps a call past its deadline. Begin with `interface.ts`,
- * which is what applications see, and `calls/asking.ts`, which is how a call is answered. Each other folder is a
- * feature that stands on these calls, and can be read alone.
- * Source: etcd 3.4 `clientv3` (retry interceptor, balancer); Raft dissertation, section 6.3. The table in asking.ts
- * says what is repeated, and sessions.ts and `wire/skein-session.ts` how a cluster recognises a repeated write.
+ * Start with `interface.ts` (the public API), then `calls/asking.ts` (the retry policy).
+ * Guarantees: (1) every error is a `SkeinError` with a stable code and a `retryable` flag; (2) retries are
+ * exactly-once: a write that may have been applied is resent only to the same Skein cluster, with the same session and
+ * sequence number (`calls/sessions.ts`, `wire/skein-session.ts`); (3) an unknown outcome is reported as such; (4) a
+ * call fails over from a dead or silent server within its deadline; (5) all I/O goes through a World, so the client
+ * runs in the simulator.
+ * Never: resends a write with an unknown outcome to etcd; lets a call outlive its deadline.
+ * Source: etcd 3.4 `clientv3` (retry interceptor, balancer); Raft dissertation, section 6.3.
  */
 export type {
   AvailableCounter,
@@ -103,8 +101,7 @@ export type {
   ViewWatchOptions,
 } from './watches/view.ts'
 export type { GrantOptions, Lease, LeaseTimes } from './lease.ts'
-// Servers use these to join clusters, to pass calls on, and to write for clients. They work with callbacks instead of
-// promises.
+// Callback-based internals that servers use to join clusters, forward calls and write on behalf of clients.
 export type { Ended, Introduced, OpenStream, ServerConnection } from './calls/connection.ts'
 export { createServerConnection } from './calls/connection.ts'
 export type { StreamServers } from './calls/failover-stream.ts'
@@ -115,7 +112,7 @@ export type { LeaseStream } from './leases/lease-stream.ts'
 export { createLeaseStream } from './leases/lease-stream.ts'
 export type { Watcher, WatchStreams } from './watches/watch-streams.ts'
 export { createWatchStreams } from './watches/watch-streams.ts'
-// These show where jobs stand, and who holds which lock, for people who look after a store.
+// Job and lock inspection, for operator tools.
 export type { Contender, LockLine } from './locks/lines.ts'
 export { lockLines } from './locks/lines.ts'
 export type { FoundJob, WaitingJob } from './queue/find.ts'

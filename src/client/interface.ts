@@ -1,4 +1,4 @@
-/** The client as applications see it. It works with any etcd v3 cluster. */
+/** The public `Client` interface. */
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { AvailableSpace } from './available/available.ts'
 import type { CoordinationCalls } from './coordination-calls.ts'
@@ -11,13 +11,12 @@ import type { UserCalls } from './users.ts'
 import type { WideSpace } from './wide/wide.ts'
 
 /**
- * A client of an etcd v3 cluster. Its methods use etcd's own messages. `with` returns a view with typed values.
+ * A client for an etcd v3 cluster. Its methods use etcd's messages; `with` returns a typed view. Keys and values are
+ * bytes or UTF-8 strings, and responses always have bytes.
  *
- * Keys and values are bytes, or strings that are encoded as UTF-8. Answers always have bytes.
- *
- * Every method rejects with SkeinError. If `retryable` is true, the same call can succeed later. After
- * `outcome-unknown` or `timed-out` a write may or may not take effect. Before an error is reported, reads are tried at
- * the other endpoints, and so are writes that certainly had no effect.
+ * Methods reject with `SkeinError`; if `retryable` is true, the call may succeed later. After `outcome-unknown` or
+ * `timed-out`, a write may or may not be applied. Reads, and writes that certainly had no effect, fail over to the
+ * other endpoints first.
  *
  * ```ts
  * await using client = Skein.connect({ endpoints: ['127.0.0.1:7701', '127.0.0.1:7702'] })
@@ -26,13 +25,13 @@ import type { WideSpace } from './wide/wide.ts'
  */
 export interface Client extends StoreCalls, CoordinationCalls, MemberCalls, ServerCalls, SpaceCalls, FileCalls {
   /**
-   * The client of a space. It has the same interface, and closes with this client. Nothing is asked yet: a call rejects
-   * with `space-unknown` if there is no such space.
+   * Returns the client for a strong space, which closes with this one. Its calls reject with `space-unknown` if the
+   * space does not exist.
    */
   space(name: string): Client
   /**
-   * The values of an available space, which can be read and written while servers are cut off from each other. Rejects
-   * with `space-kind` if the space is strong.
+   * Returns an available space: CRDTs that stay readable and writable during a network partition. Its calls reject with
+   * `space-kind` if the space is strong.
    *
    * ```ts
    * const carts = client.space('carts', { kind: 'available' })
@@ -41,8 +40,8 @@ export interface Client extends StoreCalls, CoordinationCalls, MemberCalls, Serv
    */
   space(name: string, options: { readonly kind: 'available' }): AvailableSpace
   /**
-   * The keys of a wide space, which may be larger than any server. Rejects with `space-kind` if the space is of another
-   * kind.
+   * Returns a sharded space, which can outgrow one server. Its calls reject with `space-kind` if the space is not
+   * sharded.
    *
    * ```ts
    * const users = client.space('users', { kind: 'wide' })
@@ -50,10 +49,10 @@ export interface Client extends StoreCalls, CoordinationCalls, MemberCalls, Serv
    * ```
    */
   space(name: string, options: { readonly kind: 'wide' }): WideSpace
-  /** Users, roles, and whether calls need a user. */
+  /** Manages users, roles and authentication. */
   readonly users: UserCalls
   /**
-   * Ends all connections and watches, and stops renewing leases. Calls in progress reject with `connection-lost` or
+   * Closes all connections and watches, and stops renewing leases. In-flight calls reject with `connection-lost` or
    * `outcome-unknown`.
    */
   close(): void

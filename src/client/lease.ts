@@ -1,28 +1,26 @@
-/** The types of the client's leases. */
+/** The public types of leases. */
 import type { CallOptions } from './types.ts'
 
 export type GrantOptions = CallOptions & {
-  /**
-   * An int64 other than 0. The server chooses an id if it is left out. Rejects with `lease-exists` if the id is taken.
-   */
+  /** The lease id, a non-zero int64. Default: chosen by the server. Rejects with `lease-exists` if it is taken. */
   readonly id?: bigint
   /** If false, the lease expires unless it is renewed by `renew`. The default is true. */
   readonly keepAlive?: boolean
 }
 
-/** What the cluster knows of a lease. */
+/** A lease's state on the servers. */
 export type LeaseTimes = {
-  /** The time that is left, in whole seconds. */
+  /** The remaining TTL, in whole seconds. */
   readonly ttlSeconds: number
   readonly grantedSeconds: number
-  /** The keys that were put with the lease, if they were asked for. */
+  /** The attached keys, if requested. */
   readonly keys: readonly Uint8Array[]
-  /** The name of the client that it was granted to. Undefined on etcd, and if that client gave none. */
+  /** The name of the client that obtained the lease. Undefined on etcd, or if it gave none. */
   readonly name: string | undefined
 }
 
 /**
- * A lease that this client holds. The client renews it each third of its time until it is revoked, let go, or lost.
+ * A lease held by this client, kept alive every third of its TTL until it is revoked, let go or lost.
  *
  * ```ts
  * const lease = await client.grantLease(15)
@@ -32,41 +30,37 @@ export type LeaseTimes = {
  */
 export interface Lease {
   readonly id: bigint
-  /** The time that the servers grant, which may be more than was asked for. */
+  /** The granted TTL, which may exceed the requested one. */
   readonly ttlSeconds: number
   /**
-   * Aborted when the lease cannot be relied on any more: it is gone, nobody has confirmed it in time by this client's
-   * clock, it was revoked, or the client was closed. The reason is a SkeinError. Stop what depends on the lease then,
-   * without asking the cluster: another client may have taken over.
+   * Aborted with a `SkeinError` when the lease is gone, revoked or expired by this client's clock, or the client
+   * closes. Stop dependent work at once: another client may have taken over.
    */
   readonly signal: AbortSignal
-  /**
-   * Returns for how many milliseconds the lease can still be relied on, by this client's clock. Its time counts from
-   * the moment at which the last confirmed renewal was asked for.
-   */
+  /** The remaining validity by this client's clock, counted from when the last acknowledged renewal was sent. */
   remainingMs(): number
-  /** Resolves with undefined if the lease is gone. */
+  /** Reads the lease's state from the servers; undefined if it is gone. */
   timeToLive(options?: CallOptions & { readonly keys?: boolean }): Promise<LeaseTimes | undefined>
-  /** Renews the lease once and resolves with its time in seconds. Rejects if the lease is lost. */
+  /** Renews the lease once and resolves with its TTL in seconds. Rejects if the lease is lost. */
   renew(options?: CallOptions): Promise<number>
   /** Stops renewing the lease, which then expires. */
   letGo(): void
-  /** Ends the lease and deletes its keys. Resolves also if it was gone already. */
+  /** Revokes the lease, deleting its keys. Also resolves if it was already gone. */
   revoke(options?: CallOptions): Promise<void>
 }
 
 /** A lease, or its id. */
 export type LeaseName = bigint | Pick<Lease, 'id'>
 
-/** Returns 0n, which means no lease, if none is given. */
+/** Returns the lease's id, or 0n for no lease. */
 export function leaseId(lease: LeaseName | undefined): bigint {
   return typeof lease === 'object' ? lease.id : (lease ?? 0n)
 }
 
 export interface LeaseCalls {
   /**
-   * Grants a lease of at least `ttlSeconds`. It is longer if that is too short to outlive an election. Rejects with
-   * `invalid-request` above 9,000,000,000.
+   * Grants a lease. A TTL too short to outlast an election is raised. Rejects with `invalid-request` above
+   * 9,000,000,000 seconds.
    *
    * ```ts
    * const lease = await client.grantLease(15)
@@ -78,20 +72,14 @@ export interface LeaseCalls {
    * and with `invalid-request` if this client holds the lease already.
    */
   adoptLease(id: bigint, options?: CallOptions): Promise<Lease>
-  /**
-   * Renews a lease once and resolves with its time in seconds. Any number of clients may renew the same lease, whether
-   * they hold it or not. Rejects with `lease-not-found` or `timed-out`.
-   */
+  /** Renews any lease once and resolves with its TTL in seconds. Rejects with `lease-not-found` or `timed-out`. */
   renewLease(id: bigint, options?: CallOptions): Promise<number>
-  /** Ends a lease and deletes its keys. Rejects with `lease-not-found`. */
+  /** Revokes a lease, deleting its keys. Rejects with `lease-not-found`. */
   revokeLease(id: bigint, options?: CallOptions): Promise<void>
-  /** Resolves with undefined if there is no such lease. */
+  /** Reads a lease's state; undefined if it does not exist. */
   leaseTimeToLive(id: bigint, options?: CallOptions & { readonly keys?: boolean }): Promise<LeaseTimes | undefined>
   /** Resolves with the ids of all leases of the cluster. */
   leases(options?: CallOptions): Promise<readonly bigint[]>
-  /**
-   * The same with the names of the clients that they were granted to. A name is undefined on etcd, and if none
-   * was given.
-   */
+  /** Maps each lease id to the name of the client that obtained it (undefined on etcd, or if it gave none). */
   leaseHolders(options?: CallOptions): Promise<ReadonlyMap<bigint, string | undefined>>
 }

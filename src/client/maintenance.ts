@@ -31,54 +31,49 @@ import type { OpenStream, ServerConnection } from './calls/connection.ts'
 import { judge } from './errors.ts'
 import type { CallOptions } from './types.ts'
 
-/** A part of a backup, and about how many bytes follow it. That number is 0 for the last part only. */
+/** A chunk of a snapshot, and roughly how many bytes follow. That is 0 only for the last chunk. */
 export type SnapshotPart = { readonly bytes: Uint8Array; readonly remainingBytes: number }
 
 export interface Maintenance {
-  /** Resolves with the alarms that are raised now. */
+  /** Lists the active alarms. */
   alarms(options?: CallOptions): Promise<readonly AlarmMember[]>
-  /** Raises an alarm about a member, and all servers act on it. This is for tests. */
+  /** Raises an alarm for a member, which all servers act on. For tests. */
   raise(alarm: AlarmMember, options?: CallOptions): Promise<void>
-  /** Ends these alarms, or all if none are given. Resolves with those that were ended. */
+  /** Disarms these alarms (default: all), and resolves with the disarmed ones. */
   disarm(alarms?: readonly AlarmMember[], options?: CallOptions): Promise<readonly AlarmMember[]>
   /**
-   * Lets the cluster use what only the newest version knows. After that it accepts no older servers. Rejects with
-   * `unimplemented`, which names them, if there are any.
+   * Raises the cluster feature level, after which older servers cannot join. Rejects with `unimplemented`, naming them,
+   * if any are still members.
    */
   finishUpgrade(options?: CallOptions): Promise<void>
-  /**
-   * Lets a cluster follow an etcd whose place it is to take. `skein follow` uses this, and says what each entry means.
-   */
+  /** Sends one step of a live migration from etcd. Used by `skein follow`. */
   follow(entry: FollowEntry, options?: CallOptions): Promise<FollowState>
   /** Sends one step of `skein restore` to a strong space. Steps are idempotent, so they are retried like reads. */
   restore(entry: RestoreEntry, options?: CallOptions): Promise<RestoreProgress>
-  /**
-   * Shrinks this server's database file by the space that it does not need any more. The server goes on serving
-   * meanwhile.
-   */
+  /** Defragments this server's database file. The server keeps serving meanwhile. */
   defragment(endpoint: Address, options?: CallOptions): Promise<void>
   /**
-   * A checksum of this server's keys at a revision, or at its newest one if that is 0. Servers whose data is equal
-   * answer with equal checksums if they have compacted at the same revision.
+   * Hashes this server's keys at a revision (0: the latest). Hashes are comparable between servers with the same
+   * compaction revision.
    */
   hashKv(endpoint: Address, revision: number, options?: CallOptions): Promise<HashKvResponse>
   /**
-   * A backup of one server's whole state at one moment, from this server or from any. There is no deadline, but the
-   * server gives up if no part is read for a while. If it throws, the parts so far are not a backup.
+   * Streams a point-in-time snapshot from this server, or from any. There is no deadline, but the server aborts if the
+   * reader stalls. If it throws, discard the partial output.
    *
    * ```ts
    * for await (const { bytes } of client.maintenance.snapshot()) await file.write(bytes)
    * ```
    *
-   * With the format `etcd` it is a snapshot that `etcdctl snapshot restore` takes.
+   * The `etcd` format is compatible with `etcdctl snapshot restore`.
    */
   snapshot(endpoint?: Address, format?: 'skein' | 'etcd'): AsyncIterable<SnapshotPart>
 }
 
 export type MaintenanceHost = {
-  /** Calls `done` with the metadata of a new call, or with the reason why there is no token for it. */
+  /** Calls `done` with a call's auth metadata, or with the failure. */
   readonly authorize: (done: (metadata: Metadata | Failure) => void) => void
-  /** Whether `authorize` gets a new token after this refusal. */
+  /** Whether `authorize` will fetch a new token after this rejection. */
   readonly renew: (why: Failure, used: Metadata) => boolean
   readonly call: Call
   readonly callAt: CallAt
@@ -88,10 +83,10 @@ export type MaintenanceHost = {
 }
 
 const PATH = '/etcdserverpb.Maintenance'
-/** The number of unread parts at which the server is told to wait. */
+/** Buffered snapshot chunks at which the stream is paused. */
 const MAX_PARTS = 16
 const OPEN_LIMIT_MS = 10_000
-/** A refused token is replaced this often. */
+/** The maximum number of token refreshes. */
 const MAX_NEW_TOKENS = 5
 
 export function createMaintenance(host: MaintenanceHost): Maintenance {
@@ -144,7 +139,7 @@ export function createMaintenance(host: MaintenanceHost): Maintenance {
   return maintenance
 }
 
-/** `path` is a call that answers as `Maintenance/Snapshot` does. */
+/** Streams a snapshot from `path`, an RPC with the same responses as `Maintenance/Snapshot`. */
 export function openSnapshot(
   host: MaintenanceHost,
   path: string,
@@ -155,10 +150,7 @@ export function openSnapshot(
   let release = (): void => undefined
   let cancel = (): void => undefined
   let hasBegun = false
-  /**
-   * Why the backup has failed so far. A refusal by a server that was reached says more than that another server was
-   * not.
-   */
+  /** The best error so far: a reachable server's rejection is preferred to `unreachable`. */
   let refusal: Failure | undefined
   let parts: SnapshotPart[] = []
   let isOver = false
@@ -180,7 +172,7 @@ export function openSnapshot(
     release()
     woken()
   }
-  /** Asks the next server. Returns false if none is left. */
+  /** Tries the next server. Returns false if none is left. */
   const ask = (): boolean => {
     const connection = host.connection(endpoint, tried)
     if (connection === undefined) return false
@@ -197,7 +189,7 @@ export function openSnapshot(
       else end(metadata as Failure)
     })
   const open = (to: ServerConnection, metadata: Metadata): void => {
-    // A proxy may add a `user-agent`, by which the server would take this client for one of etcd.
+    // Name the format explicitly: a proxy's `user-agent` could make the server mistake this for an etcd client.
     const asked = new Map([...metadata, [FORMAT_METADATA, format]])
     cancel = to.stream(
       { path, metadata: asked, deadlineMs: host.nowMs() + OPEN_LIMIT_MS },
@@ -213,8 +205,7 @@ export function openSnapshot(
             cancel()
             return end(decoded.error)
           }
-          // The decoded part shares memory with everything that came with it, which would stay in memory as long as the
-          // part.
+          // Copy the chunk, or it would pin the whole receive buffer.
           parts.push({ bytes: decoded.value.blob.slice(), remainingBytes: decoded.value.remainingBytes })
           if (parts.length >= MAX_PARTS && !isPaused) {
             isPaused = true
@@ -229,11 +220,11 @@ export function openSnapshot(
           if (refusal === undefined || error.code !== 'unreachable') refusal = error
           if (isOver) return
           if (ended.outcome === 'not-processed' && !isAskedAgain) {
-            // The call may have arrived while a proxy ended the connection. A new connection may take it.
+            // The call may have raced with a proxy closing the connection: retry once on a new one.
             isAskedAgain = true
             tried.delete(to.address)
           }
-          // Parts of two servers do not make a backup.
+          // No failover once data has arrived: chunks from two servers do not form a snapshot.
           if (hasBegun || again === 'never') return end(error)
           if (!ask()) end(refusal)
         },

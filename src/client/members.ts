@@ -1,4 +1,4 @@
-/** The calls about a cluster's members: those of etcd, with what Skein adds to them. */
+/** Cluster membership calls: etcd's, with Skein's extensions. */
 import { EMPTY } from '../base/index.ts'
 import type { Result } from '../base/index.ts'
 import type { MemberAddRequest, MemberAddResponse, MemberListResponse, MemberUpdateRequest } from '../messages/index.ts'
@@ -13,17 +13,15 @@ import type { Call } from './calls/calls.ts'
 import type { CallOptions } from './types.ts'
 
 /**
- * Each change answers with the members as they are afterwards. It rejects with SkeinError: member-not-found,
- * member-exists, peer-url-exists, not-a-learner, learner-not-ready, too-many-learners, not-enough-started,
- * unhealthy-cluster.
+ * Each change resolves with the resulting member list. Errors: `member-not-found`, `member-exists`, `peer-url-exists`,
+ * `not-a-learner`, `learner-not-ready`, `too-many-learners`, `not-enough-started`, `unhealthy-cluster`.
  */
 export interface MemberCalls {
-  /** The members as the cluster knows them, whether they run or not. */
+  /** Lists the cluster's members, running or not. */
   memberList(options?: CallOptions): Promise<MemberListResponse>
   /**
-   * Adds a member. Its server will be reached by the others at `peerUrls`, each `http://HOST:PORT`. A Skein cluster
-   * lets it vote once it has caught up, unless `isLearner` is true. With `replaces` (Skein only) it takes the place of
-   * that member.
+   * Adds a member with the given `peerUrls` (`http://HOST:PORT`). Skein promotes it to voter once it has caught up,
+   * unless `isLearner` is true. With `replaces` (Skein only), it replaces that member.
    *
    * ```ts
    * const { member } = await client.memberAdd({ peerUrls: ['http://10.0.0.4:7702'] })

@@ -1,4 +1,4 @@
-/** The client's calls that only one server can answer: its own state, its maintenance, and handing over leadership. */
+/** Calls addressed to one specific server: status, maintenance and leader transfer. */
 import type { Failure } from '../base/index.ts'
 import { EMPTY, failure, SkeinError } from '../base/index.ts'
 import type { StatusResponse } from '../messages/index.ts'
@@ -11,11 +11,11 @@ import { createMaintenance } from './maintenance.ts'
 import type { CallOptions } from './types.ts'
 
 export interface ServerCalls {
-  /** Asks this server for its state: its version, its leader and the size of its database. */
+  /** Reads a server's status: version, leader and database size. */
   status(endpoint: Address, options?: CallOptions): Promise<StatusResponse>
   /** Alarms, checksums, defragmentation and backups. */
   readonly maintenance: Maintenance
-  /** Makes the member `target` the leader. Only the leader takes this call, so it must be among the endpoints. */
+  /** Transfers leadership to member `target`. The current leader must be among the endpoints. */
   moveLeader(target: bigint, options?: CallOptions): Promise<void>
 }
 
@@ -34,7 +34,7 @@ export function createServerCalls(calls: Calls): ServerCalls {
   }
 }
 
-/** Only the leader takes this call, and a client does not know the leader, so it asks one endpoint after another. */
+/** Only the leader accepts this call, so try each endpoint in turn. */
 async function moveLeader(
   { asker, connections, deadlineOf }: Calls,
   ...[target, options]: Parameters<ServerCalls['moveLeader']>
@@ -47,7 +47,7 @@ async function moveLeader(
     if (end.ok) return
     const { error, mayHaveEffect, again } = end.verdict
     if (mayHaveEffect || again === 'never') throw new SkeinError(error)
-    // A refusal by a server that was reached says more than that another server was not.
+    // Prefer a reachable server's rejection to `unreachable`.
     if (refused === undefined || error.code !== 'unreachable') refused = error
   }
   throw new SkeinError(refused ?? failure('no-leader', 'no endpoint answered'))

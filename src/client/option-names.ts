@@ -1,7 +1,6 @@
 /**
- * Warns of options that a function does not have, which JavaScript lets pass: after `put('a', 'b', { ttl: 5 })` the key
- * would never end. They are ignored as ever, because programs in use may give them. `option-table.ts` lists all
- * functions and their options.
+ * Warns about unknown options: with `put('a', 'b', { ttl: 5 })`, the key would silently never expire. It is only a
+ * warning, because existing programs may pass them. `option-table.ts` lists the valid options.
  */
 import type { OptionNames, Warn } from '../base/index.ts'
 import { unknownOption } from '../base/index.ts'
@@ -10,9 +9,9 @@ type Function = (...args: never[]) => unknown
 type LastOf<Items extends readonly unknown[]> = Items extends readonly [...infer Before, infer Last]
   ? readonly [at: Before['length'], last: Last]
   : never
-/** The last parameter of a function, and its place. */
+/** A function's last parameter and its index. */
 type LastParameter<F> = F extends (...args: infer Given) => unknown ? LastOf<Required<Given>> : never
-/** The functions whose last parameter has nothing but options. Those that take more are listed where they are. */
+/** The names of the methods whose last parameter has only optional fields. */
 type Optional<T> = {
   [Name in keyof T]: T[Name] extends Function
     ? [LastParameter<T[Name]>] extends [never]
@@ -24,17 +23,14 @@ type Optional<T> = {
 }[keyof T]
 type TableEntry<F> =
   LastParameter<F> extends readonly [infer At, infer Last] ? readonly [at: At, names: OptionNames<Last>] : never
-/** All functions of an interface that take options, with the place of these. What is missing does not compile. */
+/** For each method with options, their parameter index and names. A missing method is a compile error. */
 export type Table<T> = { readonly [Name in Exclude<Optional<T>, undefined>]: TableEntry<T[Name]> }
 
 export type CheckNames = <T extends object>(whose: string, made: T, table: Table<T>) => T
 
-/**
- * Returns a function that makes an object warn of unknown options. `whose` is what the object is called in
- * the warnings.
- */
+/** Returns a function that wraps an object's methods to warn about unknown options. `whose` names the object. */
 export function createNameCheck(warn: Warn): CheckNames {
-  /** Views are made for single requests, so each table is read once. */
+  /** Cache parsed tables, since views may be created per request. */
   const known = new Map<object, Entries>()
   return (whose, made, table) => {
     const entries = known.get(table) ?? entriesOf(table)
@@ -49,14 +45,14 @@ export function createNameCheck(warn: Warn): CheckNames {
         }
         return Reflect.apply(act, made, given)
       }
-      // Some functions carry what others need of their client.
+      // Keep properties attached to the method, such as the coalescing state on `txn`.
       checked[name] = Object.assign(check, act)
     }
     return { ...made, ...checked }
   }
 }
 
-/** Warns of the first option that a function does not have. */
+/** Warns about the first unknown option in `given`. */
 export function tellUnknown<Options extends object>(
   warn: Warn | undefined,
   whose: string,

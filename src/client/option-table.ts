@@ -1,4 +1,4 @@
-/** The table of all functions of the client that take options: where these stand, and what they are called. */
+/** The valid option names of every client method, for warnings about unknown options. */
 import type { OptionNames, Warn } from '../base/index.ts'
 import type { TlsOptions } from '../world/index.ts'
 import type {
@@ -53,7 +53,7 @@ const PREVIOUS: OptionNames<DeleteOptions> = { previous: true }
 const PUT: OptionNames<PutOptions> = { lease: true, ignoreLease: true, previous: true }
 const TRIES = { attempts: true, backoffMs: true, backoffFactor: true, timeLimitMs: true } as const
 const PUSH: OptionNames<PushOptions> = { ...TRIES, id: true, delayMs: true, at: true, priority: true }
-/** The last form of `push` does not name this option. */
+/** `withOutcome` is missing from the last overload of `push`, from which the table's type is derived. */
 const OUTCOME = { ...PUSH, withOutcome: true } as const
 
 const CLIENT: Table<Client> = {
@@ -234,7 +234,7 @@ const DEAD: Table<JobQueue<unknown>['dead']> = {
 }
 const DONE: Table<JobQueue<unknown>['done']> = { get: [1, CALL], list: [0, CALL] }
 const PUSHES: Table<JobQueue<unknown>['op']> = { push: [1, OUTCOME] }
-/** What a view is made of. */
+/** The options of `with`. */
 const PART: OptionNames<ViewOptions<unknown>> = { codec: true, prefix: true }
 const TLS_FILES: OptionNames<NonNullable<TlsOptions['files']>> = { cert: true, key: true, ca: true, crl: true }
 const TLS: OptionNames<TlsOptions> = {
@@ -259,10 +259,7 @@ const CLIENT_OPTIONS: OptionNames<ClientOptions> = {
   metadata: true,
 }
 
-/**
- * Returns the client with warnings about options that its functions do not have. The client itself uses the one
- * without them.
- */
+/** Wraps a client to warn about unknown options. Internal calls use the unwrapped client. */
 export function withNameChecks(client: Client, warn: Warn): Client {
   const check = createNameCheck(warn)
   const view = <T>(made: View<T>): View<T> => ({
@@ -300,9 +297,7 @@ export function withNameChecks(client: Client, warn: Warn): Client {
   return face
 }
 
-/**
- * An application may replace functions of its client, for example to count calls. Then the others use these as well.
- */
+/** If the application monkey-patches a client method (to count calls, say), internal calls use the patch too. */
 function useReplacements(client: Client, face: Client): void {
   for (const name of Object.keys(face)) {
     const [given, own]: readonly unknown[] = [Reflect.get(face, name), Reflect.get(client, name)]
@@ -311,7 +306,7 @@ function useReplacements(client: Client, face: Client): void {
   }
 }
 
-/** The same for an available space. */
+/** Wraps an available space to warn about unknown options. */
 export function availableWithNameChecks(space: AvailableSpace, warn: Warn): AvailableSpace {
   const check = createNameCheck(warn)
   const values = (made: AvailableValues): AvailableValues => ({
@@ -333,7 +328,7 @@ export function availableWithNameChecks(space: AvailableSpace, warn: Warn): Avai
   }
 }
 
-/** The same for a wide space. */
+/** Wraps a sharded space to warn about unknown options. */
 export function wideWithNameChecks(space: WideSpace, warn: Warn): WideSpace {
   const check = createNameCheck(warn)
   const checked = <T>(made: WideSpace<T>): WideSpace<T> => ({
@@ -347,16 +342,13 @@ export function wideWithNameChecks(space: WideSpace, warn: Warn): WideSpace {
   return checked(space)
 }
 
-/** Warns of options that a new client does not have. */
+/** Warns about unknown options of `Skein.connect`. */
 export function checkClientOptions(options: ClientOptions, warn: Warn | undefined): void {
   tellUnknown(warn, 'Skein.connect', options, CLIENT_OPTIONS)
   checkTlsOptions(options.tls, warn)
 }
 
-/**
- * Warns of what `tls` does not have. Without the authority or the rule that was meant, the wrong certificates would
- * be accepted.
- */
+/** Warns about unknown `tls` options: with a misspelt CA or restriction, the wrong certificates would be accepted. */
 export function checkTlsOptions(tls: TlsOptions | undefined, warn: Warn | undefined): void {
   tellUnknown(warn, 'tls', tls ?? {}, TLS)
   tellUnknown(warn, 'tls.files', tls?.files ?? {}, TLS_FILES)

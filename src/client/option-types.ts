@@ -1,9 +1,7 @@
 /**
- * Refuses options of a wrong type, which programs without static types may pass. For example, a text in place of a
- * number would be appended to another number somewhere inside the client, and a call would have no time at all, or far
- * too much.
+ * Runtime type checks of options, for untyped callers: a string for `timeoutMs` would be concatenated instead of added.
  *
- * An option has the same type in all functions. One that is null counts as left out. Unknown options are ignored.
+ * An option name has the same type in every method. Null counts as absent, and unknown options are ignored.
  */
 import { failure, SkeinError } from '../base/index.ts'
 

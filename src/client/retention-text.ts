@@ -1,10 +1,10 @@
-/** Describes lifecycle rules and their effects in words, for the command and the console. */
+/** Formats lifecycle rules and their effects as text, for the CLI and the console. */
 import type { Expiration, RuleSummary } from '../wire/index.ts'
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 /** The caller formats dates, because the client does not use `Date`. */
 type FormatDay = (ms: number) => string
-/** `Date` cannot print the end of a rule that counts millions of days. */
+/** Expirations beyond this are skipped: `Date` cannot format one that is millions of days away. */
 const YEAR_10000_MS = 253_402_300_800_000
 
 export function describeRule(rule: RuleSummary, dayOf: FormatDay): string {

@@ -1,4 +1,4 @@
-/** The calls with which root saves all files of a cluster and brings them back. Applications use S3's API instead. */
+/** Root-only calls to back up and restore a cluster's S3 objects. Applications use the S3 API instead. */
 import type { Result } from '../base/index.ts'
 import { crc32, EMPTY, failure, ok, readU32, SkeinError } from '../base/index.ts'
 import type { Metadata } from '../http/index.ts'
@@ -35,19 +35,22 @@ import type { ClientOptions } from './types.ts'
 
 /** Every method rejects with SkeinError. */
 export interface SavingCalls {
-  /** Resolves with the revision of the space for files, or with 0 if the hold has ended, or if there are no files. */
+  /**
+   * Manages a backup's pin. Resolves with the object metadata space's revision, or 0 if the pin is gone or there are no
+   * objects.
+   */
   hold(id: string, act: HoldAct): Promise<number>
-  /** The state of the space for files at one moment, as `maintenance.snapshot` gives that of others. */
+  /** Streams a snapshot of the object metadata space, like `maintenance.snapshot`. */
   snapshot(server?: Address): AsyncIterable<SnapshotPart>
-  /** Reads some bytes, which may be fewer than were asked for. */
+  /** Reads a range of a blob. May return fewer bytes than requested. */
   readBlob(range: BlobRange): Promise<Uint8Array>
-  /** Writes content for a file that is to be restored. Resolves with its entry for the list of the file's blobs. */
+  /** Uploads a blob of an object being restored, and resolves with its entry for the object's blob list. */
   writeBlob(blob: FileBlob, content: AsyncIterable<Uint8Array>): Promise<Uint8Array>
-  /** Resolves with false if there is such a file already. */
+  /** Restores an object's metadata, unless the object already exists. */
   restoreFile(file: RestoreFileRequest): Promise<RestoreResponse>
   restoreBucket(bucket: RestoreBucketRequest): Promise<RestoreResponse>
   restoreKey(key: RestoreKeyRequest): Promise<RestoreResponse>
-  /** Tells the cluster that a backup of everything has just been made. */
+  /** Records in the cluster that a full backup has just completed. */
   noteBackup(): Promise<void>
   close(): void
 }
@@ -79,7 +82,7 @@ export function connectSaving(world: World, options: ClientOptions): SavingCalls
   }
 }
 
-/** What a connection without TLS has changed must not get into a backup. */
+/** Verifies a blob's CRC-32, so that corruption on a plaintext connection cannot enter a backup. */
 function checkedBytes(answer: Uint8Array): Result<Uint8Array> {
   const bytes = answer.subarray(4)
   if (answer.length >= 4 && readU32(answer, 0) === crc32(bytes)) return ok(bytes)
@@ -87,10 +90,10 @@ function checkedBytes(answer: Uint8Array): Result<Uint8Array> {
 }
 
 const LONGEST_MS = 86_400_000
-/** No more is sent while so much was not taken. */
+/** The flow-control window: the maximum unacknowledged bytes. */
 const MOST_WAITING_BYTES = 1_048_576
 
-/** Sends to one server. If it fails, the caller tries again, because the content may have to be read anew. */
+/** Streams a blob to one server. The caller handles retries, since they must re-read the content. */
 async function writeBlob(
   { world, connections, balancer, authorize }: Calls,
   blob: FileBlob,

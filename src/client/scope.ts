@@ -1,6 +1,6 @@
 /**
- * Limits waiting. While a client waits for a lock, a job or a barrier, an AbortSignal, a time limit or the loss of its
- * lease may end the wait. A scope joins the three into one signal, and knows which of them it was.
+ * Cancellation scopes for waits on locks, jobs and barriers. A scope combines an AbortSignal, a timeout and lease loss
+ * into one signal, and remembers the cause.
  */
 import { failure, growingPauseMs, SkeinError, DEFAULT_TTL_SECONDS } from '../base/index.ts'
 import type { World } from '../world/index.ts'
@@ -10,31 +10,25 @@ import type { Signals } from './calls/signals.ts'
 import type { WatchCalls } from './types.ts'
 
 export type HoldOptions = {
-  /**
-   * The time of the holder's lease in seconds. If the holder dies, others wait this long before they can take over. The
-   * default is 15.
-   */
+  /** The TTL of the holder's lease: how long others wait if the holder dies. Default: 15. */
   readonly ttlSeconds?: number
   /**
-   * A lease to use instead of a new one. Locks, elections and double barriers know a holder by its lease, as etcd's
-   * clients do. So calls with the same name and the same lease are one holder: they do not exclude each other, and if
-   * one of them releases, all have released. Jobs of a queue are not affected.
+   * An existing lease to use. As in etcd, locks, elections and double barriers identify a holder by its lease: calls
+   * with the same name and lease do not exclude each other, and one release frees all. This does not apply to queue
+   * jobs.
    */
   readonly lease?: Lease
 }
 
 export type WaitOptions = {
-  /**
-   * How long to wait, in milliseconds. Rejects with `timed-out` after that. If it is left out, the wait has no limit.
-   */
+  /** Rejects with `timed-out` after this many milliseconds. Default: wait for ever. */
   readonly timeoutMs?: number
-  /** Ends the wait, which rejects with `cancelled`. */
+  /** Cancels the wait, which rejects with `cancelled`. */
   readonly signal?: AbortSignal
 }
 
 /**
- * Throws `invalid-request` if an option has a wrong type. Other calls take the id of a lease, and a holder needs
- * its signal.
+ * Validates option types. Unlike in other calls, `lease` must be a `Lease` and not an id, since its signal is needed.
  */
 export function checkHold(options: HoldOptions): void {
   checkTypes(options)
@@ -46,32 +40,32 @@ export function checkHold(options: HoldOptions): void {
 
 export interface Scope {
   readonly signal: AbortSignal
-  /** Ends the scope when this lease is lost. */
+  /** Aborts the scope when this lease is lost. */
   standOn(lease: Lease): void
-  /** Returns the reason why the scope has ended. If it has not, it returns `error`. */
+  /** Returns the scope's abort reason, or `error` if it is not aborted. */
   explain(error: unknown): unknown
   /**
-   * Repeats a read until it succeeds or the scope ends, with pauses, if it fails for a temporary reason. A client that
-   * has waited for long must not lose its place because of an election. It must not be used for writes.
+   * Retries a read on transient errors, with backoff, until it succeeds or the scope aborts, so that an election does
+   * not cost a waiter its position. Not safe for writes in general.
    */
   persist<T>(read: () => Promise<T>): Promise<T>
   end(): void
 }
 
-/** Errors that are temporary for a read, although they are not retryable in general. */
+/** Error codes that are transient for a read, although not `retryable` in general. */
 const PASSING: ReadonlySet<string> = new Set(['timed-out', 'outcome-unknown', 'compacted'])
 
-/** Whether a read that failed like this can succeed later. */
+/** Whether the error is transient for a read. */
 export function willPass(error: unknown): boolean {
   return error instanceof SkeinError && (error.retryable || PASSING.has(error.code))
 }
 
 const PAUSES = { firstMs: 20, longestMs: 500 } as const
 
-/** What locks, barriers and queues need besides the client. */
+/** The environment of locks, barriers and queues, apart from the client. */
 export type Surroundings = Pick<World, 'clock' | 'random' | 'warn' | 'zone'> & {
   readonly signals: Signals
-  /** The name of this client in the cluster's lists. */
+  /** This client's name in lock and job listings. */
   readonly name?: string
 }
 
@@ -95,7 +89,7 @@ export function createScope(world: Surroundings, what: string, options: WaitOpti
           stop(
             new SkeinError({
               ...failure('timed-out', `${what} took longer than ${timeoutMs} ms`),
-              // A request that timed out may still take effect, but here everything has been undone.
+              // Unlike a timed-out request, a timed-out wait leaves nothing behind, so it is safe to retry.
               retryable: true,
               hint: 'Nothing was taken: ask again later, or wait longer.',
             }),
@@ -132,15 +126,11 @@ export function createScope(world: Surroundings, what: string, options: WaitOpti
   }
 }
 
-/**
- * The lease on which something is held. `giveBack` revokes the lease if it was made for this purpose, and does nothing
- * if the caller gave it.
- */
+/** The lease behind a lock or claim. `giveBack` revokes it, unless it is the caller's. */
 export type Ground = { readonly lease: Lease; readonly isOwn: boolean; readonly giveBack: () => Promise<void> }
 
 /**
- * Makes a scope and a lease for something that a client will hold. The time limit includes the granting of the lease. A
- * `spare` lease of this client is used instead of a new one.
+ * Creates the scope and lease for acquiring a lock or the like, reusing `spare` if given. The timeout covers the grant.
  */
 export async function startHold(
   world: Surroundings,
@@ -168,7 +158,7 @@ export async function groundOf(
   signal: AbortSignal,
 ): Promise<Ground> {
   if (options.lease !== undefined) return { lease: options.lease, isOwn: false, giveBack: () => Promise.resolve() }
-  // The client draws the id itself. If the granting has no answer, it can still revoke the lease.
+  // Choose the id here, so that the lease can be revoked even if the grant's response is lost.
   const { buffer, byteOffset } = random.bytes(8)
   const id = BigInt.asUintN(63, new DataView(buffer, byteOffset).getBigUint64(0)) | 1n
   const lease = await client
@@ -187,7 +177,7 @@ function ownGround(lease: Lease): Ground {
     isOwn: true,
     async giveBack() {
       lease.letGo()
-      // If no server answers, the lease expires by itself.
+      // If the revocation fails, the lease simply expires.
       await lease.revoke().catch(() => undefined)
     },
   }
@@ -205,7 +195,7 @@ export async function nextChange(
   try {
     await watch[Symbol.asyncIterator]().next()
   } catch (error) {
-    // The history since `revision` is gone, so something may have changed. The caller reads the keys again.
+    // After a compaction or a change of cluster, assume a change; the caller re-reads the keys.
     if (!(error instanceof SkeinError) || !['compacted', 'wrong-cluster'].includes(error.code)) throw error
   } finally {
     watch.close()

@@ -1,7 +1,4 @@
-/**
- * Stories of two clients and a cluster in virtual time: minutes pass in milliseconds, and nothing depends on
- * the machine.
- */
+/** Test harness: two clients and a simulated cluster in virtual time. */
 import { test } from 'node:test'
 import type { SimCluster, Simulation } from '../lab/index.ts'
 import { createSimCluster, createSimulation } from '../lab/index.ts'
@@ -13,13 +10,13 @@ export type Scene = {
   readonly simulation: Simulation
   readonly cluster: SimCluster
   readonly clients: readonly [Client, Client]
-  /** What the applications of the clients were warned of. */
+  /** The warnings that the clients have emitted. */
   readonly warnings: readonly string[]
   /** Resolves with the names of the calls that the clients have made while `work` ran. */
   readonly callsOf: (work: () => Promise<unknown>) => Promise<readonly string[]>
 }
 
-/** With `beginsAsOlder` servers choose no jobs, as before the end of an upgrade, so that clients have to. */
+/** With `beginsAsOlder`, servers act as before a finished upgrade, which forces client-side job dispatch. */
 type Servers = Parameters<typeof createSimCluster>[2]
 
 export function story(name: string, tell: (scene: Scene) => Promise<void>, servers: Servers = {}): void {

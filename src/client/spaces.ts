@@ -1,7 +1,4 @@
-/**
- * The calls about spaces, which are keyspaces of their own in one cluster. This file creates, lists and deletes them,
- * and makes the client of one.
- */
+/** Administration of spaces (independent keyspaces in one cluster): creation, listing, placement and permissions. */
 import { failure, SkeinError, DEFAULT_COPIES } from '../base/index.ts'
 import {
   decodeSpacesResponse,
@@ -28,100 +25,81 @@ import type { CallOptions } from './types.ts'
 import { newName } from './whole-names.ts'
 import type { Right } from './users.ts'
 
-/** A server that has a copy of a space. */
+/** A replica of a space. */
 export type SpaceCopyInfo = {
   readonly memberId: bigint
   readonly name: string
-  /**
-   * Whether the copy is moving: it does not have everything yet, or is deleted once another copy has everything. Left
-   * out if it stays.
-   */
+  /** Set while the replica is moving: catching up, or to be removed once its replacement has. Absent otherwise. */
   readonly state?: string
   /**
-   * Why the copy moves. `away`: a server was away for too long. `drained`: a server should have no copies. `balance`:
-   * servers had very different numbers of copies. `number`: the space should have more or fewer copies. `asked`: a
-   * person asked for it. `apart`: two copies were in one zone or on one machine. `full`: the disk of a server had no
-   * room.
+   * Why the replica is moving. `away`: a server was down too long. `drained`: a server is being drained. `balance`:
+   * rebalancing. `number`: the replica count is being changed. `asked`: an operator's request. `apart`: two replicas
+   * shared a zone or machine. `full`: a disk was full.
    */
   readonly reason?: string
   /** The zone that the server was started with, if any. */
   readonly zone?: string
   readonly machine?: string
-  /** True if the asked server has no connection with this one. Left out if it has one. */
+  /** Set if the responding server is not connected to this one. */
   readonly isAway?: true
-  /**
-   * True if the disk of the server is full, so that it stores nothing. Left out otherwise, as far as the asked server
-   * knows.
-   */
+  /** Set if the server's disk is known to be full. */
   readonly isFull?: true
 }
 
 export type SpaceInfo = {
   readonly name: string
-  /**
-   * The cluster id in the headers of this space's answers. If a space is deleted and created again, it has another one.
-   */
+  /** The cluster id in this space's response headers. It changes if the space is deleted and recreated. */
   readonly clusterId: bigint
-  /** The number of copies that the space should have. There are fewer if the cluster has fewer servers. */
+  /** The replication factor. There are fewer replicas if the cluster has fewer servers. */
   readonly wanted: number
-  /** The servers that have a copy. */
+  /** The space's replicas. */
   readonly copies: readonly SpaceCopyInfo[]
-  /** The server that leads the space. Undefined if the asked server does not know it. Available spaces have none. */
+  /** The leader's member id. Undefined if unknown, and for available spaces. */
   readonly leader: bigint | undefined
-  /** Each part of a wide space is listed by itself, under a name of its own such as `users.7`. */
+  /** `wide` means sharded. Each shard is listed separately, under a name such as `users.7`. */
   readonly kind: 'strong' | 'available' | 'wide'
-  /** Only parts of wide spaces have this. */
+  /** Set only for shards. */
   readonly part?: PartInfo
-  /**
-   * The size of what the space has stored, with its history. Servers measure it every few seconds, and it is undefined
-   * until then.
-   */
+  /** The stored size, including history. Measured every few seconds, and undefined before the first time. */
   readonly sizeBytes?: number
-  /**
-   * The average number of writes per second in the last minute. Undefined like `sizeBytes`, and also if the cluster has
-   * only the space `default`.
-   */
+  /** The mean over the last minute. Undefined until measured, and if `default` is the only space. */
   readonly writesPerSecond?: number
-  /** The zone from which the space is to be led, if somebody has asked for one. */
+  /** The preferred zone for the leader, if set. */
   readonly leadZone?: string
 }
 
-/**
- * The keys of a part. Its first key is missing if it is the first part, and `to` if it is the last one. Users who may
- * not use the space get neither.
- */
+/** A shard's key range. The first shard has no `from` and the last no `to`; users without access see neither. */
 export type PartInfo = {
-  /** The name of the wide space. */
+  /** The name of the sharded space. */
   readonly of: string
-  /** The first key. */
+  /** The inclusive start key. */
   readonly from?: Uint8Array
-  /** The first key after the part. */
+  /** The exclusive end key. */
   readonly to?: Uint8Array
-  /** The part from which this one is getting its keys. Left out once it has them. */
+  /** The parent shard, while a split is in progress. */
   readonly cutFrom?: string
   /**
-   * Why it gets them: a person has `asked`, the other part was too large (`size`), so much was added at its end
-   * (`end`), or there were so many writes (`load`). Also `folder-full`, for a large part that is not cut because one
-   * folder has nearly everything.
+   * The reason for the split: `asked` (an operator), `size`, `end` (many appends at the range's end) or `load`.
+   * `folder-full` marks a large shard that cannot split because one partition key holds nearly all its data.
    */
   readonly cutWhy?: string
 }
 
-/** A user of `default`, and its right in an available space. */
+/** A user of the `default` space, and their permission on an available space. */
 export type SpaceUser = { readonly name: string; readonly right: Right }
 
 export type DrainInfo = {
-  /** All spaces. `.files`, which contains the objects of S3's API, is only in this list. */
+  /** All spaces, including `.files`, the object metadata space, which other listings omit. */
   readonly spaces: readonly SpaceInfo[]
-  /** All members that should have no copies. */
+  /** The drained members. */
   readonly drained: readonly { readonly memberId: bigint; readonly name: string }[]
 }
 
 export interface SpaceCalls {
   readonly spaces: {
     /**
-     * Creates a space with this number of copies, 3 if it is left out. Its name has lower-case letters, digits and `-`.
-     * Rejects with `space-exists`. The space is strong if no other kind is given.
+     * Creates a space: strong by default, with replication factor `copies` (default 3). Names have lower-case letters,
+     * digits and `-`. Rejects with `space-exists`.
      */
     create(
       name: string,
@@ -133,59 +111,52 @@ export interface SpaceCalls {
      */
     reserve(name: string, options?: CallOptions & { readonly copies?: number }): Promise<SpaceInfo>
     /**
-     * Makes a wide space, and resolves with its parts. Each of `cuts` is the first key of another part, in their order.
-     * It must not be inside a folder. Without cuts there is one part.
+     * Creates a sharded space and resolves with its shards. `cuts` are ascending split points, none inside a partition
+     * key. Default: one shard.
      */
     createWide(
       name: string,
       options?: CallOptions & { readonly copies?: number; readonly cuts?: readonly Bytes[] },
     ): Promise<readonly SpaceInfo[]>
     /**
-     * Begins to cut a part of a wide space while it is used. A new part gets the keys from `at` to the end of the part
-     * that has them, which `list` shows. Resolves with the new part. `at` must not be inside a folder.
+     * Starts an online split, and resolves with the child shard, which gets the keys from `at` to its parent's end.
+     * `at` must not be inside a partition key. `list` shows the progress.
      */
     cut(name: string, at: Bytes, options?: CallOptions): Promise<SpaceInfo>
     /** Deletes a space and everything in it. Rejects with `space-unknown`. */
     delete(name: string, options?: CallOptions): Promise<void>
-    /**
-     * Resolves with all spaces. `default`, which every cluster has, comes first. With `serializable` one server says
-     * what it knows, even if the cluster has no leader.
-     */
+    /** Lists all spaces, `default` first. With `serializable`, one server answers locally, even without a leader. */
     list(options?: CallOptions & { readonly serializable?: boolean }): Promise<readonly SpaceInfo[]>
-    /**
-     * Changes the number of copies that the space should have. They are made or deleted afterwards, while the space
-     * goes on working.
-     */
+    /** Changes the replication factor. Replicas are then added or removed online. */
     resize(name: string, copies: number, options?: CallOptions): Promise<SpaceInfo>
-    /** Begins to move the copy on one member to another one. Both are ids, as `memberList` tells them. */
+    /** Starts moving a replica between two members, given by their ids from `memberList`. */
     move(name: string, from: bigint, to: bigint, options?: CallOptions): Promise<SpaceInfo>
     /**
-     * Lets a server in this zone lead the space whenever one can. Without a zone any server may lead it. Copies do not
-     * move for this, so the space needs a copy in that zone. Rejects with `invalid-request` if it has none, and for the
-     * space `default`.
+     * Sets the preferred zone for the space's leader, or clears it. Replicas do not move for this: rejects with
+     * `invalid-request` if the zone has none, and for `default`.
      */
     lead(name: string, zone?: string, options?: CallOptions): Promise<SpaceInfo>
     /**
-     * Moves all copies away from the member, and places no new ones there until it is called with `undo`. Without a
-     * member nothing changes. Resolves with all spaces and drained members.
+     * Drains a member: moves its replicas away and places no new ones there until `undo`. Resolves with all spaces and
+     * drained members; without `member` it only reads them.
      *
-     * A copy of an available space may have writes that no other copy has, so it is waited for until its server is
-     * back. Say `diskLost` if it never will be. Rejects with `invalid-request` if the server answers.
+     * A replica of an available space may have unreplicated writes, so the drain waits for an unreachable server. Pass
+     * `diskLost` if it will never return; that rejects with `invalid-request` if the server responds.
      */
     drain(
       member?: bigint,
       options?: CallOptions & { readonly undo?: boolean; readonly diskLost?: boolean },
     ): Promise<DrainInfo>
     /**
-     * Gives a user of `default` the right to read or write an available space. The right matters once the space
-     * `default` has authentication enabled. An earlier right of this user is replaced. Rejects with `space-kind` if the
-     * space is strong, because strong spaces have users and roles of their own.
+     * Sets a `default` user's permission on an available space, which applies once `default` has authentication
+     * enabled. Rejects with `space-kind` for strong spaces, which have their own users and roles.
      */
     allow(name: string, user: string, right: Right, options?: CallOptions): Promise<void>
-    /** Takes the user's right away. Rejects with `invalid-request` if it has none. */
+    /** Revokes the user's permission. Rejects with `invalid-request` if there is none. */
     disallow(name: string, user: string, options?: CallOptions): Promise<void>
     /**
-     * Lists the users who may use an available space, besides root. With `serializable` one server says what it knows.
+     * Lists the users, besides root, with access to an available space. With `serializable`, one server answers
+     * locally.
      */
     users(name: string, options?: CallOptions & { readonly serializable?: boolean }): Promise<readonly SpaceUser[]>
   }
@@ -209,7 +180,7 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
   return {
     async create(name, options) {
       const kind: string = options?.kind ?? 'strong'
-      // A space keeps its kind for ever, so a mistyped one must not become a strong space.
+      // A space's kind is permanent, so a typo must not default to strong.
       if (kind !== 'strong' && kind !== 'available') throw noKind(kind)
       return change(
         kind === 'available' ? SPACE_PATHS.createAvailable : SPACE_PATHS.create,
@@ -298,7 +269,7 @@ const partInfoOf = ({ partOf, partStart, partEnd, cutFrom, cutWhy }: SpaceView):
 
 function userOf({ name, right: number }: SpaceUserView): readonly SpaceUser[] {
   const right = rightOfNumber(number)
-  // A newer server may have rights that this version does not know.
+  // Skip permissions from newer servers that this version does not know.
   return right === undefined || right === 'unknown' ? [] : [{ name, right }]
 }
 
@@ -312,7 +283,7 @@ const copyOf = ({ memberId, name, state, reason, zone, machine, isAway, isFull }
   ...(isFull && { isFull }),
 })
 
-/** Returns the metadata with which calls go to a space. */
+/** Returns the metadata that addresses calls to a space. */
 export function inSpace(
   metadata: Readonly<Record<string, string>> | undefined,
   name: string,

@@ -1,4 +1,4 @@
-/** The calls from which locks, queues, counters and the like are built. */
+/** The core calls (keys, leases, watches) on which locks, queues and counters are built. */
 import type { KeyCalls } from './keys/key-types.ts'
 import type { LeaseCalls } from './lease.ts'
 import type { WatchCalls } from './types.ts'

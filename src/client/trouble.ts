@@ -1,23 +1,22 @@
 /**
- * Reports errors of work that nobody awaits: workers and repeated jobs. They go to the function that the application
- * gave for them. Without one, the process gets a warning, because otherwise the failure would be noticed only by those
- * who needed the work.
+ * Reports errors of background work (workers and repeated jobs) to the application's `onError`, or else as rate-limited
+ * process warnings, so that they do not go unnoticed.
  */
 import { callback, messageOf, SkeinError } from '../base/index.ts'
 import { type Surroundings, willPass } from './scope.ts'
 
 export interface Trouble {
   tell(error: unknown): void
-  /** Notes that the work succeeds again, so that the next error is a new one. */
+  /** Resets the error state after a success. */
   isOver(): void
 }
 
-/** Errors are reported only after this time. Elections and restarts are shorter, and need nobody's attention. */
+/** Transient errors cause a warning only after this long, which outlasts elections and restarts. */
 const PASSING_MS = 60_000
-/** The pause before a warning is repeated. */
+/** The minimum interval between warnings with the same code. */
 const QUIET_MS = 600_000
 
-/** `what` begins the warning, for instance "the repeated job a of the queue b cannot be added". */
+/** `what` prefixes each warning, as in "the repeated job a of the queue b cannot be added". */
 export function createTrouble(
   { clock, warn }: Pick<Surroundings, 'clock' | 'warn'>,
   what: string,

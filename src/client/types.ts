@@ -1,4 +1,4 @@
-/** The words of all the client's calls: its options, a call's options, keys, and watches. */
+/** The client's common public types: client options, call options, key ranges and watches. */
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { SkeinError } from '../base/index.ts'
 import type { KeyValue } from '../messages/index.ts'
@@ -9,19 +9,13 @@ import type { HedgeOptions } from './calls/hedging.ts'
 
 export type ClientOptions = {
   /**
-   * One or more servers as `HOST:PORT`. Each call goes to the quicker of two servers drawn at random. A server that
-   * fails gets no calls until it answers again.
+   * One or more servers as `HOST:PORT`. Calls are load-balanced by latency, and a failing server is skipped until it
+   * recovers.
    */
   readonly endpoints: readonly Address[]
-  /**
-   * The time limit of each call in milliseconds. After it a read fails, and the outcome of a write is unknown. The
-   * default is 10,000.
-   */
+  /** The default timeout per call. When it passes, a read fails and a write's outcome is unknown. Default: 10,000. */
   readonly timeoutMs?: number
-  /**
-   * PEM texts: `ca` if the servers' certificates are not publicly trusted, `cert` and `key` if the servers ask for a
-   * certificate.
-   */
+  /** TLS settings as PEM: `ca` for a private CA, `cert` and `key` for mTLS. */
   readonly tls?: TlsOptions
   /**
    * User name and password, for clusters with authentication enabled. Give `tls` as well: without it they are sent in
@@ -29,17 +23,17 @@ export type ClientOptions = {
    */
   readonly auth?: UserOptions
   /**
-   * Whether a write of unknown outcome is repeated at a Skein cluster, which recognises the repetition. The default is
-   * true. If false, the outcome is reported as unknown at once, as it always is with etcd.
+   * Whether to retry a write with an unknown outcome, which Skein deduplicates. Default: true. If false, and always on
+   * etcd, the call rejects with `outcome-unknown` at once.
    */
   readonly resendWrites?: boolean
   /**
-   * If true, a read that takes longer than 95 of 100 is sent to a second server as well. With `afterMs` that happens
-   * after a fixed time. At most one in ten reads is sent twice. The default is false.
+   * Hedges slow reads by also sending them to a second server: after the p95 latency if true, or after `afterMs`. At
+   * most one read in ten is hedged. Default: false.
    */
   readonly hedgeReads?: HedgeOptions
   /**
-   * Called after every call, for metrics and logs. Watches and the renewal of leases are not calls.
+   * Called after every unary call (not watches or keep-alives), for metrics and logs.
    *
    * ```ts
    * onCall: ({ method, durationMs, error }) =>
@@ -52,105 +46,94 @@ export type ClientOptions = {
    * default names the service, the host and the process, for instance `shop-7 (pid 41)`.
    */
   readonly name?: string
-  /** Metadata for every call, for instance `skein-space`. */
+  /** gRPC metadata for every call, such as `skein-space`. */
   readonly metadata?: Readonly<Record<string, string>>
 }
 
-/** What the option `onCall` is told of a call. */
+/** The report that `onCall` receives for each call. */
 export type CallReport = {
-  /** The name that etcd has for the call, for instance `KV/Put`. */
+  /** The gRPC method, such as `KV/Put`. */
   readonly method: string
-  /** The time of the whole call with its repetitions. */
+  /** The call's total duration, including retries. */
   readonly durationMs: number
-  /** Undefined if the call was answered. Its `code` makes a good label. */
+  /** Undefined if the call succeeded. Its `code` makes a good metric label. */
   readonly error: SkeinError | undefined
 }
 
 export type CallOptions = {
-  /** The time limit of the whole call with its repetitions, in milliseconds. It replaces the client's. */
+  /** The timeout for the whole call, including retries. Overrides the client's. */
   readonly timeoutMs?: number
   /**
-   * Ends the call. It rejects with `cancelled` if nothing has taken effect, as is the case with every read, and with
-   * `outcome-unknown` if a server may have received a write. The signal's reason is the error's `cause`.
+   * Cancels the call. It rejects with `cancelled`, or with `outcome-unknown` if a write may have reached a server. The
+   * error's `cause` is the signal's reason.
    */
   readonly signal?: AbortSignal
 }
 
 export type ReadOptions = CallOptions & {
   /**
-   * If true, the leader answers at once, without asking another server whether it still leads. The answer is the newest
-   * as long as no server's monotonic clock runs more than a fifth slower than another's. If the leader's clock stands
-   * still for a while, as when its virtual machine is suspended, its answers may be old for up to two seconds
-   * afterwards. Writes and the conditions of transactions never depend on clocks.
+   * Makes a lease read: the leader skips the quorum round trip. It is linearizable as long as no server's monotonic
+   * clock runs over 20% slower than another's. If the leader's clock stops (a suspended VM), reads may be stale for up
+   * to two seconds afterwards. Writes and transaction compares never depend on clocks.
    */
   readonly trustClocks?: boolean
 }
 
-/**
- * One key, all keys from `key` up to but not including `rangeEnd`, or all that begin with `prefix`. A `rangeEnd` of one
- * zero byte means no end.
- */
+/** A single `key`, the range [`key`, `rangeEnd`), or a `prefix`. A `rangeEnd` of one zero byte means unbounded. */
 export type Keys = { readonly key?: Bytes; readonly rangeEnd?: Bytes; readonly prefix?: Bytes }
 
 export type WatchOptions = Keys & {
-  /** The first revision whose events are wanted. If it is left out, the watch begins with the next change. */
+  /** The first revision to watch. Default: the next change. */
   readonly startRevision?: number
-  /** Also gives the value before each change. */
+  /** Includes the previous value in each event. */
   readonly prevKv?: boolean
   readonly noPut?: boolean
   readonly noDelete?: boolean
-  /** Leaves a server that has lost its leader for another one. The default is true. */
+  /** Fails over from a server that has lost its leader. Default: true. */
   readonly requireLeader?: boolean
-  /** Ends the watch. Its iterator throws `cancelled`. */
+  /** Cancels the watch; the iterator throws `cancelled`. */
   readonly signal?: AbortSignal
 }
 
 export type WatchEvent = {
   readonly type: 'put' | 'delete'
-  /** A deletion has only the key and, as `modRevision`, the revision that deleted it. */
+  /** For a deletion, only the key and `modRevision` (the deleting revision) are set. */
   readonly kv: KeyValue
   /** The value before the change, if it was asked for, existed, and is not compacted. */
   readonly prevKv?: KeyValue
 }
 
-/** All events of one or more revisions that follow each other. The events of one revision are never split. */
+/** The events of one or more consecutive revisions. A revision is never split across batches. */
 export type WatchBatch = { readonly revision: number; readonly events: readonly WatchEvent[] }
 
 /**
- * The events of a watch: batches in order of revision, each event once, even if the watch had to change servers. While
- * no server answers, the watch goes on trying.
+ * A stream of event batches in revision order, each event exactly once, even across failovers. It keeps retrying during
+ * an outage.
  *
- * It ends with `close`, or when the loop is left. It throws SkeinError with `compacted` if the events that it needs
- * next are compacted away (`details.compactRevision` is the first revision that can be watched), with `wrong-cluster`
- * if the cluster was restored from a backup or created anew, and with errors such as `invalid-request` or
- * `permission-denied` that every server would give.
+ * `close` or leaving the loop closes it. It throws `compacted` if its next revision is compacted
+ * (`details.compactRevision` is the first watchable one), `wrong-cluster` if the cluster was restored or recreated, and
+ * permanent errors such as `permission-denied`.
  *
- * About a megabyte or 1,000 events are read ahead of a slow reader. The rest is fetched when there is room. Watches of
- * one client may get the same keys and values, so do not change their bytes.
+ * Up to about 1 MiB or 1,000 events are buffered for a slow reader. Watches of one client may share key and value
+ * bytes, so do not mutate them.
  */
 export interface Watch extends AsyncIterable<WatchBatch> {
-  /** Resolves with the store's revision when the watch begins. Rejects as the iterator throws. */
+  /** Resolves with the store's revision once the watch is established. Rejects with the same error as the iterator. */
   readonly started: Promise<number>
-  /**
-   * The revision from which another watch would go on after the batches that were read so far. Undefined before the
-   * watch has begun.
-   */
+  /** The `startRevision` with which to resume after the consumed batches. Undefined until the watch is established. */
   readonly nextRevision: number | undefined
-  /** Ends the iterator without an error. */
+  /** Closes the iterator without an error. */
   close(): void
   /** The same as `close`. */
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/**
- * etcd's answer to a write, with the store's revision after it. If the write has changed something, that is its own
- * revision.
- */
+/** etcd's response to a write, plus the store's revision after it. */
 export type WriteAnswer<Response> = Response & { readonly revision: number }
 
 export interface WatchCalls {
   /**
-   * Watches keys for changes. A watch has one iterator: a second `for await` goes on where the first one ended.
+   * Watches keys for changes. A watch has one iterator: a second `for await` continues where the first stopped.
    *
    * ```ts
    * for await (const { events } of client.watch({ prefix: 'user/' }))

@@ -1,4 +1,4 @@
-/** The calls about users and roles: etcd's Auth service. In a client of a space they are about that space's users. */
+/** User and role calls (etcd's Auth service). On a space's client they manage that space's users. */
 import type { Result } from '../base/index.ts'
 import { EMPTY, ok, toBase64, utf8 } from '../base/index.ts'
 import {
@@ -29,9 +29,8 @@ export type RolePermission = {
 }
 
 /**
- * The calls about users and roles. Users have roles, and roles have permissions for ranges of keys. A user with the
- * role `root` may do everything. Each change rejects with SkeinError: `permission-denied` if this client's user is not
- * root, `invalid-request` if it cannot be made.
+ * Role-based access control: users have roles, and roles have permissions on key ranges. The role `root` may do
+ * everything. Changes reject with `permission-denied` unless the caller is root, or with `invalid-request`.
  *
  * ```ts
  * await client.users.add('root', 'a long password')
@@ -41,14 +40,14 @@ export type RolePermission = {
  */
 export interface UserCalls {
   /**
-   * Exchanges a password for a token, with which other clients of the same space can begin: `auth: { username,
-   * password, token }`. A client with the option `auth` does this by itself.
+   * Exchanges a password for an auth token, which other clients of the same space can pass as `auth.token`. A client
+   * with `auth` does this automatically.
    */
   login(name: string, password: string, options?: CallOptions): Promise<string>
   /** Enables authentication, so that every call needs a user. A user `root` with the role `root` must exist. */
   enable(options?: CallOptions): Promise<void>
   disable(options?: CallOptions): Promise<void>
-  /** The revision grows with each change of users and roles. */
+  /** Resolves with whether auth is enabled, and the auth revision, which grows with each user or role change. */
   status(options?: CallOptions): Promise<{ readonly enabled: boolean; readonly revision: number }>
   /**
    * Adds a user. Without a password, the user can only authenticate with a certificate that has this common name.
@@ -56,7 +55,7 @@ export interface UserCalls {
    */
   add(name: string, password?: string | { readonly hash: string }, options?: CallOptions): Promise<void>
   delete(name: string, options?: CallOptions): Promise<void>
-  /** Ends all logins of the user. */
+  /** Changes the password and invalidates the user's tokens. */
   changePassword(name: string, password: string, options?: CallOptions): Promise<void>
   list(options?: CallOptions): Promise<readonly string[]>
   /** The roles of a user. */
@@ -68,9 +67,9 @@ export interface UserCalls {
     delete(name: string, options?: CallOptions): Promise<void>
     list(options?: CallOptions): Promise<readonly string[]>
     get(name: string, options?: CallOptions): Promise<readonly RolePermission[]>
-    /** Allows the role to read or write these keys. A permission that it has for exactly these keys is replaced. */
+    /** Grants the role a permission on these keys, replacing any on exactly the same range. */
     allow(role: string, right: Right, keys: Keys, options?: CallOptions): Promise<void>
-    /** Takes back the permission for exactly these keys. */
+    /** Revokes the role's permission on exactly this range. */
     disallow(role: string, keys: Keys, options?: CallOptions): Promise<void>
   }
 }
@@ -82,7 +81,7 @@ const TYPES: Readonly<Record<Right, number>> = {
 }
 
 const PATH = '/etcdserverpb.Auth'
-/** The answer to a change has nothing but a header. */
+/** Ignores a response that has only a header. */
 const nothing = (): Result<object> => ok({})
 
 export function createUserCalls(call: Call): UserCalls {

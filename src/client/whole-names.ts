@@ -1,15 +1,12 @@
 /**
- * Refuses names that UTF-8 cannot hold, such as one that was cut in the middle of an emoji. All of them would be
- * written with the same replacement, so different names would become one key, one lock or one limit. What is stored
- * under such a name already can be read and deleted as before.
+ * Rejects writes under names with lone surrogates, such as a truncated emoji. UTF-8 turns those into U+FFFD, so
+ * different names would map to one key. Existing data under such names can still be read and deleted.
  */
 import { failure, isWholeText, SkeinError } from '../base/index.ts'
 import type { Bytes } from './bytes.ts'
 import { toBytes } from './bytes.ts'
 
-/**
- * Returns the bytes of a name under which something will be written or held. Throws `invalid-request`. `what` names it.
- */
+/** Encodes a name for a write. Throws `invalid-request`, calling it `what`, if it has a lone surrogate. */
 export function newName(what: string, name: unknown): Uint8Array {
   const problem = problemOf(what, name)
   if (problem !== undefined) throw problem
@@ -23,9 +20,7 @@ function problemOf(what: string, name: unknown): SkeinError | undefined {
   return new SkeinError({ ...failure('invalid-request', message), hint })
 }
 
-/**
- * Returns the object that belongs to these names. If UTF-8 cannot hold one of them, the functions in `writes` reject.
- */
+/** Returns `made`, with the methods in `writes` rejecting if any name has a lone surrogate. */
 export function writesRefused<T extends object>(names: readonly Bytes[], made: T, writes: readonly (keyof T)[]): T {
   const [problem] = names.flatMap((name) => problemOf('the name', name) ?? [])
   if (problem === undefined) return made

@@ -1,4 +1,4 @@
-/** What the calls of a client need in order to ask servers, and how one attempt can end. */
+/** Types shared by the retry logic: a request, an attempt's result, and the dependencies. */
 import type { Metadata } from '../../http/index.ts'
 import type { Verdict } from '../errors.ts'
 import type { Balancer } from './balancer.ts'
@@ -13,14 +13,14 @@ export type Asking = {
   readonly path: string
   readonly message: Uint8Array
   readonly writes: boolean
-  /** This is a read whose caller trusts the clocks of the servers. It goes to the leader first. */
+  /** A lease read (`trustClocks`), which is sent to the leader first. */
   readonly trustsClocks?: boolean
-  /** A time of the world's monotonic clock. */
+  /** The deadline on the monotonic clock. */
   readonly deadlineMs: number
   readonly signal?: AbortSignal | undefined
-  /** The call goes without a token, because it is the one that fetches it. */
+  /** Send without an auth token; set for the `Authenticate` call itself. */
   readonly isOpen?: boolean
-  /** The call is made for somebody else, and goes with this metadata instead of the client's. */
+  /** Metadata that replaces the client's, for a call proxied on another's behalf. */
   readonly as?: Metadata
 }
 
@@ -32,7 +32,7 @@ export type AskerParts = {
   readonly credentials: Credentials
   readonly connections: readonly ServerConnection[]
   readonly balancer: Balancer
-  /** Undefined if all servers are alike for these calls. */
+  /** Picks the preferred first server; undefined if there is no preference. */
   readonly beginning?: FirstServer | undefined
   readonly retries: Budget
   readonly hedging: Hedging

@@ -1,27 +1,27 @@
 /**
- * How a call is answered: the client asks one server after another until one decides, within the call's deadline.
+ * The retry policy: tries servers in turn until one gives a definitive response or the deadline passes.
  *
- * | how an attempt ended | read | write |
+ * | attempt | read | write |
  * | --- | --- | --- |
- * | it was never sent (unreachable, refused stream) | next server | next server |
- * | it was refused, and waiting can help (too many requests, transfer, not leader) | after a pause | after a pause |
- * | it was refused, and another server may take it (no leader, stopping) | next server | next server |
- * | a proxy answered in a server's place | next server | next server if the proxy cannot have passed the write on; otherwise as if lost |
- * | it was lost, or timed out | next server | a Skein cluster gets it again under the same session and number; otherwise the outcome is reported as unknown |
- * | not yet, and the server does not answer a PING | next server as well | as if lost, while this attempt goes on; otherwise it waits |
- * | not yet, for a second | next server as well | a Skein cluster gets it again under the same session and number, while this attempt goes on; otherwise it waits |
- * | it is not sent yet, because connecting takes long | withdrawn, next server | withdrawn, next server |
- * | not yet, and reads are hedged | another server as well | it waits |
- * | any other answer | reported | reported, but as unknown if an earlier attempt may have taken effect |
+ * | never sent (unreachable, refused stream) | next server | next server |
+ * | rejected for now (too many requests, transfer, not leader) | back off | back off |
+ * | rejected by this server (no leader, stopping) | next server | next server |
+ * | a proxy's error | next server | next server if not forwarded, else as if lost |
+ * | lost or timed out | next server | Skein: resend in the same session; else outcome unknown |
+ * | pending, PING unanswered | also next server | Skein: also resend; else wait |
+ * | pending for a second | also next server | Skein: also resend; else wait |
+ * | unsent, slow to connect | cancel, next server | cancel, next server |
+ * | pending, hedging on | also another server | wait |
+ * | any other response | report | report; as unknown if an earlier attempt may have applied |
  *
- * Only methods that `wire/call-effects.ts` lists as `session` get a session. Any other write is sent at most once.
+ * Only methods that `wire/call-effects.ts` lists as `session` get a session; other writes are sent at most once.
  *
- * If several attempts run at once, the first decisive answer counts and the others are withdrawn. But a refusal of a
- * write says nothing about an attempt that is still under way: a lease that one server does not find may be there when
- * the other attempt enters the log. So that one has another half second to be answered. Sending a call again
- * costs a token of the retry budget, or waits for one. If every server was unreachable or without a leader in one
- * round, the call fails at once. Only a write whose outcome is unknown goes on until the deadline, because an answer
- * may still settle it. So does a call for a space that was just created and has had no leader yet.
+ * Among concurrent attempts the first definitive response wins. But a rejected write says nothing about an attempt
+ * still in flight (a missing lease may exist by the time that one is applied), so that attempt gets another half
+ * second.
+ *
+ * Each retry takes a token from the retry budget. If a whole round finds only unreachable or leaderless servers, the
+ * call fails fast, except for a write with an unknown outcome or a new space awaiting its first leader.
  */
 import { failure, SkeinError } from '../../base/index.ts'
 import type { Failure } from '../../base/index.ts'
@@ -38,19 +38,17 @@ import { createSessions } from './sessions.ts'
 import type { Signals } from './signals.ts'
 
 /**
- * The pause before a call's second new token. It doubles before each further one, because servers check passwords
- * slowly on purpose: a client that asks for tokens at full speed would keep them from other work.
+ * Backoff before a call's second token refresh, doubling after that. Password checks are deliberately slow, so
+ * unthrottled refreshes would starve the servers.
  */
 const TOKEN_PAUSE_MS = 50
 
 export interface Asker {
-  /** Resolves with the answer. Rejects with SkeinError. */
+  /** Sends a call with retries and failover. Rejects with `SkeinError`. */
   ask(asking: Asking): Promise<Uint8Array>
-  /**
-   * Calls that are under way fail, writes with an unknown outcome if a server may have them. Later calls are refused.
-   */
+  /** Fails in-flight calls (sent writes with `outcome-unknown`) and rejects later ones. */
   close(): void
-  /** Asks exactly this server, and does not repeat the call except with a new token. */
+  /** Calls one specific server, retrying only after a token refresh. */
   askOne(connection: ServerConnection, asking: Asking): Promise<AttemptEnd>
 }
 
@@ -59,7 +57,7 @@ export function createAsker(world: World, parts: AskerParts): Asker {
   const sessions = createSessions(world)
   let isClosed = false
 
-  /** Resolves with the metadata of a new token, unless the call's deadline or its signal comes first. */
+  /** Fetches an auth token, within the call's deadline and signal. */
   const fetched = ({ deadlineMs, signal }: Asking): Promise<Metadata> =>
     new Promise((resolve, reject) => {
       const late = failure('unreachable', 'no server has taken the user and the password in time')
@@ -73,7 +71,7 @@ export function createAsker(world: World, parts: AskerParts): Asker {
       credentials.fetch().finally(over).then(resolve, reject)
     })
 
-  /** Whether a refused call is tried again with a new token. `renewals` is how often that was done for this call. */
+  /** Whether to retry a rejected call with a new token. `renewals` counts this call's earlier refreshes. */
   const mayRenew = async (why: Failure, used: Metadata, renewals: number, deadlineMs: number): Promise<boolean> => {
     if (renewals >= MAX_NEW_TOKENS || !credentials.renew(why, used)) return false
     if (renewals === 0) return true
@@ -95,7 +93,7 @@ export function createAsker(world: World, parts: AskerParts): Asker {
         try {
           return await askAround(world, parts, { asking, claim, metadata, isClosed: () => isClosed })
         } catch (error) {
-          // Servers refuse a token before they read the call, so even a write may be repeated.
+          // Servers reject a token before running the call, so even a write can be retried.
           const isRefused = error instanceof SkeinError && error.code !== 'outcome-unknown' && asking.as === undefined
           if (!isRefused || !(await mayRenew(error, metadata, renewals, asking.deadlineMs))) throw error
         } finally {

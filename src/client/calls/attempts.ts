@@ -1,7 +1,4 @@
-/**
- * One call while it is under way: attempts at servers, one after another or at once, until one decides. The table in
- * asking.ts says what follows from which end of an attempt.
- */
+/** The state machine of one in-flight call and its attempts. `asking.ts` has the retry policy that it implements. */
 import type { Failure } from '../../base/index.ts'
 import { EMPTY, failure, growingPauseMs, SkeinError } from '../../base/index.ts'
 import type { Metadata } from '../../http/index.ts'
@@ -16,46 +13,40 @@ import type { Ended, Introduced, ServerConnection } from './connection.ts'
 import type { Verdict } from '../errors.ts'
 import { judge } from '../errors.ts'
 
-/**
- * After this time without an answer another server is asked as well. The first one may have lost its leader, which it
- * notices later than its clients.
- */
+/** Also try another server after this long without a response: the first may not know yet that it lost its leader. */
 const LATE_AFTER_MS = 1_000
-/** Longer than it takes to elect a leader of a space once its servers reach each other. */
+/** Longer than a space's election takes once its servers are connected. */
 const ELECTION_MS = 3_000
-/**
- * If a write is refused while an earlier attempt is still under way, that attempt has this much time left to be
- * answered.
- */
+/** After a write is rejected, how long to wait for an earlier attempt that is still in flight. */
 const LAST_WORD_MS = 500
 const PAUSES = { firstMs: 10, longestMs: 500 } as const
-/** A session that the cluster has forgotten is replaced this often before the call fails. */
+/** How often a call replaces a stale session before it fails. */
 const MAX_NEW_SESSIONS = 3
 export const ENDED = 'the call was ended by its AbortSignal'
 
-/** What happens to a call. `place` is that of the server in `AskerParts.connections`. */
+/** An event in a call's life cycle. `place` is the server's index in `AskerParts.connections`. */
 type Event =
   | { readonly type: 'ended'; readonly place: number; readonly end: AttemptEnd }
   | { readonly type: 'silent'; readonly place: number }
   | { readonly type: 'slow'; readonly place: number }
-  /** Nobody has answered for LATE_AFTER_MS since the last attempt began. */
+  /** No response within `LATE_AFTER_MS` of the last attempt's start. */
   | { readonly type: 'late' }
-  /** The answer takes so long that a second server may be asked as well. */
+  /** The hedging delay has passed. */
   | { readonly type: 'hedge' }
-  /** A pause is over. */
+  /** A backoff or grace period has elapsed. */
   | { readonly type: 'go' }
   | { readonly type: 'aborted' }
 
 type Attempt = {
   readonly withdraw: () => boolean
   readonly beganMs: number
-  /** Its server is silent or late. The attempt goes on, and other servers are asked as if it were lost. */
+  /** The server is silent or late. The attempt stays open, but others are started as if it were lost. */
   isDoubted: boolean
 }
 
 type Failed = Pick<Verdict, 'error' | 'again' | 'isHopeless'>
 
-/** What the functions below know of a call. */
+/** The state of one in-flight call. */
 type RunningCall = {
   readonly world: World
   readonly parts: AskerParts
@@ -66,27 +57,27 @@ type RunningCall = {
   readonly isClosed: () => boolean
   readonly events: Queue<Event>
   readonly askedMs: number
-  /** Attempts that have not ended, by the places of their servers. */
+  /** In-flight attempts, by server index. */
   readonly running: Map<number, Attempt>
-  /** The places of the servers that were asked in this round. */
+  /** The indexes of the servers tried in this round. */
   readonly tried: Set<number>
-  /** How many servers in a row were unreachable or without a leader. */
+  /** The number of consecutive unreachable or leaderless servers. */
   hopeless: number
-  /** Why a server that was reached cannot help. It is reported rather than that another one was not reached. */
+  /** The last rejection by a reachable server, reported in preference to `unreachable`. */
   refusal: Failure | undefined
-  /** Why the last attempt has failed. */
+  /** The last attempt's error. */
   last: Failure | undefined
   pauses: number
   newSessions: number
   timer: Timer | undefined
-  /** Gives up the place of this call in the queue for a repetition. */
+  /** Cancels this call's wait for a retry token. */
   leaveQueue: (() => void) | undefined
   late: Timer | undefined
-  /** One server has refused a write for good, while an earlier attempt may still take effect. */
+  /** A final rejection of a write, held back while an earlier attempt may still be applied. */
   refused: { readonly place: number; readonly verdict: Failed } | undefined
 }
 
-/** Resolves with the answer, or rejects with SkeinError. */
+/** Runs a call's attempts until one is definitive. Rejects with `SkeinError`. */
 export async function askAround(
   world: World,
   parts: AskerParts,
@@ -95,7 +86,7 @@ export async function askAround(
   const { asking, claim, metadata, isClosed } = request
   const { signal, writes, trustsClocks = false } = asking
   const ofRead = trustsClocks ? new Map([...metadata, [TRUST_CLOCKS_METADATA, '1']]) : metadata
-  // Each field is written out, because spreading objects here makes a call take four times as long.
+  // No object spread here: it makes a call four times slower.
   const call: RunningCall = {
     world,
     parts,
@@ -142,7 +133,7 @@ export async function askAround(
   }
 }
 
-/** Returns the answer if the call has one now. Throws if it has failed. */
+/** Handles an event. Returns the response once there is one, or throws if the call has failed. */
 function afterEvent(call: RunningCall, event: Event): Uint8Array | undefined {
   const { parts, running, tried } = call
   if (call.isClosed() && event.type !== 'ended') return fail(call, CLOSED)
@@ -162,7 +153,7 @@ function afterEvent(call: RunningCall, event: Event): Uint8Array | undefined {
       return undefined
     case 'go':
       if (call.refused !== undefined) return fail(call, call.refused.verdict.error)
-      // An attempt without any time left would only hide why a write was refused.
+      // An attempt with no time left would only mask why the write was rejected.
       if (call.asking.writes && running.size === 0 && call.last !== undefined && isOver(call))
         return fail(call, reasonOf(call, call.last))
       if (!isLive(call) && !startAnother(call) && running.size === 0) goOn(call, 'later', false)
@@ -181,7 +172,7 @@ function afterEnd(call: RunningCall, place: number, end: AttemptEnd): Uint8Array
     if (!isLive(call)) parts.beginning?.answered?.(place)
     parts.retries.succeeded()
     withdrawAll(call, 'outrun')
-    // Counted from the hedge, reads would seem quicker than they are, and ever more of them would be hedged.
+    // Measure from the call's start, not the hedge's, or the percentile would sink and ever more reads be hedged.
     if (!asking.writes) parts.hedging.answered(world.clock.monotonicMs() - call.askedMs)
     return end.value
   }
@@ -194,12 +185,11 @@ function afterEnd(call: RunningCall, place: number, end: AttemptEnd): Uint8Array
   return call.refused === undefined ? afterFailure(call, place, verdict) : afterLastWord(call)
 }
 
-/** An attempt has failed. Returns undefined if the call goes on. */
+/** Handles a failed attempt: retries, or throws if the call has failed. */
 function afterFailure(call: RunningCall, place: number, { error, again, isHopeless }: Failed): undefined {
   const { world, parts, asking, claim } = call
   if (error.code === 'session-stale' && claim.open === undefined && call.newSessions++ < MAX_NEW_SESSIONS) {
-    // The cluster has forgotten the session since the connection was opened. Nothing was written, so a new session is
-    // safe.
+    // The cluster has evicted the session. Nothing was written, so retrying in a new one is safe.
     claim.renew()
     parts.connections[place]?.forgetIntroduction()
     start(call, place)
@@ -209,7 +199,7 @@ function afterFailure(call: RunningCall, place: number, { error, again, isHopele
   call.hopeless = isHopeless ? call.hopeless + 1 : 0
   if (error.code !== 'unreachable') call.refusal = isHopeless ? error : undefined
   const isLost = claim.open !== undefined && !claim.isRepeatable
-  // Servers that have just found each other again need a moment to elect a leader.
+  // Servers that have just reconnected need time to elect a leader.
   const mayElect = parts.connections.length > 1 && error.code === 'no-leader'
   const isPatient = mayElect && world.clock.monotonicMs() - call.askedMs < ELECTION_MS
   const isNobodyThere =
@@ -226,11 +216,11 @@ function afterFailure(call: RunningCall, place: number, { error, again, isHopele
 
 const isOver = ({ world, asking }: RunningCall): boolean => world.clock.monotonicMs() >= asking.deadlineMs
 
-/** A server that was reached and cannot help says more than one that was not reached. */
+/** Prefers a reachable server's rejection to `unreachable`. */
 const reasonOf = ({ refusal }: RunningCall, error: Failure): Failure =>
   error.code === 'unreachable' ? (refusal ?? error) : error
 
-/** The write was refused for good, and another attempt has failed since. The refusal counts once none is left. */
+/** Applies a held-back rejection once all other attempts have failed too. */
 function afterLastWord(call: RunningCall): undefined {
   const { refused, running } = call
   if (refused === undefined || running.size > 0) return
@@ -239,10 +229,7 @@ function afterLastWord(call: RunningCall): undefined {
   afterFailure(call, refused.place, refused.verdict)
 }
 
-/**
- * The server does not answer a PING, or not this call for long. The attempt goes on, and another server is asked if
- * that is safe: reads always, and writes if the servers recognise the repetition.
- */
+/** Marks an attempt as suspect and also tries another server, if the call is a read or a deduplicated write. */
 function doubt(call: RunningCall, place: number, why: string): undefined {
   const { parts, asking, claim, running, tried } = call
   const attempt = running.get(place)
@@ -254,7 +241,7 @@ function doubt(call: RunningCall, place: number, why: string): undefined {
   if (!isLive(call) && tried.size < parts.connections.length) goOn(call, 'elsewhere', true)
 }
 
-/** Asks another server, because connecting takes too long or the connection has no room. Nothing was sent yet. */
+/** Moves an unsent attempt to another server, because connecting is slow or the connection is at its stream limit. */
 function afterSlowness(call: RunningCall, place: number): undefined {
   const { parts, asking, claim, running, tried } = call
   const attempt = running.get(place)
@@ -295,7 +282,7 @@ function start(call: RunningCall, place: number): void {
   call.late = call.world.clock.setTimer(LATE_AFTER_MS, () => events.push({ type: 'late' }))
 }
 
-/** Asks a server that was not asked in this round. Returns false if there is none. */
+/** Starts an attempt on a server not yet tried in this round. Returns false if there is none. */
 function startAnother(call: RunningCall): boolean {
   const { running, tried } = call
   const place = call.parts.balancer.pick(running.size === 0 ? tried : new Set([...tried, ...running.keys()]))
@@ -304,10 +291,7 @@ function startAnother(call: RunningCall): boolean {
   return true
 }
 
-/**
- * Asks the next server of this round, or begins another round after a pause. `costs`: the repetition needs a token of
- * the budget.
- */
+/** Retries on the next server, or starts a new round after a backoff. If `costs`, this takes a retry token. */
 function goOn(call: RunningCall, again: 'elsewhere' | 'later', costs: boolean): void {
   const { world, parts, tried } = call
   let pauseMs = 0
@@ -322,7 +306,7 @@ function goOn(call: RunningCall, again: 'elsewhere' | 'later', costs: boolean): 
     else goIn(call, pauseMs)
   }
   if (!costs || parts.retries.takeIfThere()) return next()
-  // If no token comes in time, the call ends at its deadline.
+  // If no retry token arrives, the call fails at its deadline.
   goIn(call, Number.POSITIVE_INFINITY)
   call.leaveQueue = parts.retries.whenThere(() => goIn(call, pauseMs))
 }
@@ -336,7 +320,7 @@ function goIn(call: RunningCall, ms: number): void {
   call.timer = clock.setTimer(Math.max(0, Math.min(ms, leftMs)), () => call.events.push({ type: 'go' }))
 }
 
-/** Whether an attempt is under way at a server that is neither silent nor late. */
+/** Whether an attempt is in flight on a server that is neither silent nor late. */
 function isLive({ running }: RunningCall): boolean {
   for (const { isDoubted } of running.values()) if (!isDoubted) return true
   return false
@@ -361,9 +345,8 @@ function fail({ asking: { signal }, claim }: RunningCall, error: Failure): never
 }
 
 /**
- * A refusal says nothing about an earlier attempt that may still be under way. The exception is a part of a wide space
- * that does not have the keys: it recognises a write that it has carried out, and never carries out another one with
- * these keys.
+ * The error to report: `outcome-unknown` if an earlier attempt may be applied. `part-moved` is definitive, though: a
+ * shard deduplicates writes that it applied, and never applies new ones for moved keys.
  */
 function finalError(last: Failure, { open, isRepeatable }: Claim): Failure {
   if (open === undefined || last.code === 'outcome-unknown') return last
@@ -379,7 +362,7 @@ export function endOf(connection: ServerConnection, { writes }: Asking, ended: E
 
 type Queue<T> = { push(item: T): void; next(): Promise<T> }
 
-/** Keeps events that come before the call waits for the next one. */
+/** An unbounded async queue with one consumer. */
 function createQueue<T>(): Queue<T> {
   const items: T[] = []
   let wake: ((item: T) => void) | undefined

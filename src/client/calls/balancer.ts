@@ -1,63 +1,57 @@
 /**
- * Chooses the server for a call. It draws two at random and takes the one with the lower cost, which is latency times
- * open calls (power of two choices). A server that fails is ejected: it gets no calls until it has answered a probe, so
- * that no caller finds out at its own expense that the server is still down. A server without a leader refuses the
- * probe.
+ * The load balancer: power of two choices, with cost = latency × in-flight calls. A failing server is ejected until it
+ * passes a health probe, so that callers do not pay to find it still down. A leaderless server fails the probe.
  *
- * Promises: (1) an ejected server is chosen only if no other is left; (2) it is readmitted within the longest of
- * EJECTIONS after it has recovered; (3) a slow server is tried again, because old measurements fade.
- * Never: leaves a caller without a server. If all are ejected, they are chosen all the same.
+ * Guarantees: (1) an ejected server is picked only as a last resort; (2) it is readmitted within the maximum of
+ * `EJECTIONS` after recovering; (3) a slow server is retried, because latency samples decay.
  * Source: Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing" (2001); Finagle's peak EWMA.
  */
 import { growingPauseMs } from '../../base/index.ts'
 import type { World } from '../../world/index.ts'
 
 /**
- * How an attempt ended.
- * - `refused`: the server works but does not take this call now. A quick refusal does not make it a quick server.
- * - `outrun`: another server, asked later, answered first.
- * - `withdrawn`: the caller did not wait for the answer.
+ * An attempt's outcome.
+ * - `refused`: a healthy server rejected the call; this gives no latency sample.
+ * - `outrun`: a later attempt on another server responded first.
+ * - `withdrawn`: the caller cancelled it.
  */
 export type AttemptFate = 'answered' | 'refused' | 'failed' | 'outrun' | 'withdrawn'
 
 export interface Balancer {
-  /** Returns the place of a server that is not in `avoid`, or undefined if there is none. */
+  /** Returns the index of a server not in `avoid`, or undefined if there is none. */
   pick(avoid: ReadonlySet<number>): number | undefined
-  /**
-   * Whether the server may be preferred to others: it is in use and quick enough, and not too many calls would be lost
-   * with it.
-   */
+  /** Whether the server may be preferred: not ejected, not slow, and without too many in-flight calls. */
   isFit(place: number): boolean
   began(place: number): void
   ended(place: number, fate: AttemptFate, latencyMs: number): void
-  /** The server failed although no attempt has ended: it is silent, or a stream was lost. */
+  /** Ejects a server outside of an attempt's completion: it is silent, or a stream broke. */
   failed(place: number): void
-  /** Says for each server whether it is in use, which means not ejected. */
+  /** For each server, true unless it is ejected. */
   readonly healthy: readonly boolean[]
 }
 
-/** Asks a server whether it serves. It must call `done` within a bounded time. */
+/** A health probe. It must call `done` within a bounded time. */
 export type Probe = (place: number, done: (isWell: boolean) => void) => void
 
-/** A measured latency counts half after about 7 s. */
+/** The decay constant of latency samples; the half-life is about 7 s. */
 const FADE_MS = 10_000
-/** The weight of a new measurement against earlier ones. One that is slower than they are replaces them at once. */
+/** The EWMA weight of a new sample. A slower sample replaces the average outright (peak EWMA). */
 const WEIGHT = 0.3
-/** An upper bound, because the latency doubles each time that another server answers first. */
+/** Caps the latency estimate, which doubles each time the server is outrun. */
 const LONGEST_LATENCY_MS = 60_000
 const EJECTIONS = { firstMs: 500, longestMs: 15_000 } as const
 
-/** A server that needs longer than this is not preferred to others. */
+/** A server with a higher latency is not preferred. */
 const SLOW_MS = 1_000
-/** The retry budget has as many tokens, so all calls that are lost with a preferred server can be repeated at once. */
+/** In-flight limit for a preferred server. It equals the retry budget, so all its calls can be retried at once. */
 const MAX_PREFERRED = 100
 
 type Server = {
-  /** 0 if nothing is known, so that the server is tried. */
+  /** 0 if unmeasured, so that the server gets tried. */
   latencyMs: number
   measuredMs: number
   inFlight: number
-  /** The number of failures in a row. */
+  /** Consecutive failures. */
   failures: number
   outUntilMs: number | undefined
   isProbed: boolean
@@ -81,7 +75,7 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
     faded(server, nowMs) * (server.inFlight + 1) + server.inFlight / 1_000
 
   const eject = (server: Server, nowMs: number): void => {
-    // Calls that were open together fail together, which is one failure.
+    // Concurrent calls that fail together count as one failure.
     if (server.outUntilMs !== undefined && server.outUntilMs > nowMs) return
     server.outUntilMs = nowMs + growingPauseMs(EJECTIONS, server.failures++, world.random.fraction())
   }
@@ -122,7 +116,7 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
     }
     const first = Math.floor(world.random.fraction() * well.length)
     const step = 1 + Math.floor(world.random.fraction() * (well.length - 1))
-    // Of two servers with equal cost, the one that comes first among the endpoints is chosen.
+    // Ties go to the earlier endpoint.
     const drawn = [first, (first + step) % well.length].sort((a, b) => a - b)
     const [one, other] = drawn.map((i) => well[i] as number) as [number, number]
     return cost(at(other), nowMs) < cost(at(one), nowMs) ? other : one
@@ -145,8 +139,7 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
         readmit(server)
       } else if (fate === 'refused') readmit(server)
       else if (fate === 'failed') eject(server, nowMs)
-      // Nobody knows how long the answer would have taken. The known latency is doubled, so that the server is not
-      // chosen again soon.
+      // The true latency is unknown. Double the estimate, so that the server is avoided for a while.
       else if (fate === 'outrun')
         measure(server, Math.min(LONGEST_LATENCY_MS, 2 * Math.max(latencyMs, server.latencyMs)), nowMs)
     },

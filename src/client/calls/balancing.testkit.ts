@@ -1,4 +1,4 @@
-/** A simulated cluster of three servers with a client, for tests of the choice of servers. */
+/** A simulated three-server cluster with one client, for load-balancing tests. */
 import assert from 'node:assert/strict'
 import type { SimCluster, Simulation } from '../../lab/index.ts'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
@@ -8,7 +8,7 @@ import { connectClient } from '../index.ts'
 
 type Story = (client: Client, cluster: SimCluster, simulation: Simulation) => Promise<void>
 
-/** Starts three servers, waits for a leader, and gives the story a client that has a connection to each. */
+/** Runs a test once the cluster has a leader and the client is connected to all three servers. */
 export async function tell(seed: number, options: Partial<ClientOptions>, story: Story): Promise<void> {
   const simulation = createSimulation({ seed, yieldMacrotask })
   const cluster = createSimCluster(simulation, 3)
@@ -26,17 +26,14 @@ export async function tell(seed: number, options: Partial<ClientOptions>, story:
   assert.deepEqual(simulation.findings, [])
 }
 
-/** A follower. If it does not answer, the others still have a majority. */
+/** The name of a follower, whose loss leaves the quorum intact. */
 export function followerOf(cluster: SimCluster): string {
   const follower = cluster.servers.find((server) => server !== cluster.leader())
   assert.ok(follower)
   return follower.name
 }
 
-/**
- * Makes calls one after another, and returns the longest time that one took, in simulated milliseconds. All must
- * succeed.
- */
+/** Makes sequential calls, which must succeed, and returns the maximum latency in simulated milliseconds. */
 export async function longest(
   simulation: Simulation,
   calls: number,

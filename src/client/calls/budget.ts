@@ -1,23 +1,19 @@
 /**
- * Limits how often calls are repeated: each repetition takes a token from a bucket that time and successful calls
- * refill. Without a limit, clients would multiply the load of servers that are overloaded already. An attempt that
- * never reached a server costs the servers nothing, so its repetition needs no token.
+ * The retry budget: a token bucket, refilled by time and by successful calls, that keeps retries from amplifying an
+ * overload. Retrying an attempt that never reached a server is free.
  * Source: gRFC A6, "gRPC Retry Design" (throttling); the SRE book, "Handling Overload" (retry budgets).
  */
 import type { Timer, World } from '../../world/index.ts'
 
 export type BudgetOptions = {
-  /** The most tokens that the bucket holds. It is full at first. */
+  /** The bucket's size. It starts full. */
   readonly capacity: number
   readonly perSecond: number
   readonly perSuccess: number
 }
 
 export interface Budget {
-  /**
-   * Takes a token and calls back: at once if there is one, otherwise when it is this caller's turn. Call the result if
-   * the token is not needed any more. Then those behind in the queue get theirs earlier.
-   */
+  /** Calls back once a token is taken, in FIFO order. Returns a function that cancels the wait. */
   whenThere(callback: () => void): () => void
   /** Takes a token if there is one, and returns whether it did. */
   takeIfThere(): boolean
@@ -47,7 +43,7 @@ export function createBudget(world: World, { capacity, perSecond, perSuccess }: 
       callback()
     }
     if (queue.size === 0 || perSecond === 0) return
-    // Whole milliseconds, because sums of fractions may stay just below a token for ever.
+    // Round up, or floating-point sums could stay just below one token for ever.
     timer = world.clock.setTimer(Math.ceil(((1 - tokens) * 1_000) / perSecond), serve)
   }
 

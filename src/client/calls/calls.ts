@@ -1,7 +1,6 @@
 /**
- * What all calls of one client share: its connections, the choice of a server, the token, and the cluster that answers.
- * The files with the calls themselves (key-calls.ts, leases.ts, members.ts, maintenance.ts) only encode, call and
- * decode.
+ * The RPC layer shared by a client's calls: connections, balancer, credentials and cluster identity. The API files
+ * (`key-calls.ts`, `leases.ts`, `members.ts`, `maintenance.ts`) only encode, call and decode.
  */
 import type { Failure, Result } from '../../base/index.ts'
 import { EMPTY, failure, messageOf, SkeinError, DEFAULT_TIMEOUT_MS } from '../../base/index.ts'
@@ -36,22 +35,22 @@ import type { FirstServer } from './staying.ts'
 import { createStaying } from './staying.ts'
 import type { CallOptions, ClientOptions, ReadOptions } from '../types.ts'
 
-/** A unary call: what is sent, and how its answer is read. */
+/** A unary RPC: its request and its response decoder. */
 export type Rpc<T> = {
   readonly path: string
   readonly message: Uint8Array
-  /** The call may change something. It is then repeated only if the servers recognise the repetition. */
+  /** The call may have side effects, so it is retried only if servers can deduplicate it. */
   readonly writes: boolean
   readonly decode: (bytes: Uint8Array) => Result<T>
 }
 
-/** Asks one server after another until one decides. Rejects with SkeinError. */
+/** Sends an RPC with retries and failover. Rejects with `SkeinError`. */
 export type Call = <T>(rpc: Rpc<T>, options: ReadOptions | undefined) => Promise<T>
 
-/** Asks exactly this server. Rejects with SkeinError. */
+/** Sends an RPC to one specific server. Rejects with `SkeinError`. */
 export type CallAt = <T>(endpoint: Address, rpc: Rpc<T>, options: CallOptions | undefined) => Promise<T>
 
-/** A connection for one use. `release` must be called after it. */
+/** A borrowed connection. Call `release` when done. */
 export type Borrowed = { readonly to: ServerConnection; readonly release: () => void }
 
 export interface Calls {
@@ -60,48 +59,42 @@ export interface Calls {
   readonly cluster: KnownCluster
   readonly connections: readonly ServerConnection[]
   readonly balancer: Balancer
-  /** Undefined if all servers are alike for this client. */
+  /** Picks the preferred first server; undefined if there is no preference. */
   readonly beginning: FirstServer | undefined
   readonly resendWrites: boolean
   readonly credentials: Credentials
   readonly asker: Asker
   readonly call: Call
   readonly callAt: CallAt
-  /** The client's own connection to this server if it has one, else a new one that ends when it is released. */
+  /** Borrows the client's connection to this server, or opens a temporary one. */
   connectionTo(endpoint: Address): Borrowed
-  /**
-   * Further connections to the client's servers, in the same order. They are made when they are used, and the caller
-   * closes them.
-   */
+  /** Creates a separate set of lazy connections to the same endpoints, in order. The caller closes them. */
   connectApart(): readonly ServerConnection[]
   /**
-   * Calls over other connections to the same servers, with sessions of their own. The token, the budget of repetitions
-   * and the knowledge of which servers are well are shared.
+   * Derives an RPC layer over other connections, with its own sessions but the same token, retry budget and balancer.
    */
   over(connections: readonly ServerConnection[], beginning: FirstServer | undefined): Calls
-  /**
-   * Calls `done` with the metadata of a new call, which may need a token first, or with the reason why there is none.
-   */
+  /** Calls `done` with a call's auth metadata, fetching a token if needed, or with the failure. */
   authorize(done: (metadata: Metadata | Failure) => void): void
-  /** Returns a time of the world's monotonic clock. */
+  /** A call's deadline on the monotonic clock. */
   deadlineOf(options: CallOptions | undefined): number
 }
 
 const DIAL_TIMEOUT_MS = 2_000
-/** A server that does not answer a probe for this long stays out of use. */
+/** A server stays ejected if its health probe takes longer than this. */
 const PROBE_TIMEOUT_MS = 2_000
-/** etcd answers this call without a token, and refuses it if it knows no leader. */
+/** The health probe. etcd serves it without a token, and rejects it if it has no leader. */
 const PROBE = {
   path: '/etcdserverpb.Maintenance/Status',
   message: EMPTY,
   metadata: new Map([['hasleader', 'true']]),
 } as const
-/** Bounds how often calls are sent again: a hundred at once, then 20 a second and one for five calls that succeed. */
+/** The retry budget: a burst of 100, refilled at 20 per second plus one per five successful calls. */
 const RETRIES = { capacity: 100, perSecond: 20, perSuccess: 0.2 } as const
 const HEDGES = { capacity: 10, perSecond: 0, perSuccess: 0.1 } as const
 
 export type CallsOptions = ClientOptions & {
-  /** Calls go on asking the server that answered last, and streams begin there. */
+  /** Sticky routing: calls and streams go to the server that responded last. */
   readonly staysAtServer?: boolean
 }
 
@@ -193,7 +186,7 @@ export function createCalls(world: World, options: CallsOptions): Calls {
   return calls
 }
 
-/** Returns undefined if all servers are alike for this client. */
+/** Chooses the routing policy for a call's first attempt; undefined if any server will do. */
 function beginningOf(
   world: World,
   parts: RolesParts & { readonly resendWrites: boolean },
@@ -206,7 +199,7 @@ function beginningOf(
   return staysAtServer === true ? createStaying(world, parts.balancer, copies) : copies
 }
 
-/** HTTP/2 allows only names in lower case. A server resets a call that has another one, without a reason. */
+/** Lower-cases the names: HTTP/2 requires it, and servers reset other calls without explanation. */
 function metadataOf({ metadata = {} }: ClientOptions): Metadata {
   return new Map(Object.entries(metadata).map(([name, value]) => [name.toLowerCase(), value]))
 }
@@ -222,8 +215,7 @@ function probeOf(world: World, connections: readonly ServerConnection[]): Probe 
 }
 
 /**
- * What the client's streams need of it. `requireLeader`: a server that knows no leader refuses them. `atLeader`: they
- * begin at the leader if it is known.
+ * The dependencies of a failover stream. `requireLeader`: leaderless servers reject it. `atLeader`: prefer the leader.
  */
 export function streamServersOf(calls: Calls, requireLeader: boolean, atLeader = false): StreamServers {
   const { world, connections, balancer, beginning, credentials, authorize } = calls

@@ -1,17 +1,15 @@
-/** The errors of calls that the application itself has ended. */
+/** Errors for calls that the application cancelled, by a signal or by closing the client. */
 import type { Failure } from '../../base/index.ts'
 import { failure, SkeinError } from '../../base/index.ts'
 
-/** The error of calls on a closed client. It is not retryable, or code that retries would go on for ever. */
+/** The error for calls on a closed client. Not retryable, or retry loops would never stop. */
 export const CLOSED: Failure = {
   ...failure('connection-lost', 'the client is closed'),
   retryable: false,
   hint: 'Ask with a client that is open.',
 }
 
-/**
- * The error if a signal ended something that has had no effect and will have none. The signal's reason is its `cause`.
- */
+/** The error for an aborted operation that had no effect. Its `cause` is the signal's reason. */
 export function cancelled(what: string, signal: AbortSignal | undefined): SkeinError {
   return new SkeinError(failure('cancelled', `${what} was ended by its AbortSignal`), { cause: signal?.reason })
 }

@@ -1,6 +1,6 @@
 /**
- * What is known of one write over all of its attempts: whether one may have taken effect, to which servers the write
- * may go then, and the session and number by which a cluster recognises the repetition.
+ * Tracks one write across its attempts: whether it may have been applied, its session and sequence number, and thus
+ * which servers it may be resent to.
  */
 import type { Failure } from '../../base/index.ts'
 import type { Metadata } from '../../http/index.ts'
@@ -8,18 +8,18 @@ import type { Introduced } from './connection.ts'
 import type { Sessions, Slot } from './sessions.ts'
 
 export interface Claim {
-  /** Set if an attempt may have taken effect, or may still do so: the error of that attempt. */
+  /** The error of an attempt that may have been applied, or still may be. */
   readonly open: Failure | undefined
-  /** A server can recognise a repetition of the write. */
+  /** The write has a session, so servers can deduplicate a retry. */
   readonly isRepeatable: boolean
   /** Returns the metadata for this server, or undefined if the write must not be sent there. */
   choose(server: Introduced): Metadata | undefined
   mayHaveEffect(error: Failure): void
-  /** The attempt at this server goes on while others are asked. `error` is reported if nobody learns how it ended. */
+  /** Records an attempt that stays in flight during retries. `error` is reported if its outcome stays unknown. */
   isUnderWay(place: number, error: Failure): void
-  /** The attempt at this server is over. */
+  /** Records that the attempt on this server has completed. */
   ended(place: number): void
-  /** Gives up the session, which the cluster has forgotten. The next attempt gets another one. */
+  /** Discards a stale session. The next attempt gets a new one. */
   renew(): void
   release(): void
 }
@@ -28,7 +28,7 @@ export function createClaim(sessions: Sessions, metadata: Metadata, resendWrites
   return new WriteClaim(sessions, metadata, resendWrites)
 }
 
-/** This is a class because each write needs one: an object literal with getters takes several times as long to make. */
+/** A class for speed: each write allocates one, and an object literal with getters is several times slower. */
 class WriteClaim implements Claim {
   readonly #sessions: Sessions
   readonly #metadata: Metadata

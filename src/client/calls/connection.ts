@@ -1,8 +1,6 @@
 /**
- * One server, as the client sees it. The connection to it is made when it is first needed, and all calls share it. When
- * it ends, the next call makes a new one. On each new connection the client first asks who answers (introduction.ts).
- * If nobody does in time, the server counts as unreachable: no call was sent yet, so all of them can go to other
- * servers.
+ * A lazy, shared, reconnecting connection to one server. Each new connection starts with a handshake
+ * (`introduction.ts`). If that times out, the server is unreachable and all calls, being unsent, can fail over.
  */
 import type { Failure } from '../../base/index.ts'
 import { failure } from '../../base/index.ts'
@@ -21,15 +19,14 @@ export type { Ended, OpenStream, StreamHandlers } from './transport.ts'
 
 export type Asked = {
   readonly path: string
-  /** Called when it is known who answers on the connection. Returns undefined if the call must not be sent there. */
+  /** Builds the metadata once the server is identified. Returns undefined if the call must not be sent there. */
   readonly metadata: (server: Introduced) => Metadata | undefined
   readonly message: Uint8Array
   readonly deadlineMs: number
-  /** Called at most once, if the call was sent and the server does not answer a PING. It may be paused, or gone. */
+  /** Called at most once, if the call was sent and the server does not answer a PING. */
   readonly onSilent?: (() => void) | undefined
   /**
-   * Called at most once, if the call was not sent for SLOW_AFTER_MS, because it waits for a connection or for room on
-   * it.
+   * Called at most once, if the call is still unsent after `SLOW_AFTER_MS`, waiting for a connection or a free stream.
    */
   readonly onSlow?: (() => void) | undefined
 }
@@ -39,39 +36,34 @@ export type StreamAsked = { readonly path: string; readonly metadata: Metadata; 
 export interface ServerConnection {
   readonly address: Address
   /**
-   * Calls `done` once. A call that was never sent ends as `not-processed`. Returns a function that cancels the call
-   * without calling `done`, and returns whether the server may have received it.
+   * Sends a unary call and calls `done` once, with `not-processed` if it was never sent. The returned function cancels
+   * it without calling `done`, and returns whether the server may have received it.
    */
   call(asked: Asked, done: (ended: Ended) => void): () => boolean
   /**
-   * Opens a stream when there is a connection with room on it. It fails if that is not before the deadline. `opened` is
-   * called before any handler, and `onEnd` once at the end, unless the stream was cancelled. Returns a function that
-   * cancels it, whether it is open or not.
+   * Opens a stream, or fails at the deadline. `opened` precedes all handlers, and `onEnd` is called once unless the
+   * stream is cancelled. Returns a cancel function, which also works before it is open.
    */
   stream(asked: StreamAsked, opened: (stream: OpenStream) => void, handlers: StreamHandlers): () => void
   /**
-   * Says who answers on the connection, which is made if there is none. The result is undefined if nobody answers in
-   * time, and if the server is not Skein. Applications do not see this as a call.
+   * Connects if needed and reports the server's identity: undefined on a timeout or a non-Skein server. Not reported to
+   * `onCall`.
    */
   meet(deadlineMs: number, done: (server: Introduced) => void): void
-  /** The server is asked again who it is and what it has applied, before the next call is sent. */
+  /** Repeats the handshake (identity and applied index) before the next call. */
   forgetIntroduction(): void
   close(): void
 }
 
-/** If more calls than this wait for a connection or for room on it, further ones are refused. */
+/** The limit on calls queued for a connection; further ones are rejected. */
 const MAX_WAITING = 16_384
-/** A call that the server has refused unread is sent again this often, each time on a new connection. */
+/** How often an unprocessed call is transparently resent, each time on a new connection. */
 const MAX_SENT_AGAIN = 5
-/**
- * Servers look for the copies of a space for 7 s, because it may have just been created. Their answer is worth
- * waiting for.
- */
+/** Handshake timeout for a space. Servers search 7 s for its replicas, since it may be new. */
 const SPACE_MS = 8_000
-/** After this time without being sent, a call's `onSlow` is called. */
 const SLOW_AFTER_MS = 500
 
-/** The end of a call or stream that was never sent. `instead` is what answered in the place of a server that could. */
+/** The result of a call or stream that was never sent. `instead` is the status that failed the handshake, if any. */
 function unsent({ message }: Failure, instead: GrpcStatus | undefined): Ended {
   if (instead !== undefined && isSkeins(instead)) return { status: instead, outcome: 'answered', message: undefined }
   const status = instead ?? { code: GRPC_STATUS.unavailable, message }
@@ -83,7 +75,7 @@ export function createServerConnection(
   address: Address,
   tls: TlsOptions | undefined,
   dialTimeoutMs: number,
-  /** The space that the server is asked about when it is connected to. */
+  /** The space to name in the handshake. */
   space?: string,
 ): ServerConnection {
   const metadata: Metadata = new Map(space === undefined ? [] : [[SPACE_METADATA, space]])
@@ -174,8 +166,8 @@ function call(endpoint: Endpoint, asked: Asked, done: (ended: Ended) => void): (
     else pump(endpoint)
   }
   /**
-   * Proxies end a connection after a time or a number of calls, and refuse calls that arrive while it ends. No server
-   * has read those, so even a write can be sent again, and its caller does not notice.
+   * Proxies recycle connections and refuse calls that race with that. No server saw those, so even writes are resent
+   * transparently.
    */
   const sendAgain = (transport: Transport): void => {
     cancel = undefined

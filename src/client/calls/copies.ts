@@ -1,19 +1,14 @@
 /**
- * Knows which of the client's own servers have a copy of its space, and which one leads it. Any server answers, but one
- * without a copy passes the call on, which costs processor time on both. So the first attempt of a call goes to a
- * server with a copy, and so do streams. What is known here may be old: that costs a detour and never an error, because
- * a call that fails there may go to any server.
+ * Replica-aware routing for a space. A server without a replica must forward calls, which costs CPU time twice, so
+ * first attempts and streams go to a replica or the leader. Stale information costs an extra hop, never an error.
  */
 import type { World } from '../../world/index.ts'
 import type { Roles, RolesParts } from './roles.ts'
 
 export interface Copies {
-  /** Returns the place of the server to ask first, or undefined if any may be asked. */
+  /** Returns the index of the server to try first, or undefined for no preference. */
   first(writes: boolean, trustsClocks?: boolean): number | undefined
-  /**
-   * Returns the places of the servers that have said that they have a copy, and of those that have said that they
-   * have none.
-   */
+  /** Returns the indexes of the servers known to have a replica, and of those known not to. */
   look(): { readonly holders: readonly number[]; readonly others: readonly number[] }
 }
 
@@ -38,11 +33,11 @@ export function createCopies(world: World, parts: CopiesParts): Copies {
     look,
     first(writes, trustsClocks = false) {
       const fit = look().holders.filter((place) => balancer.isFit(place))
-      // If the leader is lost, so are the answers of all writes that were sent to it. Without a session these writes
-      // cannot be repeated, so they are spread over all copies.
+      // Spread writes without a session over all replicas: they cannot be retried, so losing the leader would leave all
+      // their outcomes unknown.
       const leader = writes && !resendWrites ? undefined : fit.find((place) => roles.known[place] === 'leads')
       if (fit.length < 2 || ((writes || trustsClocks) && leader !== undefined)) return leader ?? fit[0]
-      // Another copy answers reads as well, and is asked if it is quicker because the leader has much to do.
+      // Let a random follower compete for reads, in case the leader is busy.
       const others = fit.filter((place) => place !== leader)
       const other = others[Math.floor(world.random.fraction() * others.length)]
       const drawn = leader === undefined ? fit : [leader, other]

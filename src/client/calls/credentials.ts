@@ -1,8 +1,8 @@
 /**
- * The token of a client for clusters with authentication enabled. It is fetched with user name and password when it is
- * first needed, goes with every call, and is replaced if the servers no longer accept it.
+ * The client's auth token: fetched lazily with user name and password, sent with every call, and refreshed when
+ * rejected.
  *
- * Never: keeps a password anywhere but here, or puts it into an error.
+ * Never: stores the password elsewhere, or puts it in an error.
  * Source: etcd 3.4 `clientv3/client.go` (getToken), `etcdserver/api/v3rpc/rpctypes`.
  */
 import type { Failure } from '../../base/index.ts'
@@ -13,7 +13,7 @@ import { AUTHENTICATE_PATH, decodeAuthenticateResponse, encodeAuthenticateReques
 export type UserOptions = {
   readonly username: string
   readonly password: string
-  /** From an earlier login (`users.login`). The password is used once the servers do not take it any more. */
+  /** A token from `users.login`. The password is used once servers reject it. */
   readonly token?: string
 }
 
@@ -21,19 +21,15 @@ export type UserOptions = {
 export type Authenticate = (path: string, message: Uint8Array) => Promise<Uint8Array>
 
 export interface Credentials {
-  /** The metadata of a call that goes without a token. */
+  /** The metadata for calls without a token. */
   readonly open: Metadata
   /** The metadata of a call; undefined if a token must be fetched first. */
   readonly metadata: Metadata | undefined
-  /**
-   * Fetches a token unless there is one. Rejects with `authentication-failed` if the password is wrong, and as every
-   * call does.
-   */
+  /** Fetches a token if there is none. Rejects with `authentication-failed` if the password is wrong. */
   fetch(): Promise<Metadata>
   /**
-   * Returns whether a new token may help after this refusal. If so, the next `fetch` gets one. `used` is the metadata
-   * of the refused call. `isVague` is true if this server gives the same answer for an unknown token and for a user
-   * without permission.
+   * Whether a new token may fix this rejection; if so, invalidates the token in `used`. Set `isVague` if the server
+   * does not distinguish an unknown token from a missing permission.
    */
   renew(why: Failure, used: Metadata, isVague?: boolean): boolean
 }
@@ -41,14 +37,10 @@ export interface Credentials {
 /** etcd answers this if authentication is disabled. Calls need no token then. */
 const NOT_ENABLED = 'authentication is not enabled'
 /**
- * etcd's answers to a token that it does not know, because it has expired or the server was restarted, and to a call
- * without a token, which happens if authentication was enabled after the client began.
+ * etcd's errors for an unknown token (expired, or the server restarted) and for a missing one (auth was just enabled).
  */
 const UNKNOWN_TOKEN = /invalid auth token|user name is empty/
-/**
- * etcd's answers if users or roles have changed since a JWT was issued. A client that authenticates by TLS certificate
- * gets them as well, if the change happens during the call.
- */
+/** etcd's errors if users or roles changed after a JWT was issued or, with mTLS auth, during the call. */
 const CHANGED_USERS = /revision of auth store is old|revision in header is old/
 
 export function createCredentials(
@@ -96,7 +88,7 @@ export function createCredentials(
     renew(why, used, isVague = false) {
       if (user === undefined) return CHANGED_USERS.test(why.message)
       if (!isVague && !UNKNOWN_TOKEN.test(why.message) && !CHANGED_USERS.test(why.message)) return false
-      // Another call may have replaced the refused token already.
+      // Another call may already have replaced the rejected token.
       if (current === used) current = undefined
       return true
     },

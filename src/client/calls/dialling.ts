@@ -1,7 +1,4 @@
-/**
- * How a client comes to a connection on which a server answers, and what waits for that. `connection.ts` has the calls
- * that go over it.
- */
+/** Dials an endpoint, runs the handshake, and queues calls until it is ready. `connection.ts` sends the calls. */
 import type { Failure, Result } from '../../base/index.ts'
 import { failure, TLS_CAUSES } from '../../base/index.ts'
 import type { GrpcStatus } from '../../http/index.ts'
@@ -14,15 +11,13 @@ import { readRefusal } from './refusals.ts'
 import type { Ended, Transport } from './transport.ts'
 import { createTransport } from './transport.ts'
 
-/** If more connections than this end in a row before a call was sent, the server counts as unreachable. */
+/** The server counts as unreachable after this many consecutive connections close before any call. */
 const MAX_TURNED_AWAY = 3
 
-/** What a transport says if the other side has closed the connection in an orderly way. */
+/** The suffix of the transport's error message for an orderly close by the peer. */
 const ENDED = 'ended the connection'
 
-/**
- * A call or stream that waits to be sent. `instead` is the answer of a proxy, or of a server, that ends all of them.
- */
+/** A queued call or stream. `instead` is the proxy's or server's status that failed the handshake. */
 export type Waiting = {
   readonly start: (transport: Transport) => boolean
   readonly fail: (why: Failure, instead?: GrpcStatus) => void
@@ -36,26 +31,26 @@ type Way =
   | { readonly type: 'ready'; readonly transport: Transport; readonly server: Introduced }
   | { readonly type: 'closed' }
 
-/** All that a client keeps for one of its endpoints. */
+/** The client's state for one endpoint. */
 export type Endpoint = {
   readonly world: World
   readonly address: Address
   readonly tls: TlsOptions | undefined
-  /** How long the server has to take a connection. `introduction` says how long it then has to say who it is. */
+  /** The connect timeout. The handshake's timeout is in `introduction`. */
   readonly dialTimeoutMs: number
   readonly introduction: IntroductionOptions
-  /** How far the connection is that new calls will use. */
+  /** The state of the connection for new calls. */
   way: Way
-  /** Calls and streams that are not sent yet, in their order. */
+  /** Unsent calls and streams, in FIFO order. */
   waiting: Waiting[]
-  /** The transport in use, and retired ones whose last calls are still open. */
+  /** The current transport, and retired ones that are still draining. */
   readonly transports: Set<Transport>
   turnedAwayInARow: number
-  /** Whether a server has ever said here who it is. */
+  /** Whether a handshake with this endpoint has ever succeeded. */
   hasServed: boolean
 }
 
-/** Sends what waits, as far as there is room. */
+/** Starts queued calls until the connection's stream limit is reached. */
 export function pump(endpoint: Endpoint): void {
   while (endpoint.way.type === 'ready') {
     const [first] = endpoint.waiting
@@ -111,10 +106,7 @@ function connected(endpoint: Endpoint, connection: Connection): Transport['handl
   return transport.handlers
 }
 
-/**
- * Asks who answers on this connection. `known` is the result of an earlier introduction. It counts if the connection
- * has no room to ask again.
- */
+/** Runs the handshake. Falls back to the earlier result `known` if the connection has no free stream. */
 export function introduceOn(endpoint: Endpoint, transport: Transport, known: Introduced): void {
   endpoint.way = { type: 'introducing', transport, isSilent: false }
   const isCurrent = (): boolean => endpoint.way.type === 'introducing' && endpoint.way.transport === transport
@@ -141,7 +133,7 @@ function isReady(endpoint: Endpoint, transport: Transport, server: Introduced): 
   pump(endpoint)
 }
 
-/** The connection takes no calls. Proxies end connections now and then, so another one is made. */
+/** Redials after a connection refused calls, as happens when a proxy recycles it. */
 function turnedAway(endpoint: Endpoint, transport: Transport): void {
   endpoint.way = { type: 'idle' }
   transport.retire()
@@ -150,15 +142,15 @@ function turnedAway(endpoint: Endpoint, transport: Transport): void {
   else if (endpoint.waiting.length > 0) dial(endpoint)
 }
 
-/** Fails what waits. If a server has ended the very first connection without a word, it may be because of TLS. */
+/** Fails the queued calls. If the very first connection was closed silently, checks for a TLS mismatch first. */
 function lose(endpoint: Endpoint, why: Failure, instead?: GrpcStatus): void {
   if (instead === undefined && !endpoint.hasServed && why.message.endsWith(ENDED)) giveUp(endpoint, why)
   else failWaiting(endpoint, why, instead)
 }
 
 /**
- * Fails what waits, because connections are ended. A server with TLS does that without a word to a client without TLS,
- * so it is tried whether that is the reason.
+ * Fails the queued calls after silent closes. A TLS server does that to plaintext clients, so probe with TLS to give a
+ * better error.
  */
 function giveUp(endpoint: Endpoint, why: Failure): void {
   const { world, address, tls, dialTimeoutMs: timeoutMs } = endpoint
@@ -168,20 +160,19 @@ function giveUp(endpoint: Endpoint, why: Failure): void {
     if (result.ok) result.value.reset()
     if (endpoint.way.type !== 'dialling') return undefined
     endpoint.way = { type: 'idle' }
-    // Whoever shows a certificate speaks TLS, whether the certificate is trusted here or not.
+    // A certificate error also proves that the server speaks TLS.
     const speaksTls = result.ok || result.error.message.includes('TLS certificate')
     failWaiting(endpoint, speaksTls ? failure('unreachable', `${address}: ${TLS_CAUSES.speaksTls}`) : why)
     return undefined
   })
 }
 
-/** The first entry of a space names its copies. Its first leader adds another one at once. */
+/** A space's first log entry lists its replicas. Its first leader appends another at once. */
 const FIRST_ENTRY = 1
 
 /**
- * Notes it if a space has no leader and had none before the server was met. Such a space was just created, and its
- * first leader is worth waiting for. Available spaces have no leader and always name entry 0. `server` is what was
- * known when the call was sent, because the end of another call may have begun a new introduction.
+ * Flags a `no-leader` error from a new space, whose first election is worth waiting for. (Available spaces always
+ * report index 0.) `server` is the handshake from when the call was sent, as another may have started since.
  */
 export function withAge({ introduction }: Endpoint, server: Introduced, ended: Ended): Ended {
   const isNew = server?.appliedIndex === FIRST_ENTRY
@@ -189,13 +180,11 @@ export function withAge({ introduction }: Endpoint, server: Introduced, ended: E
   return ended.status.metadata?.get('skein-code') === 'no-leader' ? { ...ended, isNew } : ended
 }
 
-/**
- * Asks again who answers if a proxy has answered in the server's place. When a server is back, it may be another one.
- */
+/** Repeats the handshake after a proxy's error, since a different server may be behind it afterwards. */
 export function introduceAgain(endpoint: Endpoint, transport: Transport, { status, isNew }: Ended): void {
   if (status.code === GRPC_STATUS.ok) return
   const { isServers, code } = readRefusal(status)
-  // A space that does not exist has no sessions. It may be created before the next call.
+  // A missing space has no sessions, but may be created before the next call.
   const isDoubtful = !isServers || code === 'space-unknown' || isNew === true
   if (isDoubtful && endpoint.way.type === 'ready' && endpoint.way.transport === transport)
     introduceOn(endpoint, transport, endpoint.way.server)

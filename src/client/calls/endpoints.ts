@@ -1,12 +1,9 @@
-/**
- * Checks endpoints. They often come from an environment variable that was split at its commas, so spaces around them
- * are allowed.
- */
+/** Validates endpoints. Surrounding whitespace is allowed, since they often come from a comma-separated variable. */
 import { failure, SkeinError } from '../../base/index.ts'
 import type { Address } from '../../world/index.ts'
 import { addressProblem } from '../../world/index.ts'
 
-/** Returns the endpoint without spaces around it. Throws SkeinError `invalid-request` if it cannot be an address. */
+/** Returns the trimmed endpoint. Throws `invalid-request` unless it is `HOST:PORT`. */
 export function checkedEndpoint(given: unknown): Address {
   const endpoint = typeof given === 'string' ? given.trim() : given
   const problem = schemeProblem(endpoint) ?? addressProblem(endpoint)

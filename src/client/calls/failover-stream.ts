@@ -1,11 +1,10 @@
 /**
- * A long-lived gRPC stream that survives its server: if it ends, cannot be opened, or is silent when an answer is due,
- * another one is opened at the next server. Watches (watch-streams.ts) and leases (lease-stream.ts) are built on it.
- * They ask again on each new stream, because a server forgets what was asked on an earlier one.
+ * A long-lived gRPC stream that fails over to the next server if it breaks, cannot be opened or misses a response. Its
+ * users (`watch-streams.ts`, `lease-stream.ts`) resend their requests on each new stream.
  *
- * Promises: (1) while the stream is wanted it is tried for ever, with pauses that grow to LONGEST_PAUSE_MS once every
- * server has failed; (2) it ends only if a server refuses it for a reason that all servers share, never by what a proxy
- * says; (3) a token that servers refuse is replaced, at most MAX_NEW_TOKENS times before the refusal counts.
+ * Guarantees: (1) it retries for as long as it is wanted, with backoff once every server has failed; (2) it gives up
+ * only on a rejection that all servers would share, never on a proxy's error; (3) a rejected token is refreshed up to
+ * `MAX_NEW_TOKENS` times.
  */
 import type { Failure } from '../../base/index.ts'
 import { growingPauseMs } from '../../base/index.ts'
@@ -14,86 +13,81 @@ import type { Timer, World } from '../../world/index.ts'
 import type { Ended, OpenStream, ServerConnection } from './connection.ts'
 import { endsStreams, judge } from '../errors.ts'
 
-/** A refused token is replaced this often before the refusal counts. Users may be changed several times in a row. */
+/** Token refreshes before a rejection is final. Several may be needed if users are changed repeatedly. */
 export const MAX_NEW_TOKENS = 5
 const PAUSES = { firstMs: 10, longestMs: 500 } as const
 
 type StreamConnection = Pick<ServerConnection, 'address' | 'stream'>
 
-/** The servers at which streams can be opened, and the client's token. */
+/** The servers and credentials with which streams are opened. */
 export type StreamServers = {
   readonly world: World
   readonly connections: readonly StreamConnection[]
-  /** Returns the place of the next server in `connections`. `avoid` is the place of the one that has just failed. */
+  /** Returns the index of the next server. `avoid` is the one that has just failed. */
   readonly choose: (avoid: number | undefined) => number
-  /**
-   * Calls `done` with the metadata of a new stream, for instance with a token, or with the reason why there is none.
-   */
+  /** Calls `done` with a new stream's auth metadata, or with the failure. */
   readonly authorize: (done: (metadata: Metadata | Failure) => void) => void
-  /** Whether `authorize` gets a new token after this refusal. `isVague` is explained at `Credentials.renew`. */
+  /** Whether `authorize` will fetch a new token after this rejection. For `isVague`, see `Credentials.renew`. */
   readonly renew: (why: Failure, isVague?: boolean) => boolean
 }
 
 export type FailoverHandlers = {
   readonly path: string
-  /** How long a server may take until the stream is open. */
+  /** The timeout for opening the stream. */
   readonly openTimeoutMs: () => number
-  /** If false, no other stream follows one that was lost. */
+  /** If false, a lost stream is not reopened. */
   readonly isWanted: () => boolean
   readonly onOpen: () => void
   readonly onMessage: (message: Uint8Array) => void
-  /**
-   * A server has refused the stream for a reason that may pass. Returns whether the refusal counts as every server's.
-   */
+  /** Called on a transient rejection. Return true to treat it as final. */
   readonly givesUp?: (refusal: Failure) => boolean
   /**
-   * The stream has ended, or could not be opened: nothing that was asked on it will be answered. `refusal` is given if
-   * every server would refuse it. Then nothing is opened until `open` or `reopen` is called.
+   * The stream broke or failed to open; pending requests get no response. With `refusal` the failure is final, until
+   * `open` or `reopen` is called.
    */
   readonly onLost: (refusal: Failure | undefined) => void
 }
 
 export interface FailoverStream {
   readonly isOpen: boolean
-  /** The server of the stream, for messages. */
+  /** The current server's address, for error messages. */
   readonly address: string
-  /** Opens a stream if there is none and none is on its way. */
+  /** Opens the stream unless it is open or opening. */
   open(): void
   /** Messages are dropped while the stream is not open. */
   send(message: Uint8Array): void
-  /** Back-pressure, for as long as this stream lasts. */
+  /** Backpressure; applies only to the current stream. */
   pause(): void
   resume(): void
-  /** Another server is tried unless this is called again within `ms`. Undefined: no answer is due. */
+  /** Sets the response timeout, after which the stream fails over. Undefined clears it. */
   expectAnswer(ms: number | undefined): void
-  /** The server has done what was asked of it, so earlier failures do not lengthen the next pause. */
+  /** Resets the backoff after a successful response. */
   succeeded(): void
-  /** Opens the stream at another server, because this one is silent or breaks the protocol. */
+  /** Fails over to another server, because this one is silent or violates the protocol. */
   moveOn(): void
-  /** Opens the stream again, perhaps at the same server, because the stream is broken and the server is not. */
+  /** Reopens the stream without marking its server as failed. */
   reopen(): void
-  /** Nothing is opened until `open` is called. */
+  /** Closes the stream until `open` is called again. */
   close(): void
 }
 
-/** What is remembered between two events. */
 type State = {
-  /** Callbacks of earlier attempts are ignored: each new attempt has a higher number. */
+  /** Incremented per attempt, so that callbacks of earlier ones are ignored. */
   attempt: number
-  /** An attempt is under way, or a pause before the next one. */
+  /** True during an attempt to open, or the backoff before it. */
   isOpening: boolean
   stream: OpenStream | undefined
-  /** Cancels the attempt, or the stream that came of it. */
+  /** Cancels the current attempt or stream. */
   cancel: (() => void) | undefined
-  /** Ends the pause before an attempt, or the wait for an answer. There is only one of them at a time. */
+  /** The backoff timer or the response timeout; never both. */
   timer: Timer | undefined
-  /** The place of the server in `connections`. */
+  /** The current server's index in `connections`. */
   place: number | undefined
-  /** The place of the server that has just failed. */
+  /** The index of the server that has just failed. */
   avoid: number | undefined
-  /** The number of failures in a row. */
+  /** Consecutive failures. */
   failures: number
-  /** How many tokens were replaced in a row. */
+  /** Consecutive token refreshes. */
   newTokens: number
 }
 
@@ -133,7 +127,7 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
       authorizeAndOpen()
     })
   }
-  /** The first round over all servers has no pauses, so that one lost server costs no time. */
+  /** No backoff in the first round over the servers, so that a single failure costs no time. */
   const pauseMs = (): number => {
     const { failures } = state
     return failures < connections.length ? 0 : growingPauseMs(PAUSES, failures, world.random.fraction())
@@ -178,7 +172,7 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
         },
       },
     )
-    // `onOpen` may have been called already, and may have given the stream up.
+    // `onOpen` may already have run and dropped the stream.
     if (mine === state.attempt) state.cancel = cancel
     else cancel()
   }

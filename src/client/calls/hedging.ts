@@ -1,23 +1,23 @@
 /**
- * Hedged reads: if a read takes longer than nearly all others, a second server is asked as well, and the first answer
- * counts. To bound the extra load there is one hedge for ten reads that were answered, and a few more at the beginning.
+ * Hedged reads: an unusually slow read is also sent to a second server, and the first response wins. A budget allows
+ * one hedge per ten completed reads, plus an initial burst.
  * Source: Dean and Barroso, "The Tail at Scale" (2013).
  */
 import type { Budget } from './budget.ts'
 
 export interface Hedging {
-  /** How long a read waits before it is hedged; undefined if it is not hedged. */
+  /** The hedging delay; undefined if reads are not hedged. */
   delayMs(): number | undefined
-  /** Whether the budget allows a hedge now. It takes a token if so. */
+  /** Takes a token from the hedging budget, if there is one. */
   may(): boolean
   answered(latencyMs: number): void
 }
 
-/** True: reads are hedged after the 95th percentile of recent latencies. `afterMs`: after a fixed delay. */
+/** `true` hedges reads after the p95 of recent latencies; `afterMs` after a fixed delay. */
 export type HedgeOptions = boolean | { readonly afterMs: number }
 
 const SAMPLES = 256
-/** The number of reads after which the percentile is computed again. */
+/** The percentile is recomputed after this many reads. */
 const LEARN_EVERY = 32
 const PERCENTILE = 0.95
 const LEAST_MS = 1
@@ -25,7 +25,7 @@ const LEAST_MS = 1
 export function createHedging(options: HedgeOptions, budget: Budget): Hedging {
   const samples: number[] = []
   let count = 0
-  /** Undefined until LEARN_EVERY reads were answered. */
+  /** The current p95; undefined until `LEARN_EVERY` reads have completed. */
   let learnedMs: number | undefined
 
   const learn = (): void => {

@@ -1,8 +1,7 @@
 /**
- * The first call on a new connection asks who answers. Skein describes itself, and etcd says that it does not know the
- * call. Any other answer may come from a proxy that passes on only etcd's own calls, or from a proxy without a server
- * behind it. A second call tells these two apart, because every etcd server refuses it without touching its store. So
- * no write is ever sent to a proxy that could only answer with an error page and leave its outcome unknown.
+ * The connection handshake, which identifies the peer. Skein answers `Describe`, and etcd returns `unimplemented`.
+ * After any other response, an invalid `Range` call tells a proxy in front of etcd from one with no backend. A write is
+ * thus never sent to a dead proxy, whose error would leave its outcome unknown.
  */
 import type { Failure } from '../../base/index.ts'
 import { EMPTY, failure } from '../../base/index.ts'
@@ -14,33 +13,30 @@ import type { Address, World } from '../../world/index.ts'
 import type { Ended, Transport } from './transport.ts'
 import { readRefusal } from './refusals.ts'
 
-/** What is known of the server at the other end. Undefined if it is not Skein. */
+/** The server's `Describe` response; undefined if it is not Skein. */
 export type Introduced = DescribeResponse | undefined
 
 export type Introduction =
   | { readonly type: 'serves'; readonly server: Introduced }
-  /** The connection takes no calls, but a new one may. Proxies end connections after a time or a number of calls. */
+  /** This connection refuses calls, but a new one may work. Proxies recycle connections. */
   | { readonly type: 'turned-away' }
-  /**
-   * `instead` is the answer that a proxy gave in a server's place, or a server that does not find the space without a
-   * leader.
-   */
+  /** `instead` is the status from a proxy, or from a server that cannot serve the space. */
   | { readonly type: 'unreachable'; readonly why: Failure; readonly instead: GrpcStatus | undefined }
 
-/** This call is sent without a key, which every etcd server refuses. */
+/** Sent without a key, which every etcd server rejects without touching its store. */
 const RANGE_PATH = '/etcdserverpb.KV/Range'
 
 export type IntroductionOptions = {
-  /** The address of the server, for messages. */
+  /** The server's address, for error messages. */
   readonly address: Address
   readonly timeoutMs: number
-  /** Names the space that is asked about, because each space has sessions of its own. */
+  /** Names the space to describe, since sessions are per space. */
   readonly metadata: Metadata
-  /** Called at most once, if the server does not answer a PING while it is asked. */
+  /** Called at most once, if the server does not answer a PING during the handshake. */
   readonly onSilent?: () => void
 }
 
-/** Calls `done` once. If the connection has no room for another call, it returns false and never calls `done`. */
+/** Runs the handshake and calls `done` once. Returns false, without calling it, if there is no free stream. */
 export function introduce(
   world: World,
   transport: Transport,
@@ -71,30 +67,25 @@ export function introduce(
     }
     if (status.code === GRPC_STATUS.unimplemented && status.httpStatus === undefined) return serves(undefined)
     if (status.code === GRPC_STATUS.deadlineExceeded) return done(late)
-    // If Skein does not accept the client's certificate it refuses every call on the connection. The application's own
-    // call gets the reason then.
+    // Skein rejects every call if it rejects the client's certificate. Let the application's call report that.
     if (readRefusal(status).code === 'certificate-refused') return serves(undefined)
-    // The call itself is told that there is no such space. It may exist when the next call comes.
+    // Let the application's call report the unknown space, which may exist by the next call.
     if (readRefusal(status).code === 'space-unknown') return serves(undefined)
-    // The server is Skein and cannot answer for the space now, for instance without a leader. If it were introduced as
-    // another server, it would stay one. So the calls that wait get its refusal, and the next one asks again.
+    // Skein cannot serve the space now (no leader, say). Fail the queued calls and retry the handshake later, rather
+    // than misidentify it as etcd.
     if (isSkeins(status)) return done(unreachable(status.message, status))
     const isAsked = ask(RANGE_PATH, (second) => {
-      // The server is Skein, which was away during the first call. If it were taken for etcd, writes could not be
-      // repeated.
+      // This is Skein, which was down during the first call. Mistaking it for etcd would disable write retries.
       if (isSkeins(second.status)) done({ type: 'turned-away' })
       else if (second.status.code === GRPC_STATUS.ok || readRefusal(second.status).isServers) serves(undefined)
       else done(unreachable(second.status.message, second.status))
     })
-    // The connection has no room for the second call, so the application's own call finds out.
+    // No free stream for the second probe: let the application's call find out.
     if (!isAsked) serves(undefined)
   })
 }
 
-/**
- * The refusal of calls for a space that the server still looks for when their time is over. The server is there, so it
- * does not count as unreachable. Undefined if no space was named.
- */
+/** The status for a timeout while a reachable server was still searching for the space. Undefined without a space. */
 export function notFound(address: Address, metadata: Metadata): GrpcStatus | undefined {
   const space = metadata.get(SPACE_METADATA)
   if (space === undefined) return undefined
@@ -102,7 +93,7 @@ export function notFound(address: Address, metadata: Metadata): GrpcStatus | und
   return { code: GRPC_STATUS.unavailable, message, metadata: new Map([['skein-code', 'no-leader']]) }
 }
 
-/** Whether a server of Skein gave this answer itself. */
+/** Whether this status came from a Skein server. */
 export function isSkeins({ metadata }: GrpcStatus): boolean {
   return metadata?.has('skein-code') === true
 }

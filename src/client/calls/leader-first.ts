@@ -1,11 +1,9 @@
 /**
- * Sends writes of the space `default` to its leader first. Any server takes them, but one that does not lead passes
- * them on, which costs time and gives the leader smaller batches. Reads that trust clocks begin there too, because only
- * the leader answers them at once. All servers have a copy of this space, so other reads and streams go to any of them.
+ * Routes writes and lease reads in the `default` space to its leader. Forwarding would add latency and shrink the
+ * leader's batches. Other reads and streams go to any server, as all have a replica.
  *
- * etcd and servers of 0.1.0 do not say who leads, so writes to them are spread as reads are. Writes without a session
- * are spread as well, because they cannot be repeated: if all of them were sent to the leader, its loss would cost all
- * of their answers.
+ * Writes are load-balanced instead if servers do not report the leader (etcd, Skein 0.1.0), or if they have no session:
+ * those cannot be retried, so losing the leader would leave all their outcomes unknown.
  */
 import { SPACE_METADATA } from '../../wire/index.ts'
 import type { World } from '../../world/index.ts'
@@ -13,17 +11,14 @@ import type { RolesParts } from './roles.ts'
 import { createRoles } from './roles.ts'
 import type { FirstServer } from './staying.ts'
 
-/**
- * The number of writes after which servers are asked again who leads. Clients that write rarely would otherwise ask
- * more than they write.
- */
+/** Re-discover the leader only after this many writes, so that rare writers do not probe more than they write. */
 const ASK_AFTER_WRITES = 50
 
 export function createLeaderFirst(
   world: World,
   { connections, balancer, metadata, resendWrites }: RolesParts & { readonly resendWrites: boolean },
 ): FirstServer {
-  // Servers say who leads only if the question names the space.
+  // Servers report leadership only if the request names the space.
   const roles = createRoles(world, {
     connections,
     balancer,

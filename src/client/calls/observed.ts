@@ -1,4 +1,4 @@
-/** Reports every call to the application, for its metrics and logs. */
+/** Reports each call to the `onCall` hook, for metrics and logs. */
 import { callback, SkeinError } from '../../base/index.ts'
 import type { CallReport } from '../types.ts'
 import type { Call, Calls } from './calls.ts'

@@ -1,14 +1,14 @@
 /**
- * Finds out what a refusal means, and whether a server gave it. Skein names its own failure code in a trailer. etcd's
- * refusals are recognised by their text. While servers are away, proxies and load balancers answer in their place. Such
- * an answer is temporary, so it must not end a watch or a lease.
+ * Classifies gRPC error statuses: the error code, whether a write may have been applied, and whether a server or a
+ * proxy sent it. Skein puts its code in a trailer; etcd's errors are matched by text. Proxy errors are transient, and
+ * must not close a watch or lease.
  */
 import type { FailureCode } from '../../base/index.ts'
 import { FAILURE_KINDS } from '../../base/index.ts'
 import type { GrpcStatus } from '../../http/index.ts'
 import { GRPC_STATUS } from '../../http/index.ts'
 
-/** grpc-go and this client say this if a message exceeds gRPC's own limit. */
+/** The error text of grpc-go and this client for a message over gRPC's size limit. */
 export const TOO_LARGE = 'message larger than max'
 
 const PASSWORD_TOO_LONG = 'bcrypt: password length exceeds 72 bytes'
@@ -32,7 +32,7 @@ const TEXTS: readonly (readonly [text: string, code: FailureCode])[] = [
   ['not enough started members', 'not-enough-started'],
   ['unhealthy cluster', 'unhealthy-cluster'],
   ['no leader', 'no-leader'],
-  // For clients a learner is like a server that has lost its leader: they must ask another one.
+  // A learner is treated like a leaderless server: the client must try another one.
   ['not supported for learner', 'no-leader'],
   ['not leader', 'not-leader'],
   ['leader changed', 'not-leader'],
@@ -61,7 +61,7 @@ const CODES: Readonly<Record<number, FailureCode>> = {
   [GRPC_STATUS.unavailable]: 'connection-lost',
 }
 
-/** With these statuses etcd refuses a call before it proposes it, or because applying it has changed nothing. */
+/** Statuses with which etcd rejects a call without effect, before proposing it or when applying it. */
 const CERTAIN: ReadonlySet<number> = new Set([
   GRPC_STATUS.invalidArgument,
   GRPC_STATUS.notFound,
@@ -74,17 +74,16 @@ const CERTAIN: ReadonlySet<number> = new Set([
   GRPC_STATUS.unauthenticated,
 ])
 
-/** etcd also refuses these calls before it proposes them, but their status does not say so. */
+/** Errors that etcd also raises before proposing, although their status does not show it. */
 const REFUSED = /no leader|not supported for learner|unhealthy cluster|revision in header is old|^bcrypt: /
 
 /**
- * After these refusals the write may have been applied, although their status is one of `CERTAIN`. If a write takes the
- * database beyond its quota, etcd applies it and answers with the alarm, and refusals for want of space have the same
- * text. And etcd finds out that an answer is too large to be sent only after the write.
+ * Exceptions to `CERTAIN`: etcd applies the write that crosses the quota and returns the same error as for rejected
+ * ones, and it finds a response too large only after the write.
  */
 const PERHAPS_APPLIED = /database space exceeded|trying to send message larger than max/
 
-/** With these codes Skein refuses writes that it had passed to a leader already. */
+/** Skein error codes after which a write may already have reached the leader. */
 const UNCERTAIN: ReadonlySet<FailureCode> = new Set<FailureCode>([
   'timed-out',
   'outcome-unknown',
@@ -92,7 +91,7 @@ const UNCERTAIN: ReadonlySet<FailureCode> = new Set<FailureCode>([
   'internal',
 ])
 
-/** Proxies also use these statuses, for instance if no server is behind them. */
+/** Statuses that proxies also send, for instance when they have no backend. */
 const ALSO_OF_PROXIES: ReadonlySet<number> = new Set([
   GRPC_STATUS.unknown,
   GRPC_STATUS.permissionDenied,
@@ -102,20 +101,20 @@ const ALSO_OF_PROXIES: ReadonlySet<number> = new Set([
   GRPC_STATUS.unauthenticated,
 ])
 
-/** Matches refusals that only etcd, or the gRPC library in it, words like this. Proxies do not. */
+/** Matches error texts that come from etcd or its gRPC library, never from a proxy. */
 const SERVERS_WORDS = /etcdserver: |^(?:auth|bcrypt|grpc|lease|mvcc|raft): |unknown (?:service|method)/
 
 /**
- * With these HTTP statuses a proxy refuses a request before it passes it on. With any other, such as 502 or 504, a
- * server may have received the request.
+ * HTTP statuses with which a proxy rejects a request before forwarding it. After others (502, 504), a server may have
+ * received it.
  */
 const NOT_PASSED_ON: ReadonlySet<number> = new Set([401, 403, 404, 405, 413, 421, 429, 431])
 
 export type Refusal = {
   readonly code: FailureCode
-  /** A write that is refused like this has changed nothing. */
+  /** A write rejected this way certainly had no effect. */
   readonly isCertain: boolean
-  /** True if a server of the cluster gave this answer. False if a proxy may have given it. */
+  /** True if the status came from a server; false if it may be a proxy's. */
   readonly isServers: boolean
 }
 
@@ -134,7 +133,7 @@ export function readRefusal(status: GrpcStatus): Refusal {
   }
 }
 
-/** The answer has no gRPC status, so it is not from a server of the cluster. */
+/** Classifies a plain HTTP error, which can only come from a proxy. */
 function readPage(httpStatus: number): Refusal {
   const isCertain = NOT_PASSED_ON.has(httpStatus)
   return { code: httpStatus === 413 ? 'request-too-large' : 'unreachable', isCertain, isServers: false }

@@ -1,7 +1,6 @@
 /**
- * Knows what each of the client's own servers is for a space: whether it has a copy, and whether that one leads. Each
- * server is asked now and then while there are calls, and says whether it has a copy itself, or had to pass the
- * question on. What is known here may be old.
+ * Polls each endpoint for its role in a space (leader, follower or no replica) while calls are being made. The result
+ * may be stale.
  */
 import { EMPTY } from '../../base/index.ts'
 import { decodeDescribeResponse, DESCRIBE_PATH } from '../../wire/index.ts'
@@ -11,25 +10,25 @@ import type { World } from '../../world/index.ts'
 import type { Balancer } from './balancer.ts'
 import type { Ended, ServerConnection } from './connection.ts'
 
-/** Undefined: it has not answered, or is not Skein. */
+/** A server's role in a space; undefined if it has not responded or is not Skein. */
 export type Role = 'leads' | 'follows' | 'none' | undefined
 
 export type RolesParts = {
   readonly connections: readonly ServerConnection[]
   readonly balancer: Balancer
-  /** Names the space. Servers answer without a token. */
+  /** Names the space. No token is needed. */
   readonly metadata: Metadata
 }
 
 export interface Roles {
-  /** The roles of the servers, in the order of the connections. */
+  /** The roles by connection index. */
   readonly known: readonly Role[]
-  /** Asks all servers in use, unless that was done lately. Returns whether it did. */
+  /** Polls all healthy servers if a refresh is due, and returns whether it did. */
   ask(): boolean
 }
 
 const ASK_EVERY_MS = 3_000
-/** Shorter than ASK_EVERY_MS, so that a server is asked once at a time. */
+/** Shorter than `ASK_EVERY_MS`, so that polls of one server do not overlap. */
 const PATIENCE_MS = 2_000
 
 export function createRoles(world: World, { connections, balancer, metadata }: RolesParts): Roles {
@@ -40,7 +39,7 @@ export function createRoles(world: World, { connections, balancer, metadata }: R
     known,
     ask() {
       const nowMs = world.clock.monotonicMs()
-      // Programs that make a single call need not connect to every server for it.
+      // Skip the first call, so that a one-shot program need not connect to every server.
       const isFirst = dueMs === undefined
       dueMs ??= nowMs
       if (isFirst || nowMs < dueMs) return false
@@ -53,7 +52,7 @@ export function createRoles(world: World, { connections, balancer, metadata }: R
             {
               path: DESCRIBE_PATH,
               message: EMPTY,
-              // etcd does not know this call. It is not sent there.
+              // Skip etcd, which does not implement this call.
               metadata: (server) => (server === undefined ? undefined : metadata),
               deadlineMs: nowMs + PATIENCE_MS,
             },

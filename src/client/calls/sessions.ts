@@ -1,12 +1,10 @@
 /**
- * Sessions, by which a Skein cluster recognises a write that is sent twice. So the client can repeat a write of unknown
- * outcome, and it takes effect once. Each write has a number in its session, and the cluster keeps the results of the
- * RESULTS_PER_SESSION highest numbers.
+ * Client sessions for exactly-once writes. Each write has a sequence number, and the cluster deduplicates retries by
+ * caching the results of a session's `RESULTS_PER_SESSION` highest ones.
  *
- * Promises: (1) the numbers of a session's open writes are less than RESULTS_PER_SESSION apart, so that the result of
- * an open write is not pushed out by others. If there are more writes at once, more sessions are used; (2) there are at
- * most MAX_SESSIONS. Writes beyond that have no session, and are never repeated; (3) a session that the cluster may
- * have forgotten is not used again.
+ * Guarantees: (1) a session's in-flight sequence numbers span less than `RESULTS_PER_SESSION`, so no needed result is
+ * evicted; more concurrency opens more sessions; (2) beyond `MAX_SESSIONS`, writes have no session and are never
+ * resent; (3) a session that the cluster may have evicted is not reused.
  */
 import type { World } from '../../world/index.ts'
 import type { DescribeResponse } from '../../wire/index.ts'
@@ -15,23 +13,23 @@ import { RESULTS_PER_SESSION, sessionIdAfter } from '../../wire/index.ts'
 const MAX_SESSIONS = 64
 const RANDOM_BYTES = 12
 
-/** The number of a write in its session. It is taken until `settle` is called. */
+/** A write's session and sequence number, reserved until `settle`. */
 export type Slot = { readonly session: WriteSession; readonly sequence: number }
 
 type WriteSession = {
   readonly id: string
   readonly clusterId: bigint
   next: number
-  /** The numbers of open writes. They are in ascending order, because a Set keeps the order of insertion. */
+  /** In-flight sequence numbers, ascending (a Set keeps insertion order). */
   readonly open: Set<number>
 }
 
 export interface Sessions {
-  /** Returns undefined if all sessions are full of open writes. */
+  /** Reserves a sequence number; undefined if all sessions are full. */
   take(server: DescribeResponse): Slot | undefined
-  /** The write is over and will not be sent again. */
+  /** Releases the slot of a write that will not be resent. */
   settle(slot: Slot): void
-  /** The session is not used any more, because the cluster may have forgotten it. */
+  /** Stops using a session that the cluster may have evicted. */
   retire(session: WriteSession): void
 }
 
@@ -44,7 +42,7 @@ export function createSessions(world: World): Sessions {
   }
 
   const open = (server: DescribeResponse): WriteSession | undefined => {
-    // A client works with one cluster, so sessions of another one are dropped when their writes are over.
+    // Drop idle sessions of any earlier cluster.
     sessions = sessions.filter((session) => session.clusterId === server.clusterId || session.open.size > 0)
     if (sessions.length >= MAX_SESSIONS) return undefined
     const id = sessionIdAfter(server.appliedIndex, server.clusterId, world.random.bytes(RANDOM_BYTES))

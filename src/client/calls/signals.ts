@@ -1,12 +1,9 @@
 /**
- * Adds one listener to each AbortSignal, however many calls share the signal. An application may pass the same signal
- * to hundreds of calls, and Node.js warns of a leak from the eleventh listener on.
+ * Shares one listener per AbortSignal. Hundreds of calls may use one signal, and Node.js warns of a leak above ten
+ * listeners.
  */
 export interface Signals {
-  /**
-   * Calls `callback` once when `signal` is aborted, and never if it is aborted already. Returns a function that takes
-   * the callback back.
-   */
+  /** Calls `callback` once on abort, but not if `signal` is already aborted. Returns an unsubscribe function. */
   on(signal: AbortSignal | undefined, callback: () => void): () => void
 }
 
@@ -19,14 +16,14 @@ export function createSignals(): Signals {
       if (listener === undefined) {
         const callbacks = new Set<() => void>()
         const tell = (): void => {
-          // A callback may take other callbacks back, which must not be called then.
+          // A callback may unsubscribe others, which must then be skipped.
           for (const call of Array.from(callbacks)) if (callbacks.delete(call)) call()
         }
         listener = { callbacks, tell }
         heard.set(signal, listener)
       }
       const { callbacks, tell } = listener
-      // The same callback may be given twice, so each registration has a function of its own.
+      // Wrap the callback, since the same function may be registered twice.
       const call = (): void => callback()
       if (callbacks.size === 0) signal.addEventListener('abort', tell)
       callbacks.add(call)

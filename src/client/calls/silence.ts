@@ -1,7 +1,6 @@
 /**
- * Notices that the server at the other end of a connection is silent while it owes an answer: it may be paused, or cut
- * off. It is asked for a sign of life (PING) first. If none comes, callers are told, and a while later the connection
- * is given up.
+ * Detects an unresponsive (paused or partitioned) server while a response is due: sends an HTTP/2 PING, then notifies
+ * the callers, and finally drops the connection.
  */
 import type { Timer, World } from '../../world/index.ts'
 
@@ -9,30 +8,30 @@ export interface SilenceWatch {
   /** A call or a stream was opened. */
   opened(isUnary: boolean): void
   ended(isUnary: boolean): void
-  /** Bytes came from the server. */
+  /** Records that bytes arrived from the server. */
   heard(nowMs: number): void
-  /** The server has sent a message or the end of a call, and not only the answer to a PING. */
+  /** Records a message or trailers from the server, as opposed to a PING ack. */
   spoke(): void
-  /** The server is Skein, which takes any number of PINGs. */
+  /** Marks the server as Skein, which does not rate-limit PINGs. */
   isSkein(): void
   stop(): void
 }
 
 export type SilenceHandlers = {
   readonly ping: () => void
-  /** The PING has had no answer for SUSPECT_AFTER_MS. Called at most once until the server is heard again. */
+  /** The PING is unanswered after `SUSPECT_AFTER_MS`. Called once per period of silence. */
   readonly onSuspect: () => void
-  /** The PING has had no answer for PATIENCE_MS. Nothing is watched any more. */
+  /** The PING is unanswered after `PATIENCE_MS`. Monitoring stops. */
   readonly onGone: (silentMs: number) => void
 }
 
-/** A PING is sent if nothing was heard for this long while a unary call is open. */
+/** Send a PING after this much silence while a unary call is open. */
 const ASK_AFTER_MS = 400
-/** The time is longer while only streams are open, because a healthy server may have nothing to send on them. */
+/** The PING delay while only streams are open; longer, because healthy streams can be idle. */
 const ASK_STREAMS_AFTER_MS = 1_500
 /**
- * etcd's gRPC ends a connection on which PINGs come more often than every 5 s, unless it has sent something else in
- * between (grpc-go, keepalive enforcement).
+ * The PING interval for etcd: grpc-go's keepalive enforcement closes connections that ping more often than every 5 s
+ * without other traffic.
  */
 const FOREIGN_GAP_MS = 5_100
 const SUSPECT_AFTER_MS = 600
@@ -42,15 +41,15 @@ export function createSilenceWatch({ clock }: Pick<World, 'clock'>, handlers: Si
   let open = 0
   let unary = 0
   let heardMs = clock.monotonicMs()
-  /** When the PING was sent that has not been answered. */
+  /** When the outstanding PING was sent. */
   let askedMs: number | undefined
   /** When the last PING was sent. */
   let pingedMs = Number.NEGATIVE_INFINITY
   let isSuspect = false
   let isSkein = false
   /**
-   * Something was sent since the server was heard. It is watched even if all callers have given up: a dead connection
-   * would be kept for ever if no caller is patient enough to find out.
+   * A call was sent since the server was last heard. Monitor even if all callers cancel, or short timeouts would never
+   * detect a dead connection.
    */
   let isOwed = false
   let hasSpoken = true
@@ -64,7 +63,7 @@ export function createSilenceWatch({ clock }: Pick<World, 'clock'>, handlers: Si
     return Math.max(heardMs + quietMs, allowedMs)
   }
 
-  /** There is one timer for all calls. It is not moved with each answer, but looks again when it fires. */
+  /** One timer for all calls. It is not reset on each response, but rechecks when it fires. */
   const schedule = (): void => {
     if (timer !== undefined || isStopped || (open === 0 && !isOwed)) return
     timer = clock.setTimer(Math.max(1, dueMs() - clock.monotonicMs()), () => {
@@ -99,7 +98,7 @@ export function createSilenceWatch({ clock }: Pick<World, 'clock'>, handlers: Si
   return {
     opened(isUnary) {
       if (open === 0 && !isOwed) {
-        // The server had nothing to answer until now, so its silence counts from here.
+        // No response was due before, so silence counts from now.
         heardMs = Math.max(heardMs, clock.monotonicMs())
         askedMs = undefined
         isSuspect = false
@@ -107,7 +106,7 @@ export function createSilenceWatch({ clock }: Pick<World, 'clock'>, handlers: Si
       isOwed = true
       open++
       if (isUnary && unary++ === 0) {
-        // The timer may be set for streams, which are more patient.
+        // The timer may be set to the longer delay for streams.
         timer?.cancel()
         timer = undefined
       }

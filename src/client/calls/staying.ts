@@ -1,23 +1,20 @@
 /**
- * Keeps a client of an available space with one server. The copies get each other's writes a moment later. A client
- * that asked another copy for each call would not find what it has just written, and what it deletes or replaces would
- * stay.
+ * Sticky routing for available spaces. Replication is asynchronous, so a client that switched replicas would miss its
+ * own writes, and its deletions and overwrites would not cover them.
  *
- * Promises: the server that answered last is asked first, as long as it is in use and has a copy, also while it is
- * slow.
+ * The server that responded last is preferred, even if slow, while it is healthy and has a replica.
  */
 import type { World } from '../../world/index.ts'
 import type { Balancer } from './balancer.ts'
 import type { Copies } from './copies.ts'
 
-/** Chooses where a call begins. */
+/** A routing policy for a call's first attempt. */
 export interface FirstServer {
   /**
-   * Returns the place of the server to ask first, or undefined if any may be asked. `trustsClocks`: the call is a read
-   * that only the leader answers at once.
+   * Returns the index of the server to try first, or undefined for no preference. `trustsClocks` marks a lease read.
    */
   first(writes: boolean, trustsClocks?: boolean): number | undefined
-  /** Notes that the server at `place` has answered, while no other server was being asked. */
+  /** Records that this server responded while no other attempt was live. */
   answered?(place: number): void
 }
 
@@ -27,14 +24,14 @@ export function createStaying(world: Pick<World, 'random'>, balancer: Balancer, 
   return {
     first() {
       const { holders, others } = copies.look()
-      // The balancer looks after servers that have failed only while it is asked.
+      // Always call `pick`, which also drives the probing of ejected servers.
       const picked = balancer.pick(new Set())
       const { healthy } = balancer
       const fit = holders.filter((place) => healthy[place] === true)
-      // A server without a copy passes calls on, each perhaps to another copy.
+      // Leave a server without a replica: it may forward each call to a different one.
       const isGood = last !== undefined && healthy[last] === true && (fit.length === 0 || !others.includes(last))
       if (isGood) return last
-      // Clients draw evenly, because each of them brings all of its calls to its server.
+      // Pick uniformly, since each client sends all its calls to one server.
       const from = fit.length > 0 ? fit : healthy.flatMap((isHealthy, place) => (isHealthy ? [place] : []))
       last = from[Math.floor(world.random.fraction() * from.length)] ?? picked
       return last

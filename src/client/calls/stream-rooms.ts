@@ -1,15 +1,14 @@
 /**
- * Makes connections for streams that stay open for long, apart from the connections for calls. A connection has room
- * for a limited number of streams, and calls would have to wait until one of them ends. If all room is taken, further
- * connections are made.
+ * A connection pool for long-lived streams, which would otherwise use up the stream limit of the connections for unary
+ * calls. It grows as needed.
  */
 import type { ServerConnection } from './connection.ts'
 import type { StreamServers } from './failover-stream.ts'
 
-/** Many proxies allow no more streams at once on one connection. */
+/** A common limit on concurrent streams per connection in proxies. */
 const STREAMS_OF_CONNECTION = 100
 
-/** Room for one stream at any of the servers. Call `release` after use. */
+/** A slot for one stream on any server. Call `release` after use. */
 export type StreamRoom = { readonly servers: StreamServers; readonly release: () => void }
 
 export interface StreamRooms {
@@ -19,10 +18,7 @@ export interface StreamRooms {
 
 type Group = { readonly servers: StreamServers; readonly connections: readonly ServerConnection[]; taken: number }
 
-/**
- * Returns a function that finds room for a stream. `connect` returns new connections to the same servers, in the same
- * order.
- */
+/** Creates the pool. `connect` returns a new set of connections to the same servers, in order. */
 export function createStreamRooms(servers: StreamServers, connect: () => readonly ServerConnection[]): StreamRooms {
   const groups = new Set<Group>()
   const closeAll = (group: Group): void => {
@@ -42,7 +38,7 @@ export function createStreamRooms(servers: StreamServers, connect: () => readonl
       const group = groupWithRoom()
       group.taken++
       const release = (): void => {
-        // The connections that became free last are kept for the next stream.
+        // Close idle connections, but keep the last set for the next stream.
         if (--group.taken === 0 && groups.size > 1) closeAll(group)
       }
       return { servers: group.servers, release }

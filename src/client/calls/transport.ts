@@ -1,7 +1,4 @@
-/**
- * One HTTP/2 connection to a server, with the calls that are open on it. What is to be sent is collected and written
- * once a turn, and waits while the byte stream is full.
- */
+/** One HTTP/2 connection and its open calls. Output is flushed once per turn, and respects socket backpressure. */
 import type { Failure } from '../../base/index.ts'
 import { failure } from '../../base/index.ts'
 import type { GrpcClientConnection, GrpcStatus, Metadata } from '../../http/index.ts'
@@ -10,18 +7,18 @@ import type { Address, Connection, ConnectionHandlers, World } from '../../world
 import type { SilenceWatch } from './silence.ts'
 import { createSilenceWatch } from './silence.ts'
 
-/** `not-processed`: the server has not read the call. `unknown`: it may have carried it out. */
+/** `not-processed`: the server never read the call. `unknown`: it may have executed it. */
 export type CallOutcome = 'answered' | 'not-processed' | 'unknown'
 
-/** How a call ended. */
+/** A call's final status and outcome. */
 export type Ended = {
   readonly status: GrpcStatus
   readonly outcome: CallOutcome
-  /** The answer to a unary call, if the status is ok. */
+  /** A unary call's response, if the status is OK. */
   readonly message: Uint8Array | undefined
-  /** The call was not sent, because a proxy is there that has no server behind it. The status is the proxy's. */
+  /** The call was not sent, because the peer is a proxy with no backend. The status is the proxy's. */
   readonly isProxys?: boolean
-  /** The space of the call was just created, and has had no leader yet. */
+  /** The call's space is new and has not elected its first leader yet. */
   readonly isNew?: boolean
 }
 
@@ -30,26 +27,26 @@ export type Request = {
   readonly metadata: Metadata
   readonly message: Uint8Array
   readonly timeoutMs: number
-  /** Called at most once, if the server has not answered a PING for a moment. It may be paused, or gone. */
+  /** Called at most once, if the server does not answer a PING. */
   readonly onSilent?: (() => void) | undefined
 }
 
-/** A call with any number of messages in both directions. */
+/** A bidirectional gRPC stream. */
 export interface OpenStream {
   /** Returns false if further messages should wait for `onWritable`. */
   send(message: Uint8Array): boolean
-  /** Ends this side of the stream. The server may go on. */
+  /** Closes the sending side. The server may keep sending. */
   halfClose(): void
-  /** Back-pressure: at most one window of messages still comes until `resume`. */
+  /** Backpressure: at most one more flow-control window arrives until `resume`. */
   pause(): void
   resume(): void
-  /** Ends the stream. No handler is called any more. */
+  /** Cancels the stream. No handler is called afterwards. */
   cancel(): void
 }
 
 export type StreamHandlers = {
   readonly onMessage: (message: Uint8Array) => void
-  /** Everything has been sent after `send` had returned false. */
+  /** The send buffer has drained after `send` returned false. */
   readonly onWritable?: (() => void) | undefined
   readonly onEnd: (ended: Ended) => void
 }
@@ -57,25 +54,25 @@ export type StreamHandlers = {
 export interface Transport {
   readonly handlers: ConnectionHandlers
   /**
-   * Returns a function that cancels the call without calling `done`, or undefined if no more calls can be open at once.
+   * Starts a unary call. Returns a function that cancels it without calling `done`, or undefined at the stream limit.
    */
   open(request: Request, done: (ended: Ended) => void): (() => void) | undefined
-  /** Returns undefined if no more calls can be open at once. */
+  /** Opens a stream; undefined at the concurrent stream limit. */
   stream(path: string, metadata: Metadata, handlers: StreamHandlers): OpenStream | undefined
-  /** The server is Skein, which takes any number of PINGs. */
+  /** Marks the server as Skein, which does not rate-limit PINGs. */
   isSkein(): void
-  /** Takes no further calls, and ends once the open ones have ended. */
+  /** Drains the connection: takes no new calls, and closes after the open ones. */
   retire(): void
-  /** Ends the connection now. The outcome of open calls is unknown. */
+  /** Closes the connection now. Open calls get an unknown outcome. */
   close(reason: Failure): void
 }
 
 export type TransportHandlers = {
-  /** A call has ended, so there is room for another one. */
+  /** A call has completed, freeing a stream. */
   readonly onRoom: () => void
-  /** The connection takes no further calls, but open ones may still be answered. Called once. */
+  /** The connection is draining: no new calls, but open ones may complete. Called once. */
   readonly onClosing: (reason: Failure | undefined) => void
-  /** The connection has ended, and all of its calls. Called once. */
+  /** The connection is closed and all its calls have completed. Called once. */
   readonly onOver: () => void
 }
 
@@ -104,15 +101,15 @@ type Open = {
   readonly machine: GrpcClientConnection
   readonly silence: SilenceWatch
   readonly calls: Map<number, SentCall>
-  /** What is to be sent is written at the end of this turn. */
+  /** A flush is scheduled for the end of this turn. */
   isFlushing: boolean
-  /** The byte stream is full. */
+  /** The socket's send buffer is full. */
   isHeld: boolean
   isClosing: boolean
   isOver: boolean
 }
 
-/** `connection` is open already. Its events must be passed to the `handlers` of what is returned. */
+/** Wraps an open `connection`. The caller must route its events to the result's `handlers`. */
 export function createTransport(
   world: World,
   { address, scheme }: { readonly address: Address; readonly scheme: 'http' | 'https' },
@@ -212,7 +209,7 @@ function end(open: Open, reason: Failure): void {
   open.on.onOver()
 }
 
-/** Writes at the end of the turn what is to be sent, and ends the connection if nothing more will come. */
+/** Flushes output at the end of the turn, and closes the connection if it has failed or drained. */
 function flush(open: Open): void {
   if (open.isFlushing || open.isOver) return
   open.isFlushing = true
@@ -237,7 +234,7 @@ function writeOut(open: Open): void {
   }
 }
 
-/** Returns the id of the new call, or undefined if there is no room for it. */
+/** Returns the new call's id, or undefined if the connection cannot take it. */
 function begin(
   open: Open,
   path: string,
@@ -283,7 +280,6 @@ function openCall(open: Open, request: Request, done: (ended: Ended) => void): (
     isUnary: true,
     onSilent: request.onSilent,
     onMessage: (received) => (message = received),
-    // A unary call is one message, so nobody waits to send another.
     onWritable: undefined,
     onEnd: (status, outcome) =>
       done({ status, outcome, message: status.code === GRPC_STATUS.ok ? message : undefined }),

@@ -1,12 +1,9 @@
-/**
- * Hints for refusals whose failure code has too general a hint. They are recognised by the texts of etcd, which Skein's
- * servers use as well, and by Skein's own.
- */
+/** Specific hints for errors whose code's default hint is too general, matched by etcd's and Skein's error texts. */
 import type { FailureCode } from '../../base/index.ts'
 
 export const FEWER_KEYS = 'Ask for fewer keys at once: `scan` reads page by page.'
 
-/** Refusals that are about the caller. */
+/** Hints for authentication and permission errors. */
 const OF_USERS: readonly (readonly [said: RegExp, way: string])[] = [
   [/user name is empty/, 'Name a user and its password: --user NAME, or the option `auth`.'],
   [/may not \w+ the space/, 'Use another user, or let root allow this one: skein space allow.'],
@@ -34,12 +31,12 @@ const WAYS: readonly (readonly [said: RegExp, way: string])[] = [
   [/is no name of a space/, 'Choose a name like `orders` or `orders-2`.'],
 ]
 
-/** Strong spaces have an alarm for this, which must be disarmed. */
+/** Matches the quota error of an available space. Strong spaces raise an alarm instead, which must be disarmed. */
 const FULL_COPY = /the copy at this server has \d+ bytes/
 
 const USERS_OF_STRONG = /is strong, and has users/
 
-/** Returns undefined if the hint of the failure code is enough. `writes` is true if the call may change something. */
+/** Returns a specific hint, or undefined to use the code's default. */
 export function wayOut(code: FailureCode, message: string, writes: boolean): string | undefined {
   if (code === 'request-too-large') return writes ? undefined : FEWER_KEYS
   if (code === 'quota-exceeded')
