@@ -1,4 +1,4 @@
-/** Says who may use a bucket, what it keeps of deleted files, and which files cannot be read whole. */
+/** Bucket details: user permissions, versioning, lifecycle rules and damaged objects. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { BucketUser, BucketVersions, FilesCheck } from '../src/client/index.ts'
@@ -15,7 +15,7 @@ import { count, size, utcDay } from './units.ts'
 type About = { readonly users: readonly BucketUser[]; readonly versions: BucketVersions }
 
 const PACE = { everyMs: 30_000 }
-/** More names than this are not read. */
+/** Maximum number of damaged objects to list. */
 const MOST_LOST = 1_000
 
 export function AboutBucket({ bucket }: { readonly bucket: string }): JSX.Element | null {
@@ -33,7 +33,7 @@ export function AboutBucket({ bucket }: { readonly bucket: string }): JSX.Elemen
     [bucket, logins],
     PACE,
   )
-  // Only root is told.
+  // Only the root user may read a bucket's users and versioning settings.
   if (value === undefined) return null
   const check = async (): Promise<void> =>
     setChecked(await cluster.client(HOME).buckets.check({ bucket, limit: MOST_LOST }))

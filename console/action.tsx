@@ -1,7 +1,4 @@
-/**
- * A button for one of the actions in `rights.ts`. Users without the right do not see it. If the action fails, the
- * reason appears beside the button.
- */
+/** A button for an action of `rights.ts`: hidden without the permission, and shows the error if it fails. */
 import type { ComponentChildren, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { usePage } from './page.tsx'
@@ -9,9 +6,9 @@ import { Problem } from './problem.tsx'
 import { type ActionName, may } from './rights.ts'
 
 type Props = {
-  /** Left out if only the servers know whether the user may do it. */
+  /** Omitted if only the servers can check the permission. */
   readonly does?: ActionName
-  /** The key that the action changes, for users who may change only some keys. */
+  /** The key that the action writes, checked against the user's key range permissions. */
   readonly at?: Uint8Array
   readonly isOff?: boolean
   readonly class?: string

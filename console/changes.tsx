@@ -1,4 +1,4 @@
-/** Shows changes behind a prefix as they happen. The last thousand stay, and the page says how many it has left out. */
+/** Live view of a watch on a prefix. Keeps the last 1,000 events and counts the dropped ones. */
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { HOME } from './cluster.ts'
@@ -11,7 +11,7 @@ import { needsLogin, Problem } from './problem.tsx'
 import { clockTime } from './units.ts'
 
 const MOST_LINES = 1_000
-/** The page is redrawn at most this often. */
+/** Minimum interval between renders. */
 const DRAW_MS = 250
 const STATUS_MS = 5_000
 
@@ -63,7 +63,7 @@ export function Changes(): JSX.Element {
 type Told = { readonly lines: readonly Line[]; readonly leftOut: number; readonly problem?: unknown }
 const NOTHING: Told = { lines: [], leftOut: 0 }
 
-/** Collects the lines. While the view is paused, new lines are kept for later, as many as are shown. */
+/** Collects watch events. While the view is paused, up to `MOST_LINES` are buffered. */
 function useChanges(isPaused: boolean): Told {
   const { cluster, route, spaces, wantLogin } = usePage()
   const { space, place } = route
@@ -80,7 +80,7 @@ function useChanges(isPaused: boolean): Told {
     reached.current = {}
   }, [space, place.join()])
   useEffect(() => {
-    // A hidden page reads nothing. When it is visible again, it goes on after the last change that it has.
+    // A hidden tab cancels its watch, and resumes after the last received event once it is visible.
     if (!isSeen) return undefined
     const life = new AbortController()
     const { lines, leftOut } = latest.current
@@ -111,10 +111,7 @@ function useChanges(isPaused: boolean): Told {
   return told
 }
 
-/**
- * Shows whether the servers can be reached. A watch is silent if nothing changes, and also if no server answers, so
- * this asks them.
- */
+/** Polls for connectivity, because an idle watch and an unreachable cluster look the same. */
 function Connected(): JSX.Element | null {
   const { cluster, route } = usePage()
   const status = useAnswers(

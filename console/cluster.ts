@@ -1,6 +1,6 @@
 /**
- * The cluster as this page reaches it: its servers, a client for each space, and the users that are logged in.
- * Passwords are kept only here, and the password for one space is never sent to another.
+ * The console's cluster connection: the members, a client per space, and credentials. Passwords are kept only here, and
+ * one space's password is never sent to another.
  */
 import {
   type AvailableSpace,
@@ -16,12 +16,12 @@ import { addressOfUrl, type World } from '../src/world/index.ts'
 import { askServer, createFigures, type ReadFigures } from './figures.ts'
 import { byName } from './names.ts'
 
-/** The space that every cluster has. Its users are also those of all available spaces. */
+/** The default space. Available spaces share its users. */
 export const HOME = 'default'
 const ASK_MS = 2_000
-/** When a client is replaced, its open calls get this much time to end. */
+/** How long a replaced client stays open for its in-flight calls. */
 const GRACE_MS = 10_000
-/** The client of a space other than the present one keeps connections to at most this many servers. */
+/** Maximum number of endpoints for the client of any space other than `default`. */
 const AT_ONCE = 2
 
 /** A member, and the address at which this browser reaches it. */
@@ -30,35 +30,32 @@ export type Server = { readonly member: Member; readonly address: string }
 export interface Cluster {
   readonly own: string
   readonly isSecure: boolean
-  /** Empty until the cluster has named its members. */
+  /** Empty until the member list has been fetched. */
   readonly servers: readonly Server[]
-  /** The client of a strong space. Ask for it each time, because a login or a lost server leads to another one. */
+  /** The client of a strong space. Do not cache it: a login or a failover replaces it. */
   client(space: string): Client
-  /** Returns the client of an available space. Ask for it each time, as with `client`. */
+  /** The client of an available space. Do not cache it: a login or a failover replaces it. */
   available(space: string): AvailableSpace
-  /** Ends the clients of all other spaces. */
+  /** Closes the clients of all spaces except `space` and `default`. */
   stayIn(space: string): void
-  /** Asks the cluster for its members. Resolves with the last answer if there is no new one. */
+  /** Fetches the member list. Falls back to the cached list on failure. */
   findServers(): Promise<readonly Server[]>
-  /** Returns all spaces by name, as one server knows them. */
+  /** Lists all spaces, sorted by name, with a serializable read. */
   listSpaces(options: CallOptions): Promise<readonly SpaceInfo[]>
-  /** Lets the clients of a space use the next servers, because the present ones did not answer. */
+  /** Fails the clients of a space over to the next endpoints. */
   goOn(space: string): void
   readonly readFigures: ReadFigures
-  /** Resolves with what a server answers at this path, or with undefined if it does not answer or is too old for it. */
+  /** Fetches a path from a server. Undefined if the server is unreachable or too old to serve it. */
   readText(address: string, path: string): Promise<string | undefined>
-  /** Returns the name of the user who is logged in. */
+  /** The user who is logged in to the space. */
   userOf(space: string): string | undefined
-  /** Logs in. Rejects if the servers do not accept the password. Without a user it logs out. */
+  /** Logs in, or out if `user` is omitted. Rejects on a wrong password. */
   login(space: string, user?: UserOptions): Promise<void>
-  /** Calls `listener` when clients were replaced. `isLogin` is true if that may change what can be read. */
+  /** Calls `listener` when clients are replaced. `isLogin` means that permissions may have changed. */
   onChange(listener: (isLogin: boolean) => void): () => void
 }
 
-/**
- * `told` are the addresses that came with the page. They are used only if its own server is lost before it has named
- * the members.
- */
+/** `told` are seed addresses from the page's HTML, used only if `own` fails before returning the member list. */
 export function createCluster(world: World, own: string, isSecure: boolean, told: readonly string[]): Cluster {
   let servers: readonly Server[] = []
   let isOwnLost = false
@@ -66,7 +63,7 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
   let offset = 0
   const users = new Map<string, UserOptions>()
   const clients = new Map<string, Client>()
-  /** The clients of available spaces. They are not in `clients`, because each of their calls names its space. */
+  /** Clients of available spaces. Separate from `clients`, because these name the space in each call. */
   const apart = new Map<string, Client>()
   const listeners = new Set<(isLogin: boolean) => void>()
 
@@ -94,11 +91,13 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
   }
   const renew = (space: string, isLogin = false): void => {
     retire(clients, space)
-    // Available spaces have the users of the cluster, so their clients are replaced as well.
+    // Available spaces share the cluster's users, so a cluster login replaces their clients too.
     for (const name of apart.keys()) if (name === space || (space === HOME && isLogin)) retire(apart, name)
     for (const listener of listeners) listener(isLogin)
   }
-  /** Without this, a page whose server is lost right after the page was loaded would ask that server for ever. */
+  /**
+   * Falls back to the seed addresses. Otherwise a page whose server died just after loading would retry it for ever.
+   */
   const leaveOwn = (): void => {
     if (isOwnLost || servers.length > 0 || told.length === 0) return
     isOwnLost = true
@@ -144,7 +143,7 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
       return servers
     },
     findServers() {
-      // Several parts of a page may ask at the same time. They share one question.
+      // Concurrent callers share one in-flight request.
       finding ??= find().finally(() => (finding = undefined))
       return finding
     },

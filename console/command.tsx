@@ -1,6 +1,6 @@
 /**
- * Shows the `skein` command that does the same as an action of the page, to be copied into a shell. Names in it come
- * from other people, so each is quoted, and one that could be mistaken is written in hex.
+ * Shows the `skein` command equivalent to a console action, for pasting into a shell. Names are untrusted, so each is
+ * shell-quoted, and hex-encoded if it has unprintable characters.
  */
 import { quote, text, toHex, utf8 } from '../src/base/index.ts'
 import { HOME } from './cluster.ts'
@@ -13,15 +13,15 @@ export type CommandParts = {
   readonly words: readonly string[]
   readonly space?: string
   readonly keys?: readonly Uint8Array[]
-  /** Whether the command takes `--hex` for keys that are no plain text. */
+  /** Whether the command accepts `--hex` for binary keys. */
   readonly takesHex?: boolean
-  /** Options whose names and values come from other people, such as `['--retry', id]`. */
+  /** Options with untrusted values, such as `['--retry', id]`. */
   readonly options?: readonly (readonly [string, string])[]
-  /** The words after the keys. */
+  /** Positional arguments after the keys. */
   readonly rest?: readonly string[]
 }
 
-/** Returns the text of the command, or undefined if no command can name such a key. */
+/** Returns the command line, or undefined if the key cannot be expressed on one. */
 export function commandOf(parts: CommandParts): string | undefined {
   const { words, space, keys = [], takesHex = true, options = [], rest = [] } = parts
   const needsHex = !keys.every(isPlain)
@@ -53,8 +53,7 @@ export function Copied({ command }: { readonly command: string }): JSX.Element {
       setCopied(true)
       setTimeout(() => setCopied(false), 1_500)
     }
-    // Browsers allow pages to use the clipboard only over TLS or from this machine. In all other cases people can
-    // select the text.
+    // The Clipboard API exists only in secure contexts (TLS or localhost). Elsewhere the user selects the text.
     void navigator.clipboard?.writeText(command).then(done, () => undefined)
   }
   return (

@@ -1,6 +1,5 @@
 /**
- * A register with several values, side by side, because their writers did not see each other. A button keeps one
- * of them.
+ * Shows the concurrent values of a multi-value register side by side, each with a button that resolves the conflict.
  */
 import type { JSX } from 'preact'
 import { strictText, utf8 } from '../src/base/index.ts'
@@ -52,7 +51,7 @@ export function Conflict({ value, onDone }: Props): JSX.Element | null {
         {values.map((bytes) => (
           <div key={bytes.join()}>
             <Formatted bytes={bytes} />
-            {/* A name that is no text was changed on its way here, and would name another register. */}
+            {/* A name with invalid UTF-8 was decoded lossily, so writing to it would hit another register. */}
             {!name.includes('\uFFFD') && (
               <Action does="keep a value" run={async () => keep(bytes)}>
                 Keep this one

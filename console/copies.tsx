@@ -1,7 +1,4 @@
-/**
- * Draws which servers have a copy of a space, and which of them leads or is away. Marks of one server stand below each
- * other in all rows. Each state has a shape of its own.
- */
+/** Draws the replica placement of a space: one column per server, one shape per state (leader, replica, down). */
 import type { JSX } from 'preact'
 import type { SpaceInfo } from '../src/client/index.ts'
 import { spell } from './names.ts'
@@ -14,10 +11,10 @@ const SAID: { readonly [State in Mark]: string } = {
   none: 'has none',
 }
 
-/** With more servers than this, or with longer names, the names do not fit above the marks. */
+/** Limits on server count and name length for the names to fit as column headers. */
 const MOST_NAMED = 9
 const LONGEST_NAME = 4
-/** More marks than this cannot be told apart. */
+/** With more servers than this, the placement is not drawn. */
 const MOST_MARKS = 60
 
 export type MarkColumns = { readonly names: readonly string[]; readonly width: number; readonly isNamed: boolean }

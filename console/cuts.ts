@@ -1,8 +1,8 @@
-/** Says how parts of wide spaces got their keys. */
+/** Describes the split that created each shard. */
 import type { HistoryAnswer, PartOfPast } from '../src/wire/index.ts'
 import { moment } from './units.ts'
 
-/** A sentence for each part by its name, such as `users.7`. */
+/** A description of the split by shard name, such as `users.7`. */
 export type Cuts = ReadonlyMap<string, string>
 
 const WHY: { readonly [Why in NonNullable<NonNullable<PartOfPast['cut']>['why']>]: string } = {
@@ -19,7 +19,7 @@ export function cutsIn(answers: readonly HistoryAnswer[]): Cuts {
     const { from, why, atMs } = cut
     const words = [`cut from ${from}`, why && WHY[why], atMs !== undefined && `at ${moment(atMs)}`]
     const told = words.filter((word) => typeof word === 'string').join(' ')
-    // A server that knows more tells more.
+    // Servers may know different amounts about a split: keep the most detailed description.
     if (told.length > (cuts.get(part)?.length ?? 0)) cuts.set(part, told)
   }
   return cuts

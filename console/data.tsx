@@ -1,4 +1,4 @@
-/** The data of a strong space: folders on the left, and the chosen key beside them. */
+/** The key browser of a strong space: the listing on the left, the selected key on the right. */
 import type { JSX } from 'preact'
 import { Folder } from './folder.tsx'
 import { usePage } from './page.tsx'

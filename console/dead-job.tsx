@@ -1,4 +1,4 @@
-/** One dead job: its error and its value, and buttons to try it again, also with another value, or to forget it. */
+/** One dead-lettered job: its error and value, with buttons to retry it (optionally edited) or delete it. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { fromHex, text, toHex, utf8 } from '../src/base/index.ts'
@@ -11,7 +11,7 @@ import { spell, spellLines } from './names.ts'
 import { useClient, usePage } from './page.tsx'
 import { count, moment } from './units.ts'
 
-/** A longer value is not offered as part of a command, because nobody would paste it. */
+/** Longest job value to include in a copyable command. */
 const LONGEST_VALUE = 1_000
 
 export type Dead = DeadJob<Uint8Array>
@@ -137,13 +137,13 @@ type CommandProps = {
   readonly id: string
   /** The new value of the job. */
   readonly value?: Uint8Array
-  /** True if `id` is `all` and means every job. */
+  /** True if the id `all` means every job. */
   readonly isEvery?: boolean
 }
 
 export function JobCommand({ queue, option, id, value, isEvery = false }: CommandProps): JSX.Element {
   const { space } = usePage().route
-  // The command would take a job with this id for all jobs.
+  // The CLI would read a job whose id is `all` as every job.
   if (id === 'all' && !isEvery) return <p class="dim">No command does this, because “all” means every job there.</p>
   const isLong = value !== undefined && value.length > LONGEST_VALUE
   if (isLong || (value !== undefined && editableText(value) === undefined))

@@ -1,7 +1,4 @@
-/**
- * The jobs that have failed as often as they may. Those that are ticked, or all that are listed, can be retried and
- * forgotten together.
- */
+/** A queue's dead-letter list, with bulk retry and delete for the selected or all listed jobs. */
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { SkeinError, utf8 } from '../src/base/index.ts'
@@ -15,10 +12,10 @@ import { Shown } from './shown.tsx'
 import { count } from './units.ts'
 
 const FIRST = 100
-/** Values are read with the jobs, so this is asked less often than the counts. */
+/** Dead jobs are listed with their values, so they are polled less often than the counts. */
 const EVERY_MS = 10_000
 const LIST_MS = 10_000
-/** The number of jobs that are retried or forgotten at the same time. */
+/** Concurrency of bulk retry and delete. */
 const AT_ONCE = 8
 
 type Props = { readonly queue: string; readonly total: number; readonly onDone: () => void }
@@ -90,10 +87,7 @@ type TogetherProps = {
   readonly onDone: () => void
 }
 
-/**
- * Retries or forgets several jobs: only those that were listed when the question appeared, and not jobs that have died
- * since.
- */
+/** Bulk retry or delete. Affects only the jobs listed when the confirmation opened, not ones that failed since. */
 function Together({ queue, jobs, ticked, onDone }: TogetherProps): JSX.Element {
   const { ask } = usePage()
   const { dead } = useClient().queue(queue, codecs.bytes)
@@ -131,7 +125,7 @@ function Together({ queue, jobs, ticked, onDone }: TogetherProps): JSX.Element {
   )
 }
 
-/** Ignores the error that a job does not exist, because somebody else has retried or forgotten it meanwhile. */
+/** Ignores `not-found`: another client has already retried or deleted the job. */
 function ignoreGone(error: unknown): void {
   if (!(error instanceof SkeinError) || error.code !== 'not-found') throw error
 }

@@ -1,4 +1,4 @@
-/** Shows which files of a folder were deleted lately, and puts them back. */
+/** Lists recently deleted objects under a prefix, and undeletes them. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { utf8 } from '../src/base/index.ts'
@@ -22,7 +22,7 @@ const SPANS = [
 
 type Found = { readonly span: (typeof SPANS)[number]; readonly keys: readonly string[] }
 
-/** `onBack` is called once files have come back. */
+/** `onBack` is called after objects are restored. */
 export function Deleted({ bucket, folder, onBack }: FolderPlace & { readonly onBack: () => void }): JSX.Element {
   const { cluster, ask } = usePage()
   const [found, setFound] = useState<Found>()
@@ -45,7 +45,7 @@ export function Deleted({ bucket, folder, onBack }: FolderPlace & { readonly onB
         </>
       ),
     }
-    // The names of other files may begin with the whole name of this one.
+    // Undelete works by prefix, so ask for confirmation if it would match other objects too.
     if ((keys.join() !== prefix || expirations.length > 0) && !(await ask(question))) return
     await buckets.undelete(bucket, span.ms, { prefix })
     await find(span)
@@ -99,7 +99,7 @@ export function Deleted({ bucket, folder, onBack }: FolderPlace & { readonly onB
   )
 }
 
-/** More names than this are not read. */
+/** Maximum number of object names to show. */
 const NAMED = 10
 
 function Names({ of: keys }: { readonly of: readonly string[] }): JSX.Element {

@@ -1,7 +1,7 @@
-/** Finds which lines of a text were removed and added, by the longest common subsequence. */
+/** Line diff by longest common subsequence (LCS). */
 export type DiffLine = { readonly kind: 'same' | 'removed' | 'added'; readonly text: string }
 
-/** Texts that differ in more lines than this are shown as removed and added as a whole. */
+/** Above this many differing lines, the diff skips the LCS and shows one removed and one added block. */
 const MOST_LINES = 1_000
 
 export function diffLines(before: string, after: string): readonly DiffLine[] {
@@ -24,7 +24,7 @@ export function diffLines(before: string, after: string): readonly DiffLine[] {
 
 function middle(old: readonly string[], fresh: readonly string[]): readonly DiffLine[] {
   const width = fresh.length + 1
-  /** For each pair of positions, the number of lines that both texts have in common from there on. */
+  /** The LCS table: the LCS length of each pair of suffixes. */
   const common = new Uint16Array((old.length + 1) * width)
   for (let i = old.length - 1; i >= 0; i--)
     for (let j = fresh.length - 1; j >= 0; j--)
@@ -52,14 +52,14 @@ function middle(old: readonly string[], fresh: readonly string[]): readonly Diff
   return lines
 }
 
-/** Leaves out unchanged lines, except for a few around each change. */
+/** Keeps only changed lines and `context` lines around them. */
 export function aroundChanges(lines: readonly DiffLine[], context = 2): readonly (DiffLine | undefined)[] {
   const isNear = lines.map((_, at) =>
     lines.slice(Math.max(0, at - context), at + context + 1).some(({ kind }) => kind !== 'same'),
   )
   return lines.flatMap((line, at) => {
     if (isNear[at] === true) return [line]
-    // One gap stands for all lines that are left out in a row.
+    // A single `undefined` marks each run of omitted lines.
     return at === 0 || isNear[at - 1] === true ? [undefined] : []
   })
 }

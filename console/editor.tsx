@@ -1,4 +1,4 @@
-/** Changes a value. It shows what will be different, and saves only if the key is as it was when the change began. */
+/** The value editor: shows a diff, and saves with compare-and-swap against the version that was opened. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { EMPTY, equalBytes, fromHex, toHex, utf8 } from '../src/base/index.ts'
@@ -13,9 +13,9 @@ import { isSameVersion, saveCommand, saveUnchanged } from './saving.ts'
 
 type Props = {
   readonly name: Uint8Array
-  /** The present state of the key, which may change while somebody types. */
+  /** The key's current state, which may change during editing. */
   readonly now: KeyValue | undefined
-  /** True if nothing can be saved now. The view says why. */
+  /** Disables saving. The parent view shows the reason. */
   readonly isOff: boolean
   readonly onDone: () => void
 }
@@ -31,7 +31,7 @@ export function Editor({ name, now, isOff, onDone }: Props): JSX.Element {
   const value = isText ? utf8(typed) : fromHex(typed.replaceAll(/\s/g, ''))
   const isChanged = value !== undefined && (base === undefined || !equalBytes(value, old))
   const isOvertaken = !isSameVersion(now, base)
-  /** The answer to a write may have been lost although the write took effect. */
+  /** The write may have succeeded although its response was lost. */
   const isThere = isOvertaken && now !== undefined && value !== undefined && equalBytes(now.value, value)
   const save = async (): Promise<void> => {
     if (value === undefined) return

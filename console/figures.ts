@@ -1,22 +1,19 @@
-/**
- * Reads texts of servers, such as their metrics. Pages may not ask other servers by HTTP, so each question goes through
- * a WebSocket.
- */
+/** Fetches metrics and other text endpoints from servers, over WebSockets because cross-origin HTTP is blocked. */
 import { askForText } from '../src/client/index.ts'
 import { readScrape, type Scrape } from '../src/health/index.ts'
 import type { World } from '../src/world/index.ts'
 
 const ASK_MS = 2_000
-/** Metrics describe minutes, so earlier ones are used for this long, unless another server has come or gone. */
+/** How long metrics are cached, unless the set of live servers changes. They cover minutes anyway. */
 const FRESH_MS = 5_000
 const MOST_BYTES = 4 * 1024 * 1024
 
-/** `moment` names the state of the cluster. An earlier answer is used again only for the same one. */
+/** `moment` is a cache key for the cluster's state: a cached scrape is reused only if it matches. */
 export type ReadFigures = (address: string, moment: string) => Promise<Scrape | undefined>
 
 type Known = { readonly atMs: number; readonly moment: string; readonly figures: Promise<Scrape | undefined> }
 
-/** Returns a function that reads the metrics of a server. The result is undefined if the server does not answer. */
+/** Returns a caching metrics scraper, which yields undefined for an unreachable server. */
 export function createFigures(world: World, isSecure: boolean): ReadFigures {
   const known = new Map<string, Known>()
   return (address, moment) => {

@@ -1,6 +1,6 @@
 /**
- * Shows buckets, and the folders and files in them. The page never reads a file: it asks the servers for an address, and the browser saves what
- * that answers. Otherwise a page that somebody has stored could do here what the visitor may.
+ * The bucket and object browser. The page never loads an object itself: the browser downloads it from a URL that the
+ * server issues. Otherwise stored HTML could run with the visitor's permissions.
  */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
@@ -21,11 +21,11 @@ import { Shown } from './shown.tsx'
 import { count, moment, size } from './units.ts'
 
 const PACE = { everyMs: 10_000 }
-/** Counting takes the servers longer than any other question of this view. */
+/** Bucket sizes are this view's most expensive request, so they are polled rarely. */
 const SIZE_PACE = { everyMs: 300_000 }
 const FIRST = 100
 
-/** The place in the address is a bucket and a folder in it, with a slash between them. */
+/** The route's `place` is `BUCKET/FOLDER`. */
 const hrefTo = (place: string): string => hrefOf({ view: 'files', place: utf8(place) })
 
 export function Files(): JSX.Element {
@@ -43,7 +43,7 @@ function Buckets(): JSX.Element {
   const sizes = useAnswers<Sizes>(
     async (signal, show) => {
       const found = new Map<string, BucketSize>()
-      // One after another, because each takes the servers a moment.
+      // Sequential, because computing a bucket's size is expensive for the servers.
       for (const name of names) {
         found.set(name, await cluster.client(HOME).buckets.size(name, { quick: true, signal }))
         show(new Map(found))
@@ -150,7 +150,7 @@ function File({ bucket, folder, entry }: FolderPlace & { readonly entry: ListedF
   const download = async (): Promise<void> => {
     const path = await addressOf(cluster.client(HOME).buckets, bucket, key)
     const link = document.createElement('a')
-    // A proxy may serve the console and the files under another path.
+    // A relative URL, because a reverse proxy may mount the server under a path prefix.
     link.href = `..${path}`
     link.download = ''
     link.click()
@@ -167,7 +167,7 @@ function File({ bucket, folder, entry }: FolderPlace & { readonly entry: ListedF
   )
 }
 
-/** Shows the folders above this one, each as a link. */
+/** Breadcrumb links to the parent folders. */
 function Path({ bucket, folder }: FolderPlace): JSX.Element {
   const names = folder.split('/').slice(0, -1)
   return (

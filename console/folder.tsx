@@ -1,4 +1,4 @@
-/** Shows the keys and folders directly behind a prefix. A field takes a longer prefix, or the name of a key. */
+/** Lists the keys and folders directly under a prefix, with a search field for a prefix or key. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { equalBytes, utf8 } from '../src/base/index.ts'
@@ -30,7 +30,7 @@ export function Folder(): JSX.Element {
       <Shown of={listing}>
         {({ value: { entries, hasMore }, mayBeOld }) => (
           <>
-            {/* The chosen key says it as well. */}
+            {/* The panel of a selected key shows its own staleness warning. */}
             {mayBeOld && item === undefined && <MayBeOld />}
             {entries.length === 0 && (
               <p class="dim">{place.length === 0 ? 'This space is empty.' : 'Nothing is here.'}</p>
@@ -65,14 +65,14 @@ function Name({ entry: { name, isFolder } }: { readonly entry: Entry }): JSX.Ele
   return (
     <li>
       <a href={href} class={isFolder ? 'inner' : undefined} aria-current={isChosen ? 'true' : undefined}>
-        {/* A key can have the name of the folder that it is in. */}
+        {/* A key may equal its folder's prefix, which leaves an empty short name. */}
         <bdi>{short === '' ? spellBytes(name) : short}</bdi>
       </a>
     </li>
   )
 }
 
-/** Shows the folders above this one, each as a link. */
+/** Breadcrumb links to the parent folders. */
 function Path({ space, prefix }: { readonly space: string; readonly prefix: Uint8Array }): JSX.Element {
   const folders = foldersAbove(prefix)
   const rest = behindFolder(prefix, prefix)

@@ -1,7 +1,6 @@
 /**
- * Lists the keys and folders directly behind a prefix. A folder consists of all keys that have the same name up to the
- * next `/`. Once a folder is found, the next read begins after it, so a folder with a million keys costs no more than
- * one with two.
+ * Lists keys and common prefixes under a prefix, like S3's listing with the delimiter `/`. The scan skips past each
+ * folder that it finds, so a folder with a million keys costs no more than one with two.
  */
 import { compareBytes, EMPTY } from '../src/base/index.ts'
 import { type Client, keyAfter, prefixEnd } from '../src/client/index.ts'
@@ -9,14 +8,13 @@ import { READ_MS } from './reading.ts'
 
 const SLASH = 0x2f
 const FIRST_KEY = new Uint8Array(1)
-/** Deleted keys that are not compacted yet make reads slow, so a page of a folder has an end in time as well. */
+/** Time budget for one page, because uncompacted tombstones slow range reads down. */
 const LIMIT_MS = 1_000
 const MOST_READ = 1_000
 
 export type Entry = { readonly name: Uint8Array; readonly isFolder: boolean }
 export type Listing = {
   readonly entries: readonly Entry[]
-  /** True if there may be more entries. */
   readonly hasMore: boolean
 }
 
@@ -33,7 +31,7 @@ export async function listFolder(
   const endMs = performance.now() + LIMIT_MS
   const entries: Entry[] = []
   let from = prefix.length === 0 ? FIRST_KEY : prefix
-  // One more tells whether there are more.
+  // Read one extra key to detect a next page.
   let limit = Math.min(most + 1, MOST_READ)
   for (;;) {
     const request = { ...options, key: from, rangeEnd, limit }
@@ -51,17 +49,17 @@ export async function listFolder(
     if (!more) return { entries, hasMore: false }
     if (performance.now() > endMs) return { entries, hasMore: true }
     const found = entries.length - before
-    // If most keys that were read belong to a few folders, the next read is smaller.
+    // Shrink the next read if most keys collapsed into a few folders.
     limit = found === kvs.length ? Math.min(limit * 4, MOST_READ) : found * 2
   }
 }
 
-/** Returns the folders above a prefix, the highest first: `a/b/c` is in `a/` and `a/b/`. */
+/** Returns the ancestor folders of a prefix, outermost first: `a/b/c` gives `a/` and `a/b/`. */
 export function foldersAbove(prefix: Uint8Array): readonly Uint8Array[] {
   return [...prefix.entries()].flatMap(([at, byte]) => (byte === SLASH ? [prefix.slice(0, at + 1)] : []))
 }
 
-/** Returns a name without the folder that `prefix` leads to: `b/c` is left of `a/b/c` behind `a/` and behind `a/b`. */
+/** Strips the folder of `prefix` from a name: `a/b/c` becomes `b/c` for the prefixes `a/` and `a/b`. */
 export function behindFolder(name: Uint8Array, prefix: Uint8Array): Uint8Array {
   return name.slice((foldersAbove(prefix).at(-1) ?? EMPTY).length)
 }

@@ -1,6 +1,6 @@
 /**
- * Follows the changes behind a prefix, in both kinds of spaces, as lines for people. If the history that it needs was
- * compacted, it says that changes are missing, and goes on with the oldest ones that still exist.
+ * Watches a prefix in a strong or available space and formats the events as lines. After a compaction it reports the
+ * gap and resumes at the oldest remaining revision.
  */
 import { SkeinError, text } from '../src/base/index.ts'
 import type { AvailableChange, AvailableSpace, Client, WatchEvent } from '../src/client/index.ts'
@@ -10,17 +10,17 @@ export type Line = {
   readonly atMs: number
   readonly what: 'written' | 'deleted' | 'note'
   readonly name: string
-  /** The beginning of the value. */
+  /** The value, truncated for display. */
   readonly value: string
   readonly revision?: number
 }
 
-/** The number of bytes of a value that are shown. People cannot read more while lines pass. */
+/** Values are truncated to this length for display. */
 const VALUE_BYTES = 300
 
 export type Tell = (lines: readonly Line[]) => void
 
-/** The position from which the next watch goes on, if the client is replaced. */
+/** Where the watch resumes if the client is replaced. */
 export type Place = { revision?: number; token?: string }
 
 export async function followStrong(

@@ -1,27 +1,24 @@
-/**
- * Shows a value as text, as JSON or in hex. The layout of JSON is changed, but not its numbers and texts, because
- * parsing would alter a number with 19 digits.
- */
+/** Formats a value as text, JSON or hex. JSON is re-indented without parsing, which would round 19-digit numbers. */
 import { equalBytes, strictText, utf8 } from '../src/base/index.ts'
 
 export type Format = 'text' | 'JSON' | 'hex'
 
-/** Returns the bytes as text. Returns undefined if a text field of a page would not give the same bytes back. */
+/** Decodes the bytes as text. Undefined if they would not round-trip through a `<textarea>`. */
 export function editableText(bytes: Uint8Array): string | undefined {
   const text = strictText(bytes)
-  // Pages change the ends of lines.
+  // A `<textarea>` normalises line endings.
   const isSame = text !== undefined && !/[\r\0]/.test(text) && equalBytes(utf8(text), bytes)
   return isSame ? text : undefined
 }
 
-/** Returns the formats in which a value can be shown, the best first. */
+/** Returns the formats that suit a value, best first. */
 export function formatsOf(bytes: Uint8Array): readonly Format[] {
   const text = strictText(bytes)
   if (text === undefined) return ['hex']
   return isJson(text) ? ['JSON', 'text', 'hex'] : ['text', 'hex']
 }
 
-/** Returns whether a text is JSON that is worth a new layout. A single number or word is not. */
+/** True for a JSON object or array. Scalars need no pretty-printing. */
 function isJson(text: string): boolean {
   if (!/^\s*[[{]/.test(text)) return false
   try {
@@ -32,7 +29,7 @@ function isJson(text: string): boolean {
   }
 }
 
-/** Lays out a valid JSON text over several lines. */
+/** Pretty-prints valid JSON. */
 export function layOut(json: string): string {
   let depth = 0
   const line = (): string => `\n${'  '.repeat(depth)}`
@@ -56,7 +53,7 @@ export function layOut(json: string): string {
 
 const ROW = 16
 
-/** Returns lines with sixteen bytes each: their position, their hex digits, and the bytes as text. */
+/** A hex dump with 16 bytes per row: offset, hex and ASCII. */
 export function hexRows(bytes: Uint8Array): string {
   const rows: string[] = []
   for (let at = 0; at < bytes.length; at += ROW) {

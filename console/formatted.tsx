@@ -1,7 +1,4 @@
-/**
- * Shows a value in one of its formats. It shows the beginning first, because a megabyte in one line would stop the
- * browser.
- */
+/** Shows a value as text, JSON or hex, truncated at first because a megabyte on one line would freeze the browser. */
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { text } from '../src/base/index.ts'

@@ -1,7 +1,4 @@
-/**
- * The frame around each view: the navigation, the user who is logged in, and the question before something is
- * destroyed.
- */
+/** The layout around every view: navigation, the current user, and the confirmation dialog. */
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { SpaceInfo } from '../src/client/index.ts'
@@ -23,13 +20,13 @@ export function Frame({ cluster, views }: Props): JSX.Element {
   const logins = useLogins(cluster)
   const route = useRoute()
   const [asked, setAsked] = useState<OpenQuestion>()
-  /** The space that asks for a login, if there is one. */
+  /** The space that requires a login, if any. */
   const [closed, setClosed] = useState<string>()
   useEffect(() => setClosed(undefined), [logins, route])
   useEffect(() => cluster.stayIn(route.space), [route.space])
   const { value: spaces = [], problem } = useAnswers(
     async (signal) => {
-      // This finds further servers, so that the page can go on at another one if this one is lost.
+      // Discover the other members, so that the console can fail over.
       await cluster.findServers()
       return cluster.listSpaces({ signal })
     },
@@ -49,14 +46,14 @@ export function Frame({ cluster, views }: Props): JSX.Element {
     name === route.view && (kinds === undefined || spaces.length === 0 || kinds.includes(kind))
   const view = views.find(isShown) ?? views[0]
   if (view === undefined) throw new Error('the console has no views')
-  /** Before the kind of a space is known, its views could send the wrong calls. */
+  /** A view rendered before the space's kind is known could call the wrong API. */
   const isReady = view.kinds === undefined || route.space === HOME || spaces.length > 0 || problem !== undefined
   useEffect(() => {
     document.title = view.kinds === undefined ? 'Skein' : `${view.title} of ${route.space} · Skein`
   }, [view, route.space])
   const isAsking = useRef(false)
   const ask: Page['ask'] = async (question) => {
-    // Some questions take seconds to prepare. If one took the place of another, it would get the answer to that.
+    // Some confirmations take seconds to prepare. One that replaced an open dialog would get the click meant for it.
     if (isAsking.current) throw new Error('Another question was open, so nothing was done. Try again.')
     isAsking.current = true
     return new Promise((resolve) => {
@@ -141,12 +138,12 @@ function User({ cluster, space }: { readonly cluster: Cluster; readonly space: s
 function useLogins(cluster: Cluster): number {
   const [{ logins }, setState] = useState({ logins: 0 })
   const count = (isLogin: boolean): void => setState((last) => ({ logins: last.logins + (isLogin ? 1 : 0) }))
-  // Each change of the clients redraws the page, so that its buttons use the new ones.
+  // Re-render whenever clients are replaced, so that handlers use the new ones.
   useEffect(() => cluster.onChange(count), [cluster])
   return logins
 }
 
-/** Returns the present route. A view about the whole cluster names no space, so the navigation keeps the last one. */
+/** Returns the current route. Cluster-wide views have no space in their URL, so the last one is kept. */
 function useRoute(): Route {
   const [route, setRoute] = useState(() => withSpace(readRoute(location.hash), HOME))
   useEffect(() => {

@@ -1,6 +1,6 @@
 /**
- * Frees a lock by ending its holder's lease. Everything else on that lease ends as well, so the question lists it, and
- * nothing is done if that has changed by the time of the answer.
+ * Force-releases a lock by revoking its holder's lease. That deletes all keys of the lease, so the confirmation lists
+ * them, and the action aborts if they have changed since.
  */
 import type { JSX } from 'preact'
 import { equalBytes } from '../src/base/index.ts'
@@ -61,7 +61,7 @@ export function Free({ name, held, onDone }: Props): JSX.Element {
   )
 }
 
-/** Returns all keys of the holder's lease, or undefined if the lock is not held by it any more. */
+/** Returns the keys attached to the holder's lease, or undefined if it no longer holds the lock. */
 async function readHold(client: Client, { key, lease, token }: Contender): Promise<readonly Uint8Array[] | undefined> {
   const options = { timeoutMs: READ_MS }
   const [{ kvs }, times] = await Promise.all([

@@ -1,7 +1,4 @@
-/**
- * Shows the changes of a key, or of all keys behind a prefix, the newest first, with deleted values. Any earlier state
- * can be restored.
- */
+/** The revision history of a key or prefix, newest first, including deletions. Any revision can be restored. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { PastChange } from '../src/client/index.ts'
@@ -127,7 +124,7 @@ function Before({ name, revision }: { readonly name: Uint8Array; readonly revisi
 type PutBackProps = {
   readonly name: Uint8Array
   readonly isKey: boolean
-  /** The revision whose state is restored. */
+  /** The revision to restore. */
   readonly revision: number
   readonly onDone: () => void
   readonly children: string

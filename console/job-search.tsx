@@ -1,4 +1,4 @@
-/** Takes a job's id, and says in one sentence why the job is not done. */
+/** Looks up a job by id and explains in one sentence why it has not completed. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { findJob, type FoundJob } from '../src/client/index.ts'

@@ -1,4 +1,4 @@
-/** Says what has happened to the cluster lately: in sentences, and as a picture over time. */
+/** The cluster's recent event history, as text and as a timeline. */
 import type { JSX } from 'preact'
 import { useMemo, useRef, useState } from 'preact/hooks'
 import { FIGURES_OF_SLOWNESS, type Story, storyOf, toldWithSlowness, type Uptime } from '../src/health/index.ts'
@@ -32,12 +32,12 @@ export type LatelyKnown = { readonly record: PastRecord; readonly story: Story }
 type LatelyState = {
   readonly range: Range
   readonly setRange: (range: Range) => void
-  /** Whether all figures are shown. */
+  /** Whether all metrics are plotted. */
   readonly isAll: boolean
   readonly setAll: (isAll: boolean) => void
-  /** Undefined until a server has told something. */
+  /** Undefined until a server has responded. */
   readonly known: LatelyKnown | undefined
-  /** How well each space took writes in the last 90 days. */
+  /** Write availability of each space over the last 90 days. */
   readonly uptimes: ReadonlyMap<string, Uptime> | undefined
   readonly cuts: Cuts
 }
@@ -57,7 +57,7 @@ export function useLately(): LatelyState {
     },
   )
   const { value: days } = useAnswers(async () => reader.readSection('days'), [logins], { everyMs: DAYS_MS })
-  // The picture stays until the next one is there.
+  // Keep showing the previous data while the next range loads.
   last.current = value ?? last.current
   const record = last.current
   const known = useMemo(() => record && { record, story: wholeStory(record) }, [record])
@@ -66,13 +66,13 @@ export function useLately(): LatelyState {
     everyMs: DAYS_MS,
   })
   const cuts = useMemo(() => cutsIn(told ?? []), [told])
-  // With a thousand spaces this takes long, so it is only done if something is new.
+  // Memoised on the outages, because computing uptimes is slow with a thousand spaces.
   const outages = known?.story.outages.map(({ fromMs, toMs }) => `${fromMs}-${toMs}`).join()
   const uptimes = useMemo(() => days && uptimesWith(days, known?.story), [days, outages])
   return { range, setRange, isAll, setAll, known, uptimes, cuts }
 }
 
-/** An hour of a cluster that has only just begun would be empty. */
+/** True for a cluster with less than 10 minutes of history, whose one-hour chart would be nearly empty. */
 function isYoung(record: PastRecord | undefined): boolean {
   const [first] = record?.past.events ?? []
   return first !== undefined && record !== undefined && record.past.toMs - first.atMs < RANGES[0].lengthMs
@@ -86,7 +86,7 @@ function wholeStory({ past, answers, range }: PastRecord): Story {
 const linesOf = (isAll: boolean): typeof FIRST_LINES => (isAll ? [...FIRST_LINES, ...MORE_LINES] : FIRST_LINES)
 
 type Props = LatelyState & {
-  /** The servers whose version keeps no history. */
+  /** Servers too old to record event history. */
   readonly tooOld: readonly string[]
 }
 
@@ -115,7 +115,7 @@ export function Lately(props: Props): JSX.Element {
 
 function Happened({ record, story, tooOld, isAll, setAll }: Props & LatelyKnown): JSX.Element {
   const { past, answers, range } = record
-  /** The server whose figures are shown alone. */
+  /** If set, only this server's metrics are plotted. */
   const [server, setServer] = useState<string>()
   const { outages, unknown, lanes, others } = pictureOf(past, story, HOME)
   const [first] = unknown

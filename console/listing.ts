@@ -1,12 +1,12 @@
-/** Asks the servers for the files of a folder, and for the address of one of them. */
+/** Lists the objects in a bucket's folder, and gets an object's download URL. */
 import { utf8 } from '../src/base/index.ts'
 import type { Client, ListedFileInfo } from '../src/client/index.ts'
 import { commandOf } from './command.tsx'
 
-/** The folder is empty for the whole bucket, and ends with a slash otherwise. */
+/** `folder` is empty for the bucket's root, and otherwise ends with a slash. */
 export type FolderPlace = { readonly bucket: string; readonly folder: string }
 
-/** Reads pages until there are `most` entries, because servers limit the length of a page. */
+/** Paginates until there are `most` entries, because servers cap the page size. */
 export async function filesIn(
   buckets: Pick<Client['buckets'], 'files'>,
   { bucket, folder }: FolderPlace,
@@ -22,13 +22,13 @@ export async function filesIn(
   }
 }
 
-/** Returns the path from which the browser downloads a file. */
+/** Returns the URL path from which the browser downloads an object. */
 export async function addressOf(
   buckets: Pick<Client['buckets'], 'address'>,
   bucket: string,
   key: string,
 ): Promise<string> {
-  // Browsers take such parts out of a path, also if they are escaped, and then ask for another file.
+  // Browsers normalise `.` and `..` path segments, even escaped ones, and would fetch another object.
   if (/(^|\/)\.\.?(\/|$)/.test(key)) {
     const words = ['bucket', 'get']
     const command = commandOf({ words, keys: [utf8(`${bucket}/${key}`)], takesHex: false, rest: ['FILE'] })

@@ -1,4 +1,4 @@
-/** Shows which clients hold or wait for each lock, including elections, and a button that frees a lock. */
+/** Lists the holders and waiters of each lock and election, with a button to force-release a lock. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { text, utf8 } from '../src/base/index.ts'
@@ -16,9 +16,9 @@ import { hrefOf } from './route.ts'
 import { Shown } from './shown.tsx'
 import { count } from './units.ts'
 
-/** The number of leases that are read at first, or of keys if a name is given. */
+/** Initial page size: leases, or keys when filtering by lock name. */
 const FIRST = 1_000
-/** If more clients hold or wait for one lock, the others are only counted. */
+/** Maximum number of holders or waiters to name per lock. The rest are counted. */
 const NAMED = 5
 const LONGEST_NAME = 100
 
@@ -30,7 +30,7 @@ export function Locks(): JSX.Element {
     [place.join(), most],
   )
   const { problem } = locks
-  // A name that begins with a dash would have to follow `--`, but the command runs the words after that.
+  // A name with a leading dash would need `--`, but `skein lock` executes the arguments after that.
   const isNamed = place.length > 0 && !text(place).startsWith('-')
   return (
     <section>
@@ -144,6 +144,6 @@ function Row({
 function whoIs({ by, holder, sinceMs, lease }: Contender): string {
   if (by === undefined) return spell(holder ?? `lease ${BigInt.asUintN(64, lease).toString(16)}`)
   const said = by.length > LONGEST_NAME ? `${by.slice(0, LONGEST_NAME)}…` : by
-  // The value of a candidate is its proposal, which need not say who the candidate is.
+  // An election candidate's value is its proposal, which need not identify the candidate.
   return spell(sinceMs === undefined && holder !== undefined ? `${said} from ${holder}` : said)
 }

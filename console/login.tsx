@@ -1,13 +1,13 @@
-/** Asks for a user and password. They stay in the memory of this page. */
+/** The login form. Credentials are kept only in the page's memory. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { UserOptions } from '../src/client/index.ts'
 import { Problem } from './problem.tsx'
 
 type Props = {
-  /** The place of the login, such as `the cluster`. */
+  /** What the user logs in to, such as `the cluster`. */
   readonly to: string
-  /** Logs in. Rejects if the servers do not accept the password. */
+  /** Rejects on a wrong password. */
   readonly login: (user: UserOptions) => Promise<void>
 }
 

@@ -1,21 +1,19 @@
 /**
- * The console: the page at `/console/` that says whether a cluster is well, and shows its data. It runs Skein's own
- * client over WebSockets (`world.ts`), and Preact draws it.
+ * The web console at `/console/`: cluster health and a data browser. It is a Preact app that runs Skein's own client
+ * over WebSockets (`world.ts`).
  *
- * **To add a view**, write `NAME.tsx` with one component, and add it to `VIEWS`. The address is then
- * `#NAME/SPACE/PREFIX/KEY`, which `hrefOf` makes.
- * - `usePage()` tells what is looked at (`route`), and has the cluster, the user's rights and `ask`. `useClient()` is
- *   the client of the present space, for actions. Available spaces are reached with `cluster.available(name)`.
- * - `usePoll(async (client, signal) => …, inputs)` asks again and again while somebody looks, and `<Shown of={…}>`
- *   shows the last answer. If nobody answers, it greys that and says from when it is, asks for a login if one is
- *   missing, and goes on at the next servers. Give each call a limit, and pass on the signal. `readEither` also reads
- *   without a majority.
- * - `<Action does="…" run={…}>` is a button for an action of the table in `rights.ts`. Whoever may not do it does not
- *   see it. What destroys something first awaits `ask({ title, action, count, name })`. Afterwards call `refresh()` of
- *   the poll.
- * - `<Command words={['get']} keys={[key]} />` shows the command that does the same.
- * - `<Many items={…}>` draws a list of any length.
- * - Names and values are strangers' data. `spellBytes` and `spell` make texts of them, and nothing here makes markup.
+ * **To add a view**, write `NAME.tsx` with one component and add it to `VIEWS`. Its URL is `#NAME/SPACE/PREFIX/KEY`
+ * (`hrefOf`).
+ * - `usePage()` has the route, the cluster, the user's permissions and `ask`. `useClient()` is the current space's
+ *   client. For available spaces use `cluster.available(name)`.
+ * - `usePoll(async (client, signal) => …, inputs)` polls while the tab is visible, and `<Shown of={…}>` renders the
+ *   last result, and handles staleness, login and failover. Give each call a timeout and the signal. `readEither` falls
+ *   back to a serializable read without a quorum.
+ * - `<Action does="…" run={…}>` is a button for an action of `rights.ts`, hidden without the permission. A destructive
+ *   action first awaits `ask({ title, action, count, name })`. Afterwards call the poll's `refresh()`.
+ * - `<Command words={['get']} keys={[key]} />` shows the equivalent CLI command.
+ * - `<Many items={…}>` paginates a list.
+ * - Keys and values are untrusted: escape them with `spellBytes` or `spell`, and never render them as markup.
  */
 import { render } from 'preact'
 import { Changes } from './changes.tsx'
@@ -45,7 +43,7 @@ const VIEWS: readonly View[] = [
 const isSecure = location.protocol === 'https:'
 const own = location.port === '' ? `${location.hostname}:${isSecure ? 443 : 80}` : location.host
 const scheme = isSecure ? 'wss' : 'ws'
-/** The page's own server may be behind a proxy that has it under another path. */
+/** A relative URL, because a reverse proxy may mount the server under a path prefix. */
 const ownUrl = new URL('ws', location.href).href.replace(/^http/, 'ws')
 
 const world = openBrowserWorld(

@@ -1,4 +1,4 @@
-/** Shows a list of any length: a page of it at first, and twice as many items after each click. */
+/** A paginated list: shows one page, and doubles the count on each click. */
 import type { ComponentChildren, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { count } from './units.ts'
@@ -7,7 +7,7 @@ const FIRST = 100
 
 type Props<T> = {
   readonly items: readonly T[]
-  /** Draws the visible items, as a list or as a table. */
+  /** Renders the visible items. */
   readonly children: (shown: readonly T[]) => ComponentChildren
 }
 

@@ -1,10 +1,7 @@
-/**
- * Makes readable texts of keys and values, which come from other people. Control characters and marks that change the
- * direction of writing are replaced by their names, and bytes that are no text are written in hex.
- */
+/** Escapes untrusted keys and values for display: control and bidi characters as escapes, invalid UTF-8 as hex. */
 import { strictText, toHex } from '../src/base/index.ts'
 
-/** Matches characters that are invisible, or change how others look. */
+/** Matches invisible characters and those that affect how others are rendered. */
 export const HIDDEN: RegExp = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Co}\p{Cn}\p{Cs}]/gu
 
 function spelled(character: string): string {
@@ -12,27 +9,27 @@ function spelled(character: string): string {
   return short === character ? `\\u{${character.codePointAt(0)?.toString(16)}}` : short
 }
 
-/** Returns a text of one line. */
+/** Escapes invisible characters, including newlines. */
 export function spell(text: string): string {
   return text.replaceAll(HIDDEN, spelled)
 }
 
-/** Keeps the ends of lines and tabs, for values of many lines. */
+/** Escapes invisible characters except newlines and tabs. */
 export function spellLines(text: string): string {
   return text.replaceAll(HIDDEN, (character) => ('\n\t'.includes(character) ? character : spelled(character)))
 }
 
-/** Returns a key or a short value as one line. */
+/** Formats a key or short value as one line, in hex if it is not UTF-8. */
 export function spellBytes(bytes: Uint8Array): string {
   const text = strictText(bytes)
   return text === undefined ? `0x${toHex(bytes)}` : spell(text)
 }
 
-/** Returns whether a name consists of visible characters only, so that people can type it. */
+/** True if the bytes are printable UTF-8. */
 export function isPlain(bytes: Uint8Array): boolean {
   const text = strictText(bytes)
   return text !== undefined && spell(text) === text
 }
 
-/** Puts `S2` before `S10`. */
+/** Natural sort order: `S2` before `S10`. */
 export const byName: (one: string, other: string) => number = new Intl.Collator('en', { numeric: true }).compare

@@ -1,7 +1,4 @@
-/**
- * Stands for the table of all options in the pages, whose own calls are checked by their types, so that they
- * load sooner.
- */
+/** Bundle stub for the client's runtime option checks, to shrink the pages. Their calls are type-checked. */
 import type { AvailableSpace, Client } from '../src/client/index.ts'
 
 export const withNameChecks = (client: Client): Client => client

@@ -1,4 +1,4 @@
-/** Stands for the client of wide spaces in the pages, which show none of their keys, so that they load sooner. */
+/** Bundle stub for the sharded space client, which the pages do not use. */
 import type { WideSpace } from '../src/client/index.ts'
 
 export function openWide(): { readonly space: WideSpace; readonly close: () => void } {

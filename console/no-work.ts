@@ -1,6 +1,6 @@
 /**
- * Stands for what applications do with queues, locks and counters. The console only looks at them, and ends or changes
- * what they have stored by ordinary writes. So it does without this part of the client, and loads sooner.
+ * Bundle stubs for the client's workers, locks and counters, to shrink the console. It only inspects their keys and
+ * changes them with ordinary writes.
  */
 function missing(): never {
   throw new Error('the console has no workers, locks or counters of its own')
@@ -13,5 +13,5 @@ export { missing as createCounter, missing as createCells, missing as createRate
 export { missing as attemptOf, missing as complete, missing as fail, missing as giveBack, missing as tellProgress }
 export { missing as checkDelay, missing as createSession, missing as limitTime, missing as repeatJob }
 export { missing as startWork, missing as take }
-/** Each queue makes these when it is looked at, and uses them only for jobs of its own. */
+/** Every queue handle calls these on creation, but uses the results only to push or process jobs. */
 export { nothing as createJobWaits, nothing as createPusher }

@@ -1,4 +1,4 @@
-/** The first view: whether all is well and since when, what has happened, which servers there are, and the spaces. */
+/** The console's home view: health summary, event history, servers and spaces. */
 import type { JSX } from 'preact'
 import { keepsNoHistory } from '../src/health/index.ts'
 import { useRef } from 'preact/hooks'
@@ -12,7 +12,7 @@ import { Spaces } from './spaces.tsx'
 import { type Survey, surveyCluster } from './survey.ts'
 import { Looking, Verdict } from './verdict.tsx'
 
-/** The marks of more servers need the whole width of the page. */
+/** With more servers than this, the replica placement chart needs the full page width. */
 const FEW = 9
 
 export function Overview(): JSX.Element {

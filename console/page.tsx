@@ -1,7 +1,4 @@
-/**
- * The context that the frame gives to every view: the cluster, the present place, and a way to ask before something is
- * destroyed.
- */
+/** The context of every view: the cluster, the current route and the confirmation dialog. */
 import { createContext, type JSX } from 'preact'
 import { useContext } from 'preact/hooks'
 import type { Client, SpaceInfo } from '../src/client/index.ts'
@@ -12,25 +9,25 @@ import type { Route } from './route.ts'
 
 export type Page = {
   readonly cluster: Cluster
-  /** The number of logins and logouts so far. Each may change what can be read. */
+  /** Counts logins and logouts, so that polls rerun when permissions change. */
   readonly logins: number
   readonly route: Route
-  /** The rights of the user in the present space. */
+  /** The user's permissions in the current space. */
   readonly rights: Rights
-  /** All spaces, as far as a server has told the page. */
+  /** All spaces, as last listed. */
   readonly spaces: readonly SpaceInfo[]
-  /** Shows a login for this space instead of the view. */
+  /** Replaces the view with a login form for this space. */
   readonly wantLogin: (space: string) => void
-  /** Resolves with true once the user has agreed. Rejects if another question is open. */
+  /** Opens a confirmation dialog and resolves with true if the user confirms. Rejects if one is already open. */
   readonly ask: (question: Question) => Promise<boolean>
 }
 
 /** One entry of the navigation. */
 export type View = {
-  /** The name of the view in the address, behind `#`. */
+  /** The view's name in the URL fragment. */
   readonly name: string
   readonly title: string
-  /** The kinds of spaces that have this view. Left out if it is about the whole cluster. */
+  /** The kinds of space that have this view. Omitted for cluster-wide views. */
   readonly kinds?: readonly SpaceInfo['kind'][]
   readonly Show: () => JSX.Element
 }
@@ -43,7 +40,7 @@ export function usePage(): Page {
   return page
 }
 
-/** Returns the client of the present space. It may be another one after a server was lost. */
+/** The current space's client, which changes after a failover. */
 export function useClient(): Client {
   const { cluster, route } = usePage()
   return cluster.client(route.space)

@@ -1,4 +1,4 @@
-/** The figures of the past that the console draws, and how each is read and written. */
+/** The historical metrics that the console plots, with their aggregation and formatting. */
 import { rate, series, spanOf, type StepRange } from '../src/health/index.ts'
 import type { HistoryAnswer, PastFigure } from '../src/wire/index.ts'
 import type { Plot } from './strip/plot.tsx'
@@ -7,16 +7,13 @@ import { perSecond, size } from './units.ts'
 type Values = readonly (number | null)[]
 type PlotLine = Omit<Plot, 'values'> & {
   readonly figures: readonly PastFigure[]
-  /**
-   * `rate`: how much in a second. `series`: the greatest or least of all servers. `busiest`: the rate of the server
-   * with the highest.
-   */
+  /** `rate`: per second. `series`: maximum or minimum over all servers. `busiest`: the highest per-server rate. */
   readonly as: 'rate' | 'series' | 'busiest'
 }
 
 const bytesPerSecond = (value: number): string => `${size(Math.round(value))}/s`
 const number = (value: number): string => Math.round(value).toLocaleString('en-US')
-/** Waits are usually a few milliseconds, and some seconds if something is wrong. */
+/** Latencies use a log scale: normally milliseconds, but seconds during an incident. */
 const WAIT = { as: 'series', write: spanOf, powers: [1, 10_000] } as const
 
 export const FIRST_LINES: readonly PlotLine[] = [
@@ -60,7 +57,7 @@ export function plotsOf(
   }))
 }
 
-/** Returns the greatest value of each step. */
+/** Element-wise maximum of the series. */
 function greatest([first = [], ...others]: readonly Values[]): Values {
   if (others.length === 0) return first
   return first.map((_, i) => {

@@ -1,51 +1,47 @@
 /**
- * Reads the past changes of the keys behind a prefix, the newest first. Servers return history from a given time on,
- * with the oldest change first. So this searches for a time since which there are enough changes to show, but not many
- * more: a store with a thousand changes in a second has millions in an hour.
+ * Reads the latest changes under a prefix, newest first. The history API streams oldest first from a start time, and an
+ * hour may hold millions of changes, so this searches for a start time that yields just enough.
  */
 import type { Client, PastChange } from '../src/client/index.ts'
 
 export type Past = {
   readonly changes: readonly PastChange[]
-  /** True if there are older changes. */
+  /** True if older changes exist. */
   readonly hasMore: boolean
-  /** True if older changes existed, but were compacted. */
+  /** True if older changes were compacted. */
   readonly isCut: boolean
 }
 
 export type PastRequest = { readonly prefix: Uint8Array; readonly isKey: boolean; readonly most: number }
 
 const FIRST_MS = 2_000
-/** If there were too few changes, the next attempt goes back this many times further. */
+/** The factor by which the lookback window grows when it held too few changes. */
 const FURTHER = 30
-/** If the next attempt would go back further than this, it reads the whole history. */
+/** Beyond this lookback window, the search reads the whole history. */
 const LONGEST_MS = 30 * 24 * 3_600_000
-/** Stands for the unknown age of the oldest change. */
+/** Sentinel lookback window for the whole history. */
 const EVER_MS = 100 * LONGEST_MS
-/** If there are more than this many times the changes that are shown, the search tries a later time. */
+/** The search narrows the window if it holds more than this multiple of the requested changes. */
 const TOO_MANY = 10
-/**
- * Servers count back from the time at which the question arrives, which is later than the time at which it was sent.
- */
+/** Allows for request latency: servers measure the lookback window from when the request arrives. */
 const MARGIN_MS = 1_000
 const MOST_BYTES = 8 * 1024 * 1024
 const READ_MS = 5_000
 
 export async function readPast(client: Client, asked: PastRequest, signal: AbortSignal): Promise<Past> {
   const beganMs = performance.now()
-  /** Ages at the beginning of the search: there were too few changes since `shortMs`, and too many since `longMs`. */
+  /** Search bounds: a window of `shortMs` held too few changes, and one of `longMs` too many. */
   let [shortMs, longMs] = [0, Infinity]
   for (let ageMs = FIRST_MS; ;) {
-    // If the two times are this close, a time between them would not help. So the result of the next attempt is taken,
-    // whatever its size.
+    // The bounds have converged, so accept the next result whatever its size.
     const isLast = longMs < shortMs * 1.01 + 100
     const isAll = (isLast ? longMs : ageMs) === EVER_MS
-    // Servers count back from now, and the changes grow older during the search.
+    // The window is relative to now, so add the time that the search has taken.
     const withinMs = (isLast ? longMs + MARGIN_MS : ageMs) + performance.now() - beganMs
     const found = await readSince(client, asked, { withinMs, isAll, isLast }, signal)
     if (found === undefined) longMs = ageMs
     else if (found.hasMore || isAll) return found
-    // If the last attempt found too few after all, its question was so late that the changes had grown too old for it.
+    // If even the final attempt found too few, its request was delayed until the changes had left the window.
     else [shortMs, longMs] = isLast ? [longMs, Infinity] : [ageMs, longMs]
     const furtherMs = Math.max(FIRST_MS, shortMs * FURTHER)
     if (longMs < Infinity) ageMs = Math.sqrt(Math.max(shortMs, 1) * longMs)
@@ -55,13 +51,12 @@ export async function readPast(client: Client, asked: PastRequest, signal: Abort
 
 type Look = {
   readonly withinMs: number
-  /** Read the whole history. */
   readonly isAll: boolean
   /** Return the changes even if there are too many. */
   readonly isLast: boolean
 }
 
-/** Returns undefined if there are far more changes than are shown. */
+/** Returns undefined if the window holds far more changes than requested. */
 async function readSince(
   client: Client,
   { prefix, isKey, most }: PastRequest,
@@ -76,7 +71,7 @@ async function readSince(
   for await (const change of history) {
     changes.push(change)
     bytes += bytesOf(change)
-    // The list begins with the oldest changes, and only the newest are shown.
+    // Changes arrive oldest first, and only the newest are kept.
     while (changes.length > 1 && (changes.length > most || bytes > MOST_BYTES)) {
       dropped++
       const gone = changes.shift()

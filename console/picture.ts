@@ -1,22 +1,22 @@
-/** Makes the rows of a strip from what has happened to a cluster: the bar of each server, outages, and what is not recorded. */
+/** Builds the timeline's data from the event history: a lane per server, outages, and recording gaps. */
 import { type Past, type Story, type Stretch, unrecordedIn } from '../src/health/index.ts'
 import { byName } from './names.ts'
 import type { Lane, LaneState } from './strip/lane.tsx'
 
 export type PictureOfPast = {
   readonly lanes: readonly Lane[]
-  /** The number of servers that ran all the time and are not in `lanes`. */
+  /** The number of servers omitted from `lanes` because they were up throughout. */
   readonly others: number
   readonly outages: readonly Stretch[]
   readonly unknown: readonly Stretch[]
 }
 
-/** If there are more servers than this, only those have a bar that led or were away. */
+/** With more servers than this, only those that were leader or down get a lane. */
 const FEW = 9
 
 type Happened = { readonly fromMs: number; readonly toMs: number | undefined }
 
-/** `space` is the one whose leaders are drawn. */
+/** `space` selects whose leaders are drawn. */
 export function pictureOf(past: Past, story: Story, space: string): PictureOfPast {
   const { fromMs, toMs, servers, spaces } = past
   const whole = (one: Happened): Stretch => ({ fromMs: one.fromMs, toMs: one.toMs ?? toMs })

@@ -1,26 +1,26 @@
 /**
- * Asks the servers again and again while the page is visible. A hidden page asks nothing, and if an answer takes long,
- * the page asks less often, so that no number of open pages can keep a server busy.
+ * Polling hooks. A hidden tab does not poll, and slow responses lengthen the interval, so that open consoles cannot
+ * overload a server.
  */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Client } from '../src/client/index.ts'
 import { usePage } from './page.tsx'
 
-/** The last answer stays when a later one fails, so that the view can still show it, with its time. */
+/** A poll's state. The last value and its time are kept when a later request fails. */
 export type Latest<T> = {
   readonly value?: T
   readonly atMs?: number
-  /** The pause before the next question, if it is longer than usual because the answer took long. */
+  /** The delay before the next poll, set only if a slow response has lengthened it. */
   readonly pauseMs?: number | undefined
-  /** The reason why the last question has no answer. */
+  /** The error of the last request, if it failed. */
   readonly problem?: unknown
-  /** Asks at once, for instance after a change. */
+  /** Polls immediately, for example after a write. */
   readonly refresh: () => void
 }
 
 /**
- * The pause between two questions: `everyMs`, or `times` the duration of the last answer if that is longer. Set `times`
- * to 1 if the servers do hardly any work for an answer, so that it takes long only if one of them is away.
+ * The poll interval is the larger of `everyMs` and `times` × the last latency. Set `times` to 1 for cheap requests,
+ * which are slow only when a server is down.
  */
 export type Pace<T = unknown> = {
   readonly everyMs?: number
@@ -30,9 +30,8 @@ const EVERY_MS = 2_000
 export const TIMES = 20
 
 /**
- * Asks the present space again and again. `inputs` are what the question depends on besides the space. If they change,
- * the old answer disappears. `client` is replaced after a login, and after its servers were lost. `ask` may call `show`
- * with a part of the answer that is there sooner.
+ * Polls the current space. A change of `inputs` discards the last value. `client` is replaced after a login or a
+ * failover. `ask` may call `show` with a partial result.
  */
 export function usePoll<T>(
   ask: (client: Client, signal: AbortSignal, show: (value: T) => void) => Promise<T>,
@@ -46,8 +45,7 @@ export function usePoll<T>(
       try {
         return await ask(client, signal, show)
       } catch (error) {
-        // The client was replaced meanwhile, for instance because the page has learned of more servers, and then
-        // closed.
+        // Retry if the client was replaced and closed during the call, for example after new members were discovered.
         if (signal.aborted || cluster.client(route.space) === client) throw error
       }
     }
@@ -55,7 +53,7 @@ export function usePoll<T>(
   return useAnswers(askAny, [...inputs, logins, route.space], pace)
 }
 
-/** Does the same for any question. */
+/** Like `usePoll`, but not tied to the current space's client. */
 export function useAnswers<T>(
   ask: (signal: AbortSignal, show: (value: T) => void) => Promise<T>,
   inputs: readonly unknown[],
@@ -64,12 +62,12 @@ export function useAnswers<T>(
   const [state, setState] = useState<Omit<Latest<T>, 'refresh'>>({})
   const refresh = useRef(() => {})
   useEffect(() => {
-    /** The question that is under way. */
+    /** Aborts the in-flight request. */
     let question: AbortController | undefined
     let timer = 0
-    /** The time of the next question, by the monotonic clock. */
+    /** Monotonic time of the next poll. */
     let dueMs = 0
-    /** The duration of the last question. */
+    /** Latency of the last request. */
     let lastMs = Infinity
     let isOver = false
     setState({})
@@ -83,18 +81,17 @@ export function useAnswers<T>(
           if (!signal.aborted) setState({ value: part, atMs: Date.now() })
         })
         const tookMs = performance.now() - beganMs
-        // If a server is lost, one answer takes long because the client has to find another one. That does not show how
-        // long the next answer takes.
+        // Use the lower of the last two latencies, so that a single failover does not lengthen the interval.
         const longMs = (typeof times === 'number' ? times : times(value)) * Math.min(tookMs, lastMs)
         lastMs = tookMs
-        // Another answer may have been requested meanwhile.
+        // `dueMs` is 0 if `refresh` was called during the request.
         if (dueMs > 0) dueMs = performance.now() + Math.max(everyMs, longMs)
         if (!signal.aborted) setState({ value, atMs: Date.now(), pauseMs: longMs > everyMs ? longMs : undefined })
       } catch (problem) {
         if (dueMs > 0) dueMs = performance.now() + everyMs
         if (!signal.aborted) setState((last) => ({ ...last, problem }))
       }
-      // The question was cancelled, so its result is ignored.
+      // An aborted request gave no result, so the next poll is due at once.
       if (signal.aborted) dueMs = 0
       question = undefined
       look()
@@ -123,7 +120,7 @@ export function useAnswers<T>(
   return { ...state, refresh: refresh.current }
 }
 
-/** Returns whether the page is visible, and not behind another tab. */
+/** Returns whether the tab is visible. */
 export function useIsSeen(): boolean {
   const [isSeen, setSeen] = useState(!document.hidden)
   useEffect(() => {

@@ -1,4 +1,4 @@
-/** Shows why something has failed and what helps, in the words of the client's errors. */
+/** Shows an error's message and hint. */
 import type { JSX } from 'preact'
 import { type FailureCode, SkeinError } from '../src/base/index.ts'
 import { spellLines } from './names.ts'
@@ -29,7 +29,7 @@ export function needsLogin(why: unknown): boolean {
 
 const LOST: readonly FailureCode[] = ['unreachable', 'connection-lost', 'timed-out']
 
-/** Returns whether another server may still answer. */
+/** True for connectivity errors, where failing over to another server may help. */
 export function isLost(why: unknown): boolean {
   return why instanceof SkeinError && LOST.includes(why.code)
 }

@@ -1,4 +1,4 @@
-/** Asks before something is destroyed, with its name and number. For many things the user also has to type the name. */
+/** The confirmation dialog for destructive actions. For bulk actions the user must also type the name. */
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 
@@ -7,21 +7,21 @@ export type Question = {
   readonly detail?: ComponentChildren
   /** The text of the button, such as `Delete 12 keys`. */
   readonly action: string
-  /** The number of things that the action destroys. */
+  /** The number of items that the action destroys. */
   readonly count?: number
-  /** The name that has to be typed if there are more than a hundred. */
+  /** The name to type in confirmation if `count` exceeds 100. */
   readonly name?: string
-  /** A box to tick if the action should destroy more than that. */
+  /** An optional checkbox that widens the action's scope. */
   readonly more?: {
     readonly label: string
-    /** The text of the button if the box is ticked, and the number of things that the action then destroys. */
+    /** The button text and item count when the checkbox is ticked. */
     readonly action: string
     readonly count: number
     readonly choose: (isTicked: boolean) => void
   }
 }
 
-/** For this many things or more, a click is not enough. */
+/** Above this many items, the user must type the name to confirm. */
 const MANY = 100
 
 type Props = { readonly question: Question; readonly onAnswer: (isAgreed: boolean) => void }
@@ -35,8 +35,7 @@ export function AskDialog({ question, onAnswer }: Props): JSX.Element {
   const mustType = count > MANY && name !== undefined
   useEffect(() => {
     dialog.current?.showModal()
-    // By default the browser would select the first button, which destroys. A user who holds the Enter key a moment too
-    // long would press it.
+    // Browsers focus the first button by default. That is the destructive one, which a held Enter key would press.
     dialog.current?.querySelector<HTMLElement>('input:not([type=checkbox]), [value=no]')?.focus()
   }, [])
   return (

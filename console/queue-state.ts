@@ -4,7 +4,7 @@ import { spell } from './names.ts'
 import { READ_MS } from './reading.ts'
 import { span } from './units.ts'
 
-/** Workers are named only if they have no more jobs than this. */
+/** Workers are listed only up to this many active jobs. */
 const MOST_ACTIVE = 1_000
 const MOST_NAMED = 5
 
@@ -13,9 +13,9 @@ export type QueueFacts = {
   readonly counts: JobCounts
   readonly isPaused: boolean
   readonly oldestMs: number | undefined
-  /** The jobs that workers have. Empty if there are too many. */
+  /** Jobs being processed. Empty if there are more than `MOST_ACTIVE`. */
   readonly active: readonly ActiveJob[]
-  /** The workers that wait for a job. Empty if there are too many jobs at work. */
+  /** Idle workers. Empty if there are more than `MOST_ACTIVE` active jobs. */
   readonly idle: readonly IdleWorker[]
 }
 

@@ -1,4 +1,4 @@
-/** Shows how many jobs of a queue were done and failed in each hour of the last week, as the servers have counted them. */
+/** Charts a queue's completed and failed jobs per hour over the last week. */
 import type { JSX } from 'preact'
 import { useMemo } from 'preact/hooks'
 import type { HistoryAnswer } from '../src/wire/index.ts'
@@ -17,7 +17,7 @@ const [BAR, HIGH, LOW] = [2, 14, 7]
 type Hours = readonly (number | null)[]
 export type WeekOfQueue = { readonly done: Hours; readonly failed: Hours; readonly fromMs: number }
 
-/** Returns the last week of each queue in the present space by its name. Undefined until a server has told it. */
+/** Returns last week's job counts by queue name for the current space. Undefined until a server responds. */
 export function useWeeks(): ReadonlyMap<string, WeekOfQueue> | undefined {
   const { cluster, logins, route } = usePage()
   const reader = useMemo(() => createPastReader(cluster), [cluster])
@@ -25,7 +25,7 @@ export function useWeeks(): ReadonlyMap<string, WeekOfQueue> | undefined {
   return useMemo(() => value && weeksOf(value, route.space), [value, route.space])
 }
 
-/** Each server tells what it has counted while it led the space, so the numbers are added. */
+/** Each server counts jobs only while it leads the space, so the servers' counts are summed. */
 function weeksOf(answers: readonly HistoryAnswer[], space: string): ReadonlyMap<string, WeekOfQueue> {
   const first = Math.floor(Math.max(0, ...answers.map(({ nowMs }) => nowMs)) / HOUR_MS) - HOURS + 1
   const weeks = new Map<
@@ -49,7 +49,7 @@ function weeksOf(answers: readonly HistoryAnswer[], space: string): ReadonlyMap<
 
 const sumOf = (hours: Hours): number => hours.reduce<number>((sum, value) => sum + (value ?? 0), 0)
 
-/** Draws done jobs upwards and failed ones downwards, so that they are told apart without their colours. */
+/** Draws completed jobs upwards and failed jobs downwards, so the chart does not rely on colour. */
 export function Week({ week: { done, failed } }: { readonly week: WeekOfQueue }): JSX.Element {
   const most = Math.max(1, ...done.map((value) => value ?? 0), ...failed.map((value) => value ?? 0))
   const [all, bad] = [sumOf(done), sumOf(failed)]
@@ -61,7 +61,7 @@ export function Week({ week: { done, failed } }: { readonly week: WeekOfQueue })
       <svg viewBox={`0 0 ${HOURS * BAR} ${HIGH + LOW}`} preserveAspectRatio="none" aria-hidden="true">
         {done.map((value, i) => {
           const down = failed[i] ?? 0
-          // A single job in an hour is seen as well.
+          // A non-zero count is at least one unit high, to stay visible.
           const [up, under] = [
             value === 0 ? 0 : Math.max(1, ((value ?? 0) / most) * HIGH),
             down === 0 ? 0 : Math.max(1, (down / most) * LOW),
@@ -78,7 +78,7 @@ export function Week({ week: { done, failed } }: { readonly week: WeekOfQueue })
   )
 }
 
-/** Shows the same larger, with an axis of time. */
+/** The full-size chart of a queue's week, with a time axis. */
 export function WholeWeek({ week: { done, failed, fromMs } }: { readonly week: WeekOfQueue }): JSX.Element {
   const axis = { fromMs, toMs: fromMs + HOURS * HOUR_MS }
   const write = (value: number): string => value.toLocaleString('en-US')

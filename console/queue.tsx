@@ -1,4 +1,4 @@
-/** One queue: its jobs by state, why a job is not done, and how to stop it and let it go on. */
+/** One queue: its jobs by state, job lookup, and pause and resume. */
 import type { ComponentChildren, JSX } from 'preact'
 import { utf8 } from '../src/base/index.ts'
 import { codecs, type DelayedJob, type RepeatedJob, type WaitingJob, waitingJobs } from '../src/client/index.ts'
@@ -16,7 +16,7 @@ import { hrefOf } from './route.ts'
 import { Shown } from './shown.tsx'
 import { count, moment } from './units.ts'
 
-/** If more jobs are in one state, the others are only counted, so that the dead ones below are soon in sight. */
+/** Maximum number of jobs listed per state, to keep the dead-letter list below in view. */
 const LISTED = 8
 
 type Jobs = {

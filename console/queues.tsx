@@ -1,4 +1,4 @@
-/** Shows all queues of a space, with their waiting jobs and their workers. The name of each leads to its jobs. */
+/** Lists the queues of a space, with job counts and workers. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { SkeinError, text, utf8 } from '../src/base/index.ts'
@@ -15,9 +15,9 @@ import { Shown } from './shown.tsx'
 import { count } from './units.ts'
 
 const FIRST = 50
-/** The number of queues that are asked at the same time. */
+/** The number of queues read concurrently. */
 const AT_ONCE = 8
-/** The names of all keys may have to be read to find the queues. */
+/** Timeout for listing queues, which may have to scan all keys. */
 const NAMES_MS = 10_000
 
 export function Queues(): JSX.Element {
@@ -27,10 +27,7 @@ export function Queues(): JSX.Element {
 
 type Listed = QueueFacts | { readonly name: string; readonly problem: string }
 
-/**
- * Reads the figures of a queue. If the names of two queues collide, neither of them can be used, but the others are
- * shown nevertheless.
- */
+/** Reads a queue's state. A name collision makes both queues unusable, but must not hide the other queues. */
 async function readListed(client: Client, name: string, signal: AbortSignal): Promise<Listed> {
   try {
     return await readQueue(client, name, signal)

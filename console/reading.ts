@@ -1,7 +1,4 @@
-/**
- * Reads that also work without a majority. Then only the asked copy answers, whose data may be old, so the view says so
- * and lets nobody save.
- */
+/** Reads that fall back to serializable without a quorum. The view then warns of stale data and disables saving. */
 import { type FailureCode, SkeinError } from '../src/base/index.ts'
 import { type Pace, TIMES } from './poll.ts'
 
@@ -11,10 +8,7 @@ export type Read<T> = { readonly value: T; readonly mayBeOld: boolean }
 
 const WITHOUT_LEADER: readonly FailureCode[] = ['no-leader', 'timed-out', 'unreachable', 'connection-lost']
 
-/**
- * Without a majority an answer takes long although the servers do no work for it. The next question follows soon, so
- * that the view notices when the servers are back.
- */
+/** Without a quorum reads are slow but cheap, so skip the backoff and notice recovery quickly. */
 export const READ_PACE: Pace<Read<unknown>> = { times: ({ mayBeOld }) => (mayBeOld ? 1 : TIMES) }
 
 export async function readEither<T>(ask: (serializable: boolean) => Promise<T>): Promise<Read<T>> {

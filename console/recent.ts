@@ -1,12 +1,12 @@
-/** Joins the days that servers have counted with the outages that they will count soon. */
+/** Adds recent outages to the servers' daily downtime totals. */
 import { type Story, type Uptime, uptimes } from '../src/health/index.ts'
 import type { DaysOfSpace, HistoryAnswer } from '../src/wire/index.ts'
 
 const DAY_MS = 86_400_000
 
 /**
- * Returns the uptimes by the names of the spaces. Servers count an outage only some minutes after its end. Until then it
- * is taken from the story, so that no space has 100 % beside a sentence about its outage.
+ * Returns uptime by space name. Servers count an outage only minutes after it ends. Until then it is taken from the
+ * incident list, so that no space shows 100 % next to its own outage.
  */
 export function uptimesWith(answers: readonly HistoryAnswer[], story: Story | undefined): ReadonlyMap<string, Uptime> {
   return uptimes(

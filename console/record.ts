@@ -1,7 +1,4 @@
-/**
- * Reads what the servers remember of the past: events and figures. Each server is asked only for what has come since
- * its last answer, because a page may stay open for a month.
- */
+/** Fetches the servers' event history and metrics incrementally, because a console may stay open for a month. */
 import { joinPast, type Past } from '../src/health/index.ts'
 import {
   type FiguresOfPast,
@@ -13,29 +10,29 @@ import {
 } from '../src/wire/index.ts'
 import type { Cluster, Server } from './cluster.ts'
 
-/** How far back people look, and the length of the steps in which servers tell their figures. */
+/** A selectable time range and the resolution of its metrics. */
 export type Range = { readonly name: string; readonly lengthMs: number; readonly stepMs: number }
 
 export type PastRecord = {
   readonly range: Range
   readonly past: Past
-  /** What each server has told of itself, with its figures of the whole range. */
+  /** Each server's response, with its metrics for the whole range. */
   readonly answers: readonly HistoryAnswer[]
 }
 
-/** If more events than this are known, all are asked for anew. Each server keeps 2,000, and most of them the same. */
+/** Above this many cached events, all are refetched. Each server keeps 2,000, mostly the same ones. */
 const MOST_EVENTS = 6_000
 
 export interface PastReader {
-  /** Rejects if no server tells anything. */
+  /** Rejects if no server responds. */
   read(range: Range, names: readonly PastFigure[]): Promise<PastRecord>
-  /** Resolves with answers that have this section. */
+  /** Fetches one optional section of the history from every server. */
   readSection(section: HistorySection): Promise<readonly HistoryAnswer[]>
 }
 
 export function createPastReader(cluster: Cluster): PastReader {
   const events = new Map<string, PastEvent>()
-  /** The last answer of each server, by its address. */
+  /** The last response of each server, by address. */
   const known = new Map<string, HistoryAnswer>()
   let asked = ''
 
@@ -49,7 +46,7 @@ export function createPastReader(cluster: Cluster): PastReader {
     for (const event of answer.events) events.set(`${event.run} ${event.number}`, event)
     return answer
   }
-  /** The first answer also tells the servers' time, from which that of this browser may differ. */
+  /** The first response gives the server's time, which may differ from the browser's. */
   const lastOf = async (address: string): Promise<HistoryAnswer | undefined> => {
     const last = known.get(address) ?? (await tell(address, {}))
     if (last !== undefined) known.set(address, { ...last, events: [] })
@@ -67,7 +64,7 @@ export function createPastReader(cluster: Cluster): PastReader {
     const answer = await tell(address, {
       after: last.mark,
       step: `${range.stepMs}`,
-      // The last step was not over yet when it was told.
+      // Refetch the last step, which was still incomplete.
       from: `${figures === undefined ? firstMs : Math.max(firstMs, (endOf(figures) - 1) * range.stepMs)}`,
       figures: names.join(),
     })
@@ -93,7 +90,7 @@ export function createPastReader(cluster: Cluster): PastReader {
     const servers = await findStarted()
     const answers = await Promise.all(servers.map(async ({ address }) => ask(address, range, names)))
     if (answers.every((answer) => answer === undefined)) throw new Error('No server tells anything about the past.')
-    // What a server told earlier counts although it may not answer now. So the first that answers tells everything.
+    // Events from a server that is now down still count, so all cached events go with the first response.
     let rest = [...events.values()]
     const told = servers.map(({ member }, i) => {
       const answer = answers[i] && { ...answers[i], events: rest }
@@ -110,7 +107,7 @@ export function createPastReader(cluster: Cluster): PastReader {
     read,
     async readSection(section) {
       const servers = await findStarted()
-      // A percentage of the days also needs to know how long servers ran.
+      // An uptime percentage also needs how long the servers were running.
       const wanted = { also: section, ...(section === 'days' && { step: '3600000', figures: 'ranMs' }) }
       const answers = servers.map(async ({ address }) => {
         const last = await lastOf(address)
@@ -123,12 +120,12 @@ export function createPastReader(cluster: Cluster): PastReader {
 
 const hasFigures = (answer: HistoryAnswer): answer is HistoryAnswer & FiguresOfPast => answer.columns !== undefined
 
-/** Returns the number of the first step that is not in the figures. */
+/** Returns the index of the first step after the end of the series. */
 function endOf({ from, columns }: FiguresOfPast): number {
   return from + Math.max(0, ...Object.values(columns).map(({ length }) => length))
 }
 
-/** Adds new steps to the known ones, and leaves out those before `firstMs`. */
+/** Appends new steps to the cached series, and drops those before `firstMs`. */
 function joined(known: FiguresOfPast, fresh: FiguresOfPast, firstMs: number): FiguresOfPast {
   const { stepMs } = fresh
   const from = Math.max(known.from, Math.floor(firstMs / stepMs))

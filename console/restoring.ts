@@ -1,7 +1,6 @@
 /**
- * Restores keys to their state at a revision. First it lists the changes, and then it changes each key only if it is
- * still as listed. A transaction can change only a limited number of keys, so the whole takes several, and can be
- * continued after a failure.
+ * Restores keys to an earlier revision: plans the changes, then applies each with compare-and-swap. Transactions are
+ * limited in size, so a restore is not atomic, but can be rerun after a failure.
  */
 import { compareBytes, equalBytes } from '../src/base/index.ts'
 import { type Client, codecs, type Comparison, type Operation, type When } from '../src/client/index.ts'
@@ -19,18 +18,17 @@ export type Change = {
 export type Plan = {
   readonly changes: readonly Change[]
   /**
-   * Changes of keys that had a lease, or have one now. A lease that has ended cannot be restored, and a present one
-   * belongs to a lock or a worker. So these keys stay as they are unless the user asks for them. Locks and claims that
-   * have ended are never among them.
+   * Changes to keys that had or have a lease, applied only on request: an expired lease cannot be restored, and a live
+   * one belongs to a lock or a worker. Never includes released locks or job claims.
    */
   readonly leased: readonly Change[]
-  /** True if finished jobs are among the keys. They would be done again. */
+  /** True if queue keys are included, so that completed jobs would run again. */
   readonly hasJobs: boolean
 }
 
-/** The largest number of keys. For more there is `skein restore`. */
+/** Maximum number of keys that the console restores. Use `skein restore` for more. */
 const MOST_KEYS = 20_000
-/** The page keeps both states in memory while it compares them. */
+/** Limit on bytes read, because both revisions are held in memory for the diff. */
 const MOST_READ_BYTES = 64 * 1024 * 1024
 const READ_MS = 10_000
 const MOST_OPERATIONS = 128
@@ -68,15 +66,15 @@ export async function planRestore(client: Client, { prefix, isKey, revision }: R
 }
 
 /**
- * Returns whether the key was a client's place in a lock or an election, or its claim to a job. Such a key ends with
- * its lease. If it came back without one, the lock would never be free again, and nobody would ever get the job.
+ * True for a lock, election or job claim key. Restored without its lease it would never expire, and would block the
+ * lock or job for ever.
  */
 function isHold(kv: KeyValue): boolean {
   const prefix = kv.key.subarray(0, kv.key.lastIndexOf(SLASH) + 1)
   return isPlace(prefix, kv) || (kv.lease !== 0n && CLAIM.test(codecs.text.decode(kv.key)))
 }
 
-/** Both lists are in the order of their keys. */
+/** Both lists must be sorted by key. */
 function differences(then: readonly KeyValue[], now: readonly KeyValue[]): readonly Change[] {
   const changes: Change[] = []
   let [i, j] = [0, 0]
@@ -93,10 +91,7 @@ function differences(then: readonly KeyValue[], now: readonly KeyValue[]): reado
   }
 }
 
-/**
- * Restores the keys, and calls `onProgress` with the number that is done. Rejects if a key has changed since it was
- * listed.
- */
+/** Applies the changes and reports the count to `onProgress`. Rejects if a key has changed since the plan. */
 export async function restore(
   client: Client,
   changes: readonly Change[],
@@ -130,8 +125,8 @@ export async function restore(
 }
 
 /**
- * Makes the condition that a key is still as listed. If a space was deleted and created again, the same revision may
- * have another value. So the value itself is compared, unless it is long.
+ * The condition that a key is unchanged since the plan. Compares the value unless it is large, because a recreated
+ * space may reuse revisions.
  */
 function asListed(
   key: When<Uint8Array>,

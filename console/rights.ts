@@ -1,7 +1,4 @@
-/**
- * The actions of this page and the right that each needs. The page hides what the user may not do; the servers enforce
- * it in any case.
- */
+/** The permission that each console action needs. The console only hides buttons: the servers enforce access. */
 import { compareBytes, EMPTY } from '../src/base/index.ts'
 import type { RolePermission } from '../src/client/index.ts'
 import type { Cluster } from './cluster.ts'
@@ -21,10 +18,7 @@ export type ActionName = keyof typeof NEEDS
 /** `all` if the space has no authentication, or if the user is root. */
 export type Rights = 'all' | readonly RolePermission[]
 
-/**
- * Returns whether the user may do this to the key. Without a key, returns whether there is any key to which the user
- * may do it.
- */
+/** Whether the user may perform the action on `key`, or on at least one key if `key` is omitted. */
 export function may(rights: Rights, action: ActionName, key?: Uint8Array): boolean {
   if (rights === 'all') return true
   return rights.some(
@@ -39,10 +33,7 @@ function covers({ key: from, rangeEnd }: RolePermission, key: Uint8Array): boole
   return order >= 0 && (hasNoEnd || compareBytes(key, rangeEnd) < 0)
 }
 
-/**
- * Reads the rights of the user. If a user is recognised by a certificate, the page does not know the name, so it hides
- * nothing.
- */
+/** Reads the user's permissions. With certificate authentication the name is unknown, so nothing is hidden. */
 export async function rightsIn(cluster: Cluster, space: string): Promise<Rights> {
   const { users } = cluster.client(space)
   const name = cluster.userOf(space)

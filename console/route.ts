@@ -1,6 +1,6 @@
 /**
- * Reads and writes the part of the address behind `#`, which names a view, a space, and a place in it. It never starts
- * an action, fills in a form or names a server, because anybody can send such an address to somebody else.
+ * Parses and builds the URL fragment: view, space, prefix and key. Links are untrusted, so a route never triggers an
+ * action, fills in a form or names a server.
  */
 import { EMPTY, equalBytes, fromHex, strictText, toHex, utf8 } from '../src/base/index.ts'
 
@@ -23,10 +23,7 @@ export function readRoute(hash: string): Route {
   return { view, space: decoded(space), place: read(place), ...(item !== undefined && { item: read(item) }) }
 }
 
-/**
- * Writes a name. Readable text is written as it is, so that people can read the address. Any other name is written in
- * hex after `!`.
- */
+/** Encodes a key for the URL: percent-encoded if it is UTF-8, otherwise `!` and hex. */
 function written(name: Uint8Array = EMPTY): string {
   const text = strictText(name)
   return text === undefined || !equalBytes(utf8(text), name)

@@ -1,4 +1,4 @@
-/** Saves a value only if nobody has changed the key since it was read, and makes the command that does the same. */
+/** Saves or deletes a key with compare-and-swap, and builds the equivalent CLI command. */
 import { equalBytes, type FailureCode, quote, SkeinError, strictText } from '../src/base/index.ts'
 import { type Client, codecs, type Comparison } from '../src/client/index.ts'
 import type { KeyValue } from '../src/messages/index.ts'
@@ -6,7 +6,7 @@ import { HOME } from './cluster.ts'
 import { HIDDEN } from './names.ts'
 
 const WRITE_MS = 5_000
-/** A longer command is not shown, because nobody would paste it. */
+/** Longest command to offer for copying. */
 const LONGEST_COMMAND = 2_000
 
 /** Both the old and the new value have to fit into one transaction. */
@@ -14,8 +14,8 @@ const COMPARED_BYTES = 512 * 1024
 const UNSURE: readonly FailureCode[] = ['outcome-unknown', 'timed-out']
 
 /**
- * Makes the conditions that a key is still as it was read. If a space was deleted and created again, the same revision
- * may have another value. So the value is compared as well, unless it is long.
+ * The conditions that a key is unchanged since it was read. Also compares the value unless it is large, because a
+ * recreated space may reuse revisions.
  */
 export function stillAs(client: Client, key: Uint8Array, read: KeyValue | undefined): readonly Comparison[] {
   const now = client.with({ codec: codecs.bytes }).when(key)
@@ -29,7 +29,6 @@ export function stillAs(client: Client, key: Uint8Array, read: KeyValue | undefi
   ]
 }
 
-/** Returns whether both are the same version of a key. */
 export function isSameVersion(one: KeyValue | undefined, other: KeyValue | undefined): boolean {
   if (one === other || one === undefined || other === undefined) return one === other
   return one.modRevision === other.modRevision && equalBytes(one.value, other.value)
@@ -65,10 +64,7 @@ export async function deleteUnchanged(client: Client, read: KeyValue): Promise<v
   if (!outcome.succeeded) throw new Error('Somebody else has changed this key since it was read, so it was kept.')
 }
 
-/**
- * Replaces the hints of these failures, which are meant for programs. People can look at the page, which goes on
- * reading the key.
- */
+/** Rewords unknown-outcome errors for the console, because their hints are meant for programmers. */
 function tellDoubt(why: unknown): never {
   if (!(why instanceof SkeinError) || !UNSURE.includes(why.code)) throw why
   throw new Error(
@@ -76,10 +72,7 @@ function tellDoubt(why: unknown): never {
   )
 }
 
-/**
- * Returns the command that saves the value. Returns undefined if there is none: for bytes that are no text, for long
- * values, and if the key has a lease.
- */
+/** Returns the equivalent `skein txn` command, or undefined for binary data, long values and leased keys. */
 export function saveCommand(
   space: string,
   key: Uint8Array,
@@ -94,7 +87,7 @@ export function saveCommand(
   return command.length > LONGEST_COMMAND ? undefined : command
 }
 
-/** Writes a word of a transaction as in JSON, in which every character can be escaped. */
+/** Quotes a `skein txn` argument as a JSON string, with invisible characters escaped. */
 function word(text: string): string {
   return JSON.stringify(text).replaceAll(HIDDEN, (character) =>
     [...Array(character.length).keys()]

@@ -1,4 +1,4 @@
-/** The servers of the cluster: what each does, and how much it keeps. */
+/** The table of servers: state, version and data size. */
 import type { JSX } from 'preact'
 import { type Asked, busyIn } from '../src/health/index.ts'
 import { Many } from './many.tsx'
@@ -57,7 +57,7 @@ function Row({ server, state, address }: RowProps): JSX.Element {
         {state}
         {status === undefined && seenBy !== undefined && (
           <small>
-            {/* Browsers ask about a certificate only for a page, never for a WebSocket. */}
+            {/* Browsers offer to accept an untrusted certificate only for a page, never for a WebSocket. */}
             <a href={`${cluster.isSecure ? 'https' : 'http'}://${address}/console/`}>Open its own page</a>
           </small>
         )}

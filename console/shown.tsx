@@ -1,7 +1,4 @@
-/**
- * Shows the last answer of a poll. If no server answers any more, the answer stays, greyed and with its time. Nothing
- * in it can be clicked then, because it may be out of date.
- */
+/** Renders a poll's last result. While requests fail, it stays visible but greyed, timestamped and disabled. */
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect } from 'preact/hooks'
 import { isSlowness } from '../src/health/index.ts'
@@ -11,12 +8,12 @@ import type { Latest } from './poll.ts'
 import { isLost, needsLogin, Problem } from './problem.tsx'
 import { clockTime, span } from './units.ts'
 
-/** After a longer pause than this the time of the answer is shown, because people could take it for a new one. */
+/** If the poll interval exceeds this, the result is shown with its timestamp. */
 const LONG_MS = 30_000
 
 type Props<T> = {
   readonly of: Latest<T>
-  /** The space that was asked. The default is the present one. */
+  /** The space that was polled. Defaults to the current one. */
   readonly space?: string
   readonly children: (value: T) => ComponentChildren
 }
@@ -26,7 +23,7 @@ export function Shown<T>({ of, space, children }: Props<T>): JSX.Element {
   const { cluster, route, wantLogin } = usePage()
   const asked = space ?? (route.space === '' ? HOME : route.space)
   const isRefused = needsLogin(problem)
-  // Each failed question has a new problem, so a login is asked for again.
+  // Each failed poll yields a new error object, so the effect runs again.
   useEffect(() => {
     if (isRefused) wantLogin(asked)
     else if (isLost(problem)) cluster.goOn(route.space)

@@ -1,14 +1,14 @@
 /**
- * Makes a `Connection` of a WebSocket. Browsers cannot be told to receive less, so data that arrives while the
- * connection is paused is kept here. The windows of HTTP/2 limit its size.
+ * Adapts a WebSocket to `Connection`. WebSockets have no receive backpressure, so data is buffered here while paused.
+ * HTTP/2 flow control bounds the buffer.
  */
 import { err, failure, type Failure, ok, type Result } from '../src/base/index.ts'
 import type { Connection, ConnectionHandlers } from '../src/world/index.ts'
 import type { Turns } from './turns.ts'
 
-/** `write` returns false while at least this much waits to be sent. */
+/** High-water mark: `write` returns false at this many buffered bytes. */
 const WRITE_LIMIT_BYTES = 256 * 1024
-/** A WebSocket has no event for having sent its data, so the size of the rest is checked after this time. */
+/** Poll interval for `bufferedAmount`, because WebSockets have no drain event. */
 const DRAIN_MS = 10
 
 export type Dialled = { readonly address: string; readonly url: string; readonly timeoutMs: number }
@@ -27,7 +27,7 @@ export function dialSocket(turns: Turns, { address, url, timeoutMs }: Dialled, o
     turns.enter(() => void opened(err(unreachable)))
   }
   const timer = setTimeout(() => giveUp(`no answer within ${timeoutMs} ms`), Math.min(timeoutMs, 2 ** 31 - 1))
-  // Browsers do not tell pages the reason, because it would reveal too much about other machines.
+  // Browsers hide why a connection failed, so that pages cannot probe other hosts.
   socket.addEventListener('close', () => giveUp('the browser reaches no server there'))
   socket.addEventListener('open', () => {
     if (isSettled) return

@@ -1,4 +1,4 @@
-/** Shows all spaces: their servers and leaders, how far their copies are apart, and which copies move and why. */
+/** The table of spaces: leader, replica placement, replication lag and replica moves. */
 import type { JSX } from 'preact'
 import type { SpaceInfo } from '../src/client/index.ts'
 import { movesOf, type Uptime } from '../src/health/index.ts'
@@ -13,7 +13,7 @@ import { Days } from './uptime.tsx'
 
 type SpacesProps = {
   readonly survey: Survey
-  /** By the names of spaces. Undefined until a server has told them. */
+  /** Uptime by space name. Undefined until a server responds. */
   readonly uptimes: ReadonlyMap<string, Uptime> | undefined
   readonly cuts: Cuts
 }
@@ -74,7 +74,7 @@ type RowProps = {
   readonly servers: number
   readonly columns: MarkColumns | undefined
   readonly uptimes: ReadonlyMap<string, Uptime> | undefined
-  /** How a part of a wide space got its keys. */
+  /** For a shard, a description of the split that created it. */
   readonly cut: string | undefined
 }
 
@@ -111,7 +111,7 @@ function Row({ space, late, servers, columns, uptimes, cut }: RowProps): JSX.Ele
   )
 }
 
-/** More names than this are not read. */
+/** With more servers than this, a space replicated everywhere shows "all N servers" instead of names. */
 const NAMED = 5
 
 function placesOf({ copies }: SpaceInfo, servers: number): string {

@@ -1,4 +1,4 @@
-/** Asks each server for its status, and one of them for all spaces. The rules of `skein doctor` judge the answers. */
+/** Fetches every server's status and the list of spaces, and runs the health checks of `skein doctor` on them. */
 import type { Client, SpaceInfo } from '../src/client/index.ts'
 import {
   type Commands,
@@ -12,26 +12,23 @@ import { type Cluster, HOME, type Server } from './cluster.ts'
 
 const ASK_MS = 2_000
 
-/**
- * For how long copies of available spaces have lacked a change, in milliseconds, by the names of the space and of the
- * copy's server.
- */
+/** Replication lag of available spaces in milliseconds, by space name and then server name. */
 export type LateCopies = ReadonlyMap<string, ReadonlyMap<string, number>>
 
 export type Survey = {
-  /** The addresses of the servers that have answered. */
+  /** Addresses of the servers that responded. */
   readonly up: readonly string[]
   readonly health: Health
   readonly servers: readonly Server[]
   readonly spaces: readonly SpaceInfo[]
   readonly late: LateCopies
-  /** False while the servers' metrics are still on their way. The findings are not complete then. */
+  /** False until the metrics have arrived. The findings are incomplete until then. */
   readonly isWhole: boolean
 }
 
 /**
- * Asks the servers. `last` is the previous survey. Rejects if no server answers. `show` gets what is known before the
- * metrics have come, because people want to see their servers at once.
+ * Surveys the cluster, and rejects if no server responds. `last` is the previous survey. `show` gets a partial result
+ * before the metrics arrive, for a fast first render.
  */
 export async function surveyCluster(
   cluster: Cluster,
@@ -41,14 +38,14 @@ export async function surveyCluster(
   const servers = await cluster.findServers()
   const expected = last?.up ?? servers.map(({ address }) => address)
   const client = cluster.client(HOME)
-  // The first view comes sooner if the servers do not make their metrics at the same time.
+  // The first survey scrapes metrics only after the statuses, which makes the first render faster.
   const early = last === undefined ? undefined : readFigures(cluster, servers, expected)
   const [spaces, told] = await Promise.all([
     cluster.listSpaces({ timeoutMs: ASK_MS }),
     Promise.all(servers.map(async ({ address }) => ask(client, address))),
   ])
   const silence = told.find(({ isSilent }) => isSilent === true)
-  // The page goes on showing the last survey then, with its time.
+  // Throwing keeps the previous survey on screen, with its timestamp.
   if (last !== undefined && silence !== undefined && told.every(({ status }) => status === undefined)) throw silence.why
   const up = servers.flatMap(({ address }, at) => (told[at]?.status === undefined ? [] : [address]))
   const judge = (figures: ReadonlyMap<bigint, Scrape> | undefined, isWhole: boolean): Survey => {
@@ -63,7 +60,7 @@ export async function surveyCluster(
     return { up, health, servers, spaces, late: lateIn([...(figures?.values() ?? [])]), isWhole }
   }
   if (last === undefined) show(judge(undefined, false))
-  // If a server has come or gone, the metrics of the others have changed as well.
+  // If the set of live servers has changed, the early scrape is stale.
   const isSame = up.join() === expected.join()
   return judge((isSame ? await early : undefined) ?? (await readFigures(cluster, servers, up)), true)
 }
@@ -98,9 +95,7 @@ function commandsOf({ own, servers }: Cluster): Commands {
   }
 }
 
-/**
- * Reads the delays of copies from the servers' metrics. Asking each space instead would need connections of its own.
- */
+/** Reads replication lag from the metrics, because querying each space would need extra connections. */
 function lateIn(figures: readonly Scrape[]): LateCopies {
   const late = new Map<string, Map<string, number>>()
   for (const { labels, value } of figures.flatMap((one) => one.get('skein_space_behind_seconds') ?? [])) {

@@ -1,4 +1,4 @@
-/** Sentences about what has happened, the newest first. Outages have the same numbers as in the picture below. */
+/** The list of events, newest first. Outages are numbered as in the timeline. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { listOf, type Past, series, spanOf, type Story, type Told } from '../src/health/index.ts'
@@ -9,7 +9,7 @@ import type { PastRecord } from './record.ts'
 import { momentOn } from './strip/axis.ts'
 import { count } from './units.ts'
 
-/** So many sentences are shown at first. */
+/** The number of events shown initially. */
 const FIRST = 6
 
 type Props = { readonly past: Past; readonly story: Story }
@@ -42,7 +42,7 @@ export function Sentences({ past, story: { told } }: Props): JSX.Element {
   )
 }
 
-/** Returns the newest in their order. Outages come before all others. */
+/** Picks the newest `FIRST` events, preferring outages, and keeps their order. */
 function mostImportant(told: readonly Told[]): readonly Told[] {
   const rest = told.filter(({ isOutage }) => !isOutage)
   const chosen = new Set([...told.filter(({ isOutage }) => isOutage), ...rest].slice(0, FIRST))
@@ -52,13 +52,13 @@ function mostImportant(told: readonly Told[]): readonly Told[] {
 type NotesProps = {
   readonly record: PastRecord
   readonly story: Story
-  /** The servers whose version keeps no history. */
+  /** Servers too old to record event history. */
   readonly tooOld: readonly string[]
-  /** When the record begins, if that is within the range. */
+  /** The start of the recorded history, if it is within the range. */
   readonly beginMs: number | undefined
 }
 
-/** Says what the sentences and the picture cannot tell. */
+/** Notes on the history: request totals, where it starts, and which servers did not contribute. */
 export function Notes({ record, story, tooOld, beginMs }: NotesProps): JSX.Element {
   const { past } = record
   const { silent, servers } = past
@@ -78,7 +78,7 @@ export function Notes({ record, story, tooOld, beginMs }: NotesProps): JSX.Eleme
   return <>{notes.length > 0 && <p class="dim">{spell(notes.join(' '))}</p>}</>
 }
 
-/** Says what the servers did all in all, for people who look once a week. */
+/** Summarises the range's reads, writes, failures and maximum latency. */
 function doneIn({ past, answers, range }: PastRecord): string | false {
   const whole = { fromMs: past.fromMs, toMs: past.toMs + range.stepMs, stepMs: range.stepMs }
   const all = (figure: PastFigure): number => Math.round(series(answers, whole, figure, 1)[0] ?? 0)

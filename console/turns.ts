@@ -1,18 +1,18 @@
 /**
- * Runs the callbacks of timers and sockets one after another, as the client expects it from its World. An exception
- * ends the client and is reported, and work for the end of a turn runs after all waiting inputs.
+ * The browser World's turn scheduler: runs timer and socket callbacks one at a time. An exception stops the client and
+ * is reported. End-of-turn callbacks run after all pending input.
  */
 export interface Turns {
   readonly enter: (callback: () => void) => void
   readonly endOfTurn: (callback: () => void) => void
-  /** Ends the client with this error. Nothing runs after this call. */
+  /** Stops the client with this error. No callback runs afterwards. */
   readonly fail: (why: Error) => void
 }
 
 export function createTurns(onFail: (why: Error) => void): Turns {
   let isStopped = false
   let waiting: (() => void)[] = []
-  // Messages arrive quickly even in a hidden tab, where the browser delays timers by seconds.
+  // A `MessageChannel` is not throttled in background tabs, where timers are delayed by seconds.
   const { port1, port2 } = new MessageChannel()
 
   const fail = (why: Error): void => {

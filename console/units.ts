@@ -1,10 +1,10 @@
-/** Writes times, sizes and numbers for people. A time and its unit stay in one line. */
+/** Formats times, sizes and counts. A no-break space joins a duration and its unit. */
 
 export function clockTime(ms: number): string {
   return new Date(ms).toLocaleTimeString('en-GB')
 }
 
-/** The day is left out if it is today. */
+/** Formats a timestamp, without the date if it is today. */
 export function moment(ms: number): string {
   const at = new Date(ms)
   const isToday = at.toDateString() === new Date().toDateString()

@@ -1,10 +1,10 @@
-/** For how much of the last 90 days a space took writes: one bar for each day, and a percentage. */
+/** A space's write availability over 90 days: a bar per day and a percentage. */
 import type { JSX } from 'preact'
 import { spanOf, type Uptime } from '../src/health/index.ts'
 import { dayOf } from './strip/axis.ts'
 
 const DAY_MS = 86_400_000
-/** Each bar is two units wide, and has one beside it. */
+/** Bar pitch: two units of bar and one of gap. */
 const BAR = 3
 const HIGH = 16
 

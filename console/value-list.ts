@@ -1,19 +1,19 @@
 /**
- * Lists the values of an available space. No call returns their names, so this opens a watch that ends after the last
- * existing value.
+ * Lists the CRDT values of an available space. There is no list API, so this uses a watch that closes after the
+ * existing values.
  */
 import { failure, SkeinError } from '../src/base/index.ts'
 import { type AvailableChange, type AvailableSpace, codecs } from '../src/client/index.ts'
 import { byName } from './names.ts'
 
-/** A value, as the answering copy has it. `values` are the elements if it is a set. */
+/** A CRDT value as one replica has it. For a set, `values` are the elements. */
 export type Value = { readonly name: string; readonly map?: string } & (
   | { readonly type: 'register' | 'set'; readonly values: readonly Uint8Array[] }
   | { readonly type: 'counter'; readonly sum: string }
 )
 export type ValueList = { readonly values: readonly Value[]; readonly more: boolean }
 
-/** After this time the list fails, because a watch would wait for a server without end. */
+/** Timeout for the listing, because a watch would retry for ever. */
 const PATIENCE_MS = 5_000
 
 export async function listValues(

@@ -68,8 +68,8 @@ export function Value({ name }: { readonly name: Uint8Array }): JSX.Element {
 }
 
 /**
- * Checks whether the key has changed, and reads its value only if it has. If a space was deleted and created again, its
- * key may have the same revision as before, so the cluster id is compared as well.
+ * Polls the key's revision and fetches the value only if it changed. Also compares the cluster id, because a recreated
+ * space may reuse revisions.
  */
 function useKey(name: Uint8Array): ReturnType<typeof usePoll<Read<KeyValue | undefined>>> {
   const last = useRef<{ readonly kv: KeyValue | undefined; readonly life: bigint | undefined }>(undefined)
@@ -85,7 +85,7 @@ function useKey(name: Uint8Array): ReturnType<typeof usePoll<Read<KeyValue | und
         return last.current.kv
       }),
     [name.join()],
-    // One key is hardly any work, so an answer takes long only if a server is lost.
+    // No backoff: reading one key is cheap, and slow only if a server is down.
     { times: 1 },
   )
 }

@@ -1,6 +1,6 @@
 /**
- * Shows the registers, counters and sets of an available space, as one copy has them. If several values of a register
- * were written without seeing each other, they are shown side by side until somebody keeps one.
+ * Shows one replica's registers, counters and sets in an available space. Concurrent register values are shown side by
+ * side until the user resolves the conflict.
  */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
@@ -18,7 +18,7 @@ import { count, span } from './units.ts'
 import { listValues, type Value } from './value-list.ts'
 
 const FIRST = 1_000
-/** The rest of a long value, and of a long set, is left out. */
+/** Display limits for long values and large sets. */
 const SHOWN_BYTES = 300
 const SHOWN_ELEMENTS = 20
 

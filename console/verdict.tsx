@@ -1,4 +1,4 @@
-/** Says in one sentence whether all is well, and lists each problem below it with what to do. */
+/** The health summary in one sentence, followed by each finding and its fix. */
 import type { JSX } from 'preact'
 import { describeGroup, type Finding, type Health, withSince } from '../src/health/index.ts'
 import { adviceIn } from './advice.ts'
@@ -9,7 +9,7 @@ import { moment } from './units.ts'
 
 type Props = {
   readonly health: Health
-  /** What has happened, as far as servers have told it. */
+  /** The event history, once a server has returned it. */
   readonly known: LatelyKnown | undefined
 }
 
@@ -19,7 +19,7 @@ export function Verdict({ health, known }: Props): JSX.Element {
       ? health.findings
       : withSince(health.findings, { ...known.record, story: known.story, diskBytesOf: () => undefined })
   const worst = worstOf(all)
-  // What to do about it stands right below the sentence.
+  // The worst finding comes first, so that its fix is directly under the headline.
   const findings = worst === undefined ? all : [worst, ...all.filter((one) => one !== worst)]
   const sentence = sentenceOf(findings)
   const sinceMs = worst?.sinceMs
@@ -47,7 +47,7 @@ export function Verdict({ health, known }: Props): JSX.Element {
   )
 }
 
-/** Takes the place of the sentence while not everything is known that it depends on. */
+/** Placeholder for the health summary while the survey is incomplete. */
 export function Looking(): JSX.Element {
   return (
     <div role="status">
@@ -67,7 +67,7 @@ const GRAVEST: readonly string[] = [
   'files-without-quorum',
 ]
 
-/** Returns the error to be told first, if there is one. */
+/** Returns the most severe error finding, if any. */
 function worstOf(findings: readonly Finding[]): Finding | undefined {
   const errors = findings.filter(({ severity }) => severity === 'error')
   return errors.find(({ code }) => GRAVEST.includes(code)) ?? errors[0]
@@ -99,7 +99,7 @@ function marginText({ margin, standing: { asked, leader } }: Health): string {
 
 type FoundProps = {
   readonly finding: Finding
-  /** True if the sentence at the top already says this. */
+  /** True if the headline already states this finding. */
   readonly isTold: boolean
 }
 

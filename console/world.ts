@@ -1,7 +1,4 @@
-/**
- * Gives the client a World in a browser: clock, random numbers and connections. A connection is a WebSocket whose
- * frames contain the same bytes as a connection over TCP.
- */
+/** The browser World: clock, randomness and network. A connection is a WebSocket that carries the TCP byte stream. */
 import { crc32 } from '../src/base/index.ts'
 import type { Clock, World } from '../src/world/index.ts'
 import { dialSocket } from './socket.ts'
@@ -9,9 +6,7 @@ import { createTurns, type Turns } from './turns.ts'
 
 const LONGEST_WAIT_MS = 2 ** 31 - 1
 
-/**
- * `urlOf` returns the URL at which a server accepts WebSockets. `onFail` is called if a mistake in the client ends it.
- */
+/** `urlOf` maps a server address to its WebSocket URL. `onFail` is called if a bug stops the client. */
 export function openBrowserWorld(urlOf: (address: string) => string, onFail: (why: Error) => void): World {
   const turns = createTurns(onFail)
   return {
@@ -26,7 +21,7 @@ export function openBrowserWorld(urlOf: (address: string) => string, onFail: (wh
     endOfTurn: turns.endOfTurn,
     checksum: crc32,
     fail: turns.fail,
-    // Only servers use these two.
+    // Only servers use `disk` and `passwords`.
     get disk() {
       return missing('a disk')
     },
@@ -47,7 +42,7 @@ function createClock({ enter }: Turns): Clock {
     setTimer(delayMs, callback) {
       const dueMs = performance.now() + Math.max(0, delayMs)
       let timer = 0
-      // Browsers round delays, and wait at most for 2^31-1 ms.
+      // Re-arm until due: browsers round delays and cap them at 2^31-1 ms.
       const wait = (): void => {
         const leftMs = Math.min(Math.ceil(dueMs - performance.now()), LONGEST_WAIT_MS)
         timer = setTimeout(() => (performance.now() < dueMs ? wait() : enter(callback)), Math.max(0, leftMs))

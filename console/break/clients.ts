@@ -1,7 +1,6 @@
 /**
- * Makes the clients of this page, and remembers who is logged in. Each server has clients of its own, so that no other
- * server answers in its place. The strong space has users of its own, and the available one has those of the cluster,
- * so a password for one of them is never sent to the other.
+ * Clients and credentials of the fault injection page. Each client is pinned to one server, so it never fails over. The
+ * strong space has its own users and the available space uses the cluster's, so credentials are kept per space.
  */
 import type { Client, ClientOptions, UserOptions } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
@@ -11,9 +10,9 @@ import type { World } from '../../src/world/index.ts'
 export type Kind = keyof typeof BREAK_SPACES
 
 export interface Clients {
-  /** Returns the client of a space at one server. Ask for it each time, because a login replaces it. */
+  /** The client of a space, pinned to one server. Do not cache it: a login replaces it. */
   of(address: string, kind: Kind): Client
-  /** Logs in to one of the two spaces. Rejects if the servers do not accept the password. */
+  /** Authenticates to the strong or the available space. Rejects on a wrong password. */
   login(addresses: readonly string[], kind: Kind, user: UserOptions): Promise<void>
 }
 

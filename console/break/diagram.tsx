@@ -1,4 +1,4 @@
-/** Draws the servers in a circle. A click on a link between two of them cuts it, slows it, and mends it again. */
+/** Draws the servers in a circle. Clicking a link cycles it through partitioned, slow and healed. */
 import type { JSX } from 'preact'
 import type { BreakCommand, BreakState } from '../../src/wire/index.ts'
 

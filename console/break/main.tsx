@@ -1,6 +1,6 @@
 /**
- * The page of `skein up --breakable`. People cut links and stop servers, and see beside each other what a strong and an
- * available space still do. The supervisor serves it, so it stays when every server is gone.
+ * The fault injection page of `skein up --breakable`: partition links, stop servers, and compare a strong space with an
+ * available one. The supervisor serves it, so it works with all servers down.
  */
 import type { JSX } from 'preact'
 import { render } from 'preact'
@@ -25,7 +25,7 @@ const world = openBrowserWorld(
 )
 const clients = createClients(world)
 
-/** Says in one sentence what is broken. */
+/** Summarises the active faults in one sentence. */
 function sentence({ servers, links }: BreakState): string {
   const away = servers.filter(({ state }) => state !== 'up').length
   const [cut, slow] = ['cut', 'slow'].map((state) => links.filter((link) => link.state === state).length)
@@ -40,7 +40,7 @@ function sentence({ servers, links }: BreakState): string {
 type RowProps = {
   readonly server: BreakServer
   readonly does: (command: BreakCommand) => void
-  /** Called with the space that asks for a login. */
+  /** Called with the space that requires authentication. */
   readonly onClosed: (kind: Kind) => void
 }
 

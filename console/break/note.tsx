@@ -1,4 +1,4 @@
-/** Shows the text that one server has in one of the two spaces, with a button that writes it there. */
+/** Shows one server's value of the demo key in one space, with a button that writes through that server. */
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { SkeinError, text } from '../../src/base/index.ts'
@@ -18,11 +18,11 @@ type Props = {
   readonly client: Client
   readonly server: string
   readonly kind: Kind
-  /** Called if the server asks for a user. */
+  /** Called if the server requires authentication. */
   readonly onClosed: () => void
 }
 
-/** Asks this server alone, so that a strong space tells what its copy here has, even if that is old. */
+/** A serializable read, which shows this server's replica even if it is stale. */
 async function read(client: Client, kind: Kind): Promise<readonly string[]> {
   if (kind === 'available')
     return client.space(BREAK_SPACES.available, { kind }).register(KEY).all({ timeoutMs: READ_MS })

@@ -1,11 +1,11 @@
-/** Sends the commands of this page to the supervisor that serves it. */
+/** Sends the page's fault injection commands to the supervisor. */
 import type { BreakAnswer, BreakCommand, BreakRequest, BreakState } from '../../src/wire/index.ts'
 import { BREAK_PATH } from '../../src/wire/index.ts'
 
-/** The address ends with the secret. It travels in the body, so that it is in no list of addresses. */
+/** The secret comes from the URL fragment and is sent in the request body, to keep it out of URL logs. */
 const secret = location.hash.slice(1)
 
-/** Rejects with a sentence for people. */
+/** Rejects with a human-readable message. */
 export async function obey(command: BreakCommand): Promise<BreakState> {
   const request: BreakRequest = { ...command, secret }
   const asked = await fetch(BREAK_PATH, { method: 'POST', body: JSON.stringify(request) }).catch(() => {

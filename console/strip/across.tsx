@@ -1,4 +1,4 @@
-/** What crosses all rows of a strip: times without writes, times without a record, and the chosen moment. */
+/** Overlays that span all timeline rows: outages, recording gaps and the cursor. */
 import type { JSX } from 'preact'
 import { type Axis, placeOf } from './axis.ts'
 
@@ -26,13 +26,13 @@ export function Across({ axis, outages, unknown, atMs }: AcrossProps): JSX.Eleme
   )
 }
 
-/** The part of the axis that a character takes, in percent. Labels that are too close would cover each other. */
+/** The width of one character in percent of the axis, to detect overlapping labels. */
 const CHARACTER = 1.75
 
-/** A number that is closer to the end of the axis than this would stick out. */
+/** The rightmost position, in percent, at which a label still fits. */
 const LAST = 98.8
 
-/** Neighbours that share a label, with the least and the greatest of their places. */
+/** Adjacent outages that share one label, with the range of their positions. */
 type Group = { readonly first: number; readonly last: number; readonly from: number; readonly to: number }
 
 const middleOf = ({ from, to }: Group): number => (from + to) / 2
@@ -43,7 +43,7 @@ function isNear(one: Group, next: Group): boolean {
   return middleOf(next) - middleOf(one) < characters * CHARACTER
 }
 
-/** Writes above the rows which outage is which. */
+/** Draws the outage numbers above the timeline. */
 export function Numbers({ axis, outages }: Pick<AcrossProps, 'axis' | 'outages'>): JSX.Element {
   const groups: Group[] = []
   for (const [i, { fromMs, toMs }] of outages.entries()) {
@@ -67,7 +67,7 @@ export function Numbers({ axis, outages }: Pick<AcrossProps, 'axis' | 'outages'>
   )
 }
 
-/** The patterns that rows are filled with, so that nothing is told by its colour alone. */
+/** SVG fill patterns, so that no state is conveyed by colour alone. */
 export function Patterns(): JSX.Element {
   return (
     <svg class="patterns" aria-hidden="true">

@@ -1,8 +1,8 @@
-/** The axis of time that all parts of a strip share, and how moments on it are written. */
+/** The timeline's time axis: positions, ticks and time formats. */
 export type Axis = {
   readonly fromMs: number
   readonly toMs: number
-  /** True if times count from the beginning of a simulated run, and not from 1970. */
+  /** True if times count from the start of a simulation instead of the Unix epoch. */
   readonly isRun?: true
 }
 
@@ -16,15 +16,15 @@ const TICKS_MS: readonly number[] = [
   ...[1, 7, 14].map((days) => days * DAY_MS),
 ]
 const MOST_TICKS = 7
-/** Closer to an end of the axis than this, the text of a tick would stick out. */
+/** Ticks within this fraction of either end are dropped, because their labels would overflow. */
 const END = 0.03
 
-/** Returns the place of a moment in percent. What lies outside is at the next end. */
+/** Returns a timestamp's position on the axis in percent, clamped to 0–100. */
 export function placeOf({ fromMs, toMs }: Axis, ms: number): number {
   return Number((Math.min(1, Math.max(0, (ms - fromMs) / (toMs - fromMs))) * 100).toFixed(3))
 }
 
-/** Returns moments that are round in the zone of this browser. */
+/** Returns tick timestamps that are round in the browser's time zone. */
 export function ticksOf({ fromMs, toMs, isRun }: Axis): readonly number[] {
   const lengthMs = toMs - fromMs
   const zoneMs = (ms: number): number => (isRun === true ? 0 : new Date(ms).getTimezoneOffset() * MINUTE_MS)
@@ -32,12 +32,12 @@ export function ticksOf({ fromMs, toMs, isRun }: Axis): readonly number[] {
   const first = Math.ceil((fromMs - zoneMs(fromMs)) / stepMs)
   return Array.from({ length: MOST_TICKS + 2 }, (_, i) => {
     const localMs = (first + i) * stepMs
-    // Clocks may be changed for the summer between two ticks.
+    // Daylight saving time may change between two ticks.
     return localMs + zoneMs(localMs + zoneMs(toMs))
   }).filter((ms) => ms > fromMs + lengthMs * END && ms < toMs - lengthMs * END)
 }
 
-/** Writes a moment as exactly as the length of the axis needs it. */
+/** Formats a timestamp with a precision that suits the axis length. */
 export function momentOn({ fromMs, toMs, isRun }: Axis, ms: number): string {
   if (isRun === true) return `${(ms / 1_000).toFixed(2)}\u00a0s`
   const lengthMs = toMs - fromMs

@@ -1,4 +1,4 @@
-/** The bar of one server: when it led, ran or was down. Height and pattern say it as well as the colour. */
+/** One server's timeline lane: leader, up or down, shown by height and pattern as well as colour. */
 import type { JSX } from 'preact'
 import { type Axis, placeOf } from './axis.ts'
 
@@ -6,26 +6,20 @@ export type LaneState = 'leads' | 'runs' | 'down'
 export type LaneStretch = { readonly state: LaneState; readonly fromMs: number; readonly toMs: number }
 export type Lane = {
   readonly name: string
-  /** What is drawn later lies on top, and counts. */
+  /** Where intervals overlap, the later entry wins. */
   readonly stretches: readonly LaneStretch[]
 }
 
-/**
- * Returns what a server did in this time. That it was down counts even if it was short. Returns undefined if nothing is
- * recorded.
- */
+/** A server's state in the interval: `down` if it was down at any point, undefined if nothing is recorded. */
 export function stateIn({ stretches }: Lane, { fromMs, toMs }: Axis): LaneState | undefined {
   const then = stretches.filter((one) => one.fromMs < toMs && one.toMs > fromMs)
   return (then.find(({ state }) => state === 'down') ?? then.at(-1))?.state
 }
 
-/** What is closer together than this part of the axis is drawn as one, because no screen shows it apart. */
+/** Gaps below this fraction of the axis are too small to see, and are merged. */
 const FINEST = 1 / 2_000
 
-/**
- * Joins stretches of one state that follow each other closely, so that a server that restarts for a week is
- * drawn quickly.
- */
+/** Merges nearly adjacent intervals of the same state, so that a week-long crash loop renders quickly. */
 export function simplified(stretches: readonly LaneStretch[], { fromMs, toMs }: Axis): readonly LaneStretch[] {
   const last = new Map<LaneState, { readonly state: LaneState; readonly fromMs: number; toMs: number }>()
   const drawn: LaneStretch[] = []

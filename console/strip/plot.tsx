@@ -1,22 +1,19 @@
-/** One figure over time, drawn in steps, because each value stands for a while and not for a moment. */
+/** A step chart of one metric: each value covers an interval. */
 import type { JSX } from 'preact'
 import { type Axis, momentOn } from './axis.ts'
 
 export type Plot = {
   readonly title: string
-  /** One value for each step of the axis. Null if nobody has recorded it. */
+  /** One value per step of the axis. Null if not recorded. */
   readonly values: readonly (number | null)[]
   readonly write: (value: number) => string
-  /**
-   * A scale by powers of ten from the first value to the second, for figures that may be a thousand times their
-   * usual value.
-   */
+  /** The bounds of a logarithmic scale, for metrics that may spike a thousandfold. */
   readonly powers?: readonly [number, number]
-  /** Whether the least value is the one to worry about. */
+  /** True if low values are the bad ones, as for free disk space. */
   readonly isLeast?: boolean
 }
 
-/** Returns the value that people look for, with its place. Undefined if nothing is recorded. */
+/** Returns the maximum (minimum if `isLeast`) and its index. Undefined if nothing is recorded. */
 export function extremeOf({
   values,
   isLeast = false,
@@ -28,7 +25,7 @@ export function extremeOf({
   return found
 }
 
-/** The height of the greatest value in the drawing's own coordinates, and the room above it. */
+/** The height of the maximum in SVG units, and the padding above it. */
 const TOP = 100
 const ROOM = 12
 
@@ -71,7 +68,7 @@ export function mostIn(plot: Plot): string {
     : `${plot.isLeast === true ? 'least' : 'most'} ${plot.write(found.value)}`
 }
 
-/** Says in words what the picture shows, for those who do not see it. */
+/** The chart's text alternative, for screen readers. */
 export function summaryOf(plot: Plot, axis: Axis): string {
   const found = extremeOf(plot)
   if (found === undefined) return `${plot.title}: not recorded`

@@ -1,13 +1,13 @@
-/** The step of a strip that somebody looks at, chosen by mouse, finger or arrow keys. */
+/** The timeline cursor: the step selected by mouse, touch or arrow keys. */
 import type { RefObject, TargetedPointerEvent } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Axis } from './axis.ts'
 
 export type ChosenStep = {
-  /** Undefined if nobody has chosen one. */
+  /** Undefined if no step is selected. */
   readonly step: number | undefined
   readonly choose: (step: number | undefined) => void
-  /** To be given to the element around all rows. */
+  /** Pointer handlers for the element that wraps all rows. */
   readonly hearers: {
     readonly onPointerMove: (event: TargetedPointerEvent<HTMLElement>) => void
     readonly onPointerDown: (event: TargetedPointerEvent<HTMLElement>) => void
@@ -15,16 +15,16 @@ export type ChosenStep = {
   }
 }
 
-/** `slider` is as wide as the drawings. */
+/** `slider` must be as wide as the charts. */
 export function useStep(
   { fromMs, toMs }: Axis,
   steps: number,
   slider: RefObject<HTMLInputElement | null>,
   onMoment?: (atMs: number) => void,
 ): ChosenStep {
-  /** The step under the mouse. It counts before the chosen one, and only as long as the mouse is there. */
+  /** The hovered step, which overrides the selected one. */
   const [pointed, setPointed] = useState<number>()
-  // The axis moves on with the time, and a chosen moment with it.
+  // The selection is stored as a timestamp, so that it scrolls with the axis.
   const [chosenMs, setChosenMs] = useState<number>()
   const stepMs = (toMs - fromMs) / steps
   const chosen = chosenMs === undefined || chosenMs < fromMs ? undefined : Math.floor((chosenMs - fromMs) / stepMs)
@@ -50,7 +50,7 @@ export function useStep(
       onPointerDown(event) {
         const under = stepUnder(event)
         if (under === undefined) return
-        // The arrow keys go on from here, and the moment stays until something else has the focus.
+        // Focus the slider, so that arrow keys continue from here and the selection lasts until blur.
         event.preventDefault()
         slider.current?.focus({ preventScroll: true })
         choose(under)

@@ -1,6 +1,6 @@
 /**
- * Draws figures and servers below each other on one axis of time. What went wrong crosses all of them, so that the eye
- * finds what belongs together. A moment can be chosen by pointer, finger and arrow keys, and is told as a sentence too.
+ * The timeline: metric charts and server lanes on one time axis, with outages shaded across all rows. The cursor
+ * follows pointer, touch and arrow keys, and has a text description for screen readers.
  */
 import type { ComponentChildren, JSX } from 'preact'
 import { useRef } from 'preact/hooks'
@@ -12,34 +12,34 @@ import { useStep } from './step.ts'
 
 type Props = {
   readonly axis: Axis
-  /** The axis may go on until the end of the present step. */
+  /** The current time. The axis may extend past it, to the end of the current step. */
   readonly nowMs: number
-  /** All have the same number of values, which is at least one. */
+  /** All plots have the same number of values, at least one. */
   readonly plots: readonly Plot[]
   readonly lanes?: readonly Lane[]
-  /** The number of servers that ran all the time and have no bar of their own. */
+  /** The number of servers without a lane, because they were up throughout. */
   readonly others?: number
-  /** What went wrong, the oldest first. Their numbers begin with 1. */
+  /** Outages, oldest first, numbered from 1. */
   readonly outages?: readonly Band[]
   readonly unknown?: readonly Band[]
-  /** Needed if there are lanes. */
+  /** Legend labels. Required if there are lanes. */
   readonly words?: StripWords
-  /** The server whose figures are shown alone. */
+  /** If set, only this server's metrics are plotted. */
   readonly server?: string | undefined
-  /** Called if somebody clicks on the name of a server. */
+  /** Called when the user clicks a server's name. */
   readonly onServer?: ((name: string) => void) | undefined
-  /** Called with the moment that somebody has chosen. */
+  /** Called with the timestamp that the user selects. */
   readonly onMoment?: (atMs: number) => void
-  /** Buttons below the strip. */
+  /** Buttons below the timeline. */
   readonly children?: ComponentChildren
 }
 
 export type StripWords = {
-  /** What a server does that leads, such as `leads default`. */
+  /** Legend label for a leader, such as `leads default`. */
   readonly leads: string
-  /** One of `outages`, before its number. */
+  /** The word before an outage's number. */
   readonly outage: string
-  /** What `outages` are. */
+  /** Legend label for outages. */
   readonly outages: string
 }
 
@@ -55,7 +55,7 @@ export function Strip(props: Props): JSX.Element {
   const beginMs = axis.fromMs + (step ?? 0) * stepMs
   const time = step === undefined ? { fromMs: nowMs - 1, toMs: nowMs } : { fromMs: beginMs, toMs: beginMs + stepMs }
   const atMs = step === undefined ? undefined : Math.min(nowMs, beginMs + stepMs / 2)
-  // The last step is not over yet, so the figures of the one before it stand for the present.
+  // The last step is incomplete, so the current values come from the step before it.
   const shown = step ?? Math.max(0, steps - 2)
   const values = plots.map(({ values, write }) => {
     const value = values[shown]

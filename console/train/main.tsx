@@ -1,6 +1,5 @@
 /**
- * The page of `skein demo train`: two phones with the same notes. Each has a store of its own in this browser, and
- * a tunnel.
+ * The page of `skein demo train`: two simulated phones sync notes, each with its own local store and offline switch.
  */
 import type { JSX } from 'preact'
 import { render } from 'preact'
@@ -10,7 +9,7 @@ import { Phone } from './phone.tsx'
 
 type OpenPhone = { readonly path: string; readonly edge: Edge; readonly isInside: boolean }
 
-/** The tunnel is the server's, so a phone that was in it still is after the page was loaded again. */
+/** The server keeps the tunnel (offline) state, so it survives a page reload. */
 async function open(path: string): Promise<OpenPhone> {
   const tunnel = await fetch(`${path}/tunnel`)
   const edge = await openEdge({

@@ -1,6 +1,4 @@
-/**
- * A note that can be changed at any time. It shows both texts if two phones have changed it without seeing each other.
- */
+/** A note that is editable offline. After concurrent edits it shows both values. */
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Edge } from '../../src/edge-web.ts'
@@ -13,7 +11,7 @@ export function Note({ edge, name, title }: Props): JSX.Element {
   const { values } = register
   const [draft, setDraft] = useState<string>()
   const [sign, setSign] = useState('')
-  /** The last text that was written here. */
+  /** The last value written on this phone. */
   const own = useRef<string | undefined>(undefined)
   const all = JSON.stringify(values)
   useEffect(() => {

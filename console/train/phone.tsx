@@ -1,4 +1,4 @@
-/** One phone: its notes, its tunnel, and what has not been sent yet. */
+/** One simulated phone: its notes, its offline switch and its unsent changes. */
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { Edge, EdgeState } from '../../src/edge-web.ts'
@@ -24,7 +24,7 @@ export function Phone({ name, path, edge, isInside: wasInside }: Props): JSX.Ele
   const [problem, setProblem] = useState('')
   useEffect(() => edge.subscribe(() => setTurn((turn) => turn + 1)), [edge])
   const change = async (): Promise<void> => {
-    // The switch must not jump back if something else changes before the answer.
+    // Update optimistically, so that a re-render before the response does not flip the switch back.
     setInside(!isInside)
     try {
       await fetch(`${path}/tunnel`, { method: isInside ? 'DELETE' : 'PUT' })

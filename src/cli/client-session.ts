@@ -1,6 +1,6 @@
 /**
- * Connects the clients that one command needs. If there are several endpoints, the command uses the first one that
- * answers and knows a leader. So a server that is paused or cut off costs milliseconds, and not a timeout.
+ * Connects the clients of a command. With several endpoints it prefers the first that responds and knows a leader, so a
+ * paused or partitioned server costs milliseconds instead of a timeout.
  */
 import { readFileSync } from 'node:fs'
 import { SkeinError, tlsHintFor } from '../base/index.ts'
@@ -43,22 +43,22 @@ export const DATA_OPTIONS: OptionSpecs = {
 }
 
 const PROBE_MS = 1_000
-/** If a server without a leader answers first, another one gets this much more time to answer with a leader. */
+/** After a response from a server without a leader, how long to wait for a server that has one. */
 const LEADER_WAIT_MS = 300
 
 export type Connect = (options: ClientOptions) => Client
 export type CommandSession = {
   readonly connect: Connect
-  /** The real world, in which the clients are. */
+  /** The Node.js World in which the clients run. */
   readonly world: World
   readonly endpoints: Endpoints
   /** The options from the command line, without the endpoints. */
   readonly options: Omit<ClientOptions, 'endpoints'>
 }
 
-/** Runs around the work of a command, once its session is open. */
+/** Middleware around a command's work, run once its session is open. */
 export type SessionGuard = (session: CommandSession, run: () => Promise<number>) => Promise<number>
-/** The dispatcher adds the guard, so that no command has to remember it. */
+/** The dispatcher adds the guard, so that no command can forget it. */
 export type GuardedParsed = Parsed & { readonly guard?: SessionGuard }
 
 export async function withSession(
@@ -86,8 +86,8 @@ export async function withSession(
 }
 
 /**
- * Logs in once for all clients of the command, because servers check passwords slowly on purpose. If the login fails,
- * the next call of the command fails as well, and says why.
+ * Authenticates once for all of a command's clients, because password hashing is deliberately slow. A failure is
+ * ignored here: the command's next call reports it.
  */
 async function loggedIn(
   connect: Connect,
@@ -122,13 +122,13 @@ export function spaceName(parsed: Parsed): string | undefined {
   return name === '' || name === 'default' ? undefined : name
 }
 
-/** What a command does in a space that is not strong. */
+/** A command's handlers for available and sharded spaces. */
 export type OtherKinds = {
   readonly available?: (space: AvailableSpace) => Promise<number>
   readonly wide?: (space: WideSpace<Uint8Array>) => Promise<number>
 }
 
-/** Calls `use` with a client of the chosen space, or what `others` has for its kind. */
+/** Calls `use` with a client of the selected space, or the handler in `others` for that kind of space. */
 export async function withSpace(
   parsed: Parsed,
   use: (client: Client) => Promise<number>,
@@ -137,7 +137,7 @@ export async function withSpace(
   const name = spaceName(parsed)
   return withSpaceAndCluster(parsed, async (client, chosen) => {
     if (others === undefined || name === undefined) return use(chosen)
-    // This is a serializable read, so that the command works at a server that is cut off from the others.
+    // A serializable read, so that the command also works on a partitioned server.
     const spaces = await client.spaces.list({ serializable: true })
     const space = spaces.find((one) => one.name === name || one.part?.of === name)
     const { available, wide } = others
@@ -186,7 +186,7 @@ async function firstToAnswer(client: Client, addresses: readonly string[]): Prom
     const decide = (address: string | undefined): void => {
       clearTimeout(timer)
       resolve(address)
-      // Calls that are still open would only delay the end of the command.
+      // Cancel the remaining probes, which would delay the command's exit.
       client.close()
     }
     for (const address of addresses) {
@@ -209,7 +209,7 @@ async function firstToAnswer(client: Client, addresses: readonly string[]): Prom
   })
 }
 
-/** Throws an error that says why no server answers, as far as that is known, and what to do about it. */
+/** Throws an `unreachable` error with the likely cause and a hint. */
 async function nobodyAnswers({ endpoints, options }: CommandSession, error: SkeinError): Promise<never> {
   const where = placeOf(endpoints)
   const reason = inFewWords(error)
@@ -220,7 +220,7 @@ async function nobodyAnswers({ endpoints, options }: CommandSession, error: Skei
     const hint = 'If they are busy, wait longer with --timeout-ms N. skein status says what is known of them.'
     refuse('unreachable', `no server answered ${where}${given}`, hint)
   }
-  // The sentence below already says that nothing listens.
+  // The message below already implies a refused connection.
   const why = reason === NOTHING_LISTENS ? '' : ` (${reason})`
   const { directory } = endpoints
   const supervised =
@@ -233,7 +233,7 @@ export function placeOf({ addresses }: Endpoints): string {
   return addresses.length === 1 ? `at ${addresses[0]}` : `at any of ${brief(addresses)}`
 }
 
-/** Says what to do if no server runs. */
+/** The hint for when no server is running. */
 export function howToReach({ from, directory }: Endpoints): string {
   return from === 'option' || from === 'environment'
     ? `Start it there, name other servers with --endpoints HOST:PORT,… or start a cluster on this machine: ${commandLine('up')}`
@@ -243,7 +243,7 @@ export function howToReach({ from, directory }: Endpoints): string {
 const NOTHING_LISTENS = 'nothing listens there'
 const TOO_LATE = /did not answer in time|does not answer|no answer within/
 
-/** Returns a hint if something listens at the address, and the problem is or may be TLS. */
+/** Returns a hint if the port is open and the failure may be a TLS problem. */
 export function tlsHint(reason: string, speaksTls: boolean): string | undefined {
   const known = tlsHintFor(reason)
   if (known !== undefined) return known
@@ -261,15 +261,12 @@ export function tlsHint(reason: string, speaksTls: boolean): string | undefined 
     : undefined
 }
 
-/** Returns the end of the message, which says why a server could not be reached, without its address. */
+/** Returns the last part of a connection error's message: the reason without the address. */
 export function inFewWords(error: SkeinError): string {
   return error.message.split(': ').at(-1) as string
 }
 
-/**
- * SKEIN_TLS_CA is about servers that somebody has named. Those of `skein up` on this machine speak no TLS, and are
- * found without being named.
- */
+/** SKEIN_TLS_CA applies only to explicit endpoints. Discovered `skein up` servers do not use TLS. */
 function clientTls(parsed: Parsed, { from }: Endpoints): { tls?: TlsOptions } {
   const isNamed = from === 'option' || from === 'environment'
   const read = (part: PemPart): string | undefined => {

@@ -1,11 +1,10 @@
 /**
- * health: judges a cluster by what its servers answer, for `skein doctor`, `skein status` and the console. Begin with
+ * Diagnoses a cluster from its servers' responses, for `skein doctor`, `skein status` and the console. Start with
  * `answers.ts`.
  *
- * Promises: (1) the same answers give the same findings, wherever they are judged; (2) each finding says what is wrong,
- * what shows it, and one thing to do.
- * Never: asks a server, reads a clock or a file, or uses Node.js, so that it also runs in a browser.
- * Source: etcd's documentation and alerting rules have the same limits.
+ * Guarantees: (1) the same responses always give the same findings; (2) each finding has a problem, its evidence and
+ * one fix. Never: contacts a server, reads a clock or a file, or uses Node.js, so that it also runs in a browser.
+ * Source: the thresholds are those of etcd's documentation and alerting rules.
  */
 export { aboutMember, type Answers, examineAnswers, type Health, type MemberAnswer } from './answers.ts'
 export { isInDoubt, withWitnesses } from './witnesses.ts'

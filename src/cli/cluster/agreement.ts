@@ -1,4 +1,4 @@
-/** Asks every server for its status, to find out which one leads and how many have the newest entry on disk. */
+/** Polls the servers' status to find the leader and count the servers that have persisted the latest entry. */
 import type { Client } from '../../client/index.ts'
 import type { StatusResponse } from '../../messages/index.ts'
 import { leaderAmong, majorityOf } from '../../health/index.ts'
@@ -13,9 +13,7 @@ export async function askAll(client: Client, addresses: readonly string[]): Prom
   )
 }
 
-/**
- * Asks until a majority names the same leader, and returns its index. Returns undefined once `givenUp` returns true.
- */
+/** Polls until a quorum reports the same leader, and returns its index, or undefined once `givenUp` is true. */
 export async function waitForLeader(
   client: Client,
   addresses: readonly string[],
@@ -33,16 +31,13 @@ export async function waitForLeader(
   return undefined
 }
 
-/**
- * Returns how many servers have on disk everything that any server has applied by now. Waits for servers that are a
- * little behind, but not longer than `limitMs`.
- */
+/** Counts the servers that have persisted the highest applied index. Waits up to `limitMs` for lagging ones. */
 export async function countAgreed(client: Client, addresses: readonly string[], limitMs: number): Promise<number> {
   const end = performance.now() + limitMs
   const effective = (await askAll(client, addresses)).map((status) => status?.raftAppliedIndex ?? 0)
   const target = Math.max(...effective)
   for (;;) {
-    // `raftIndex` of a Skein server is the index up to which its log is on disk.
+    // A Skein server's `raftIndex` is its last durable log index.
     const statuses = await askAll(client, addresses)
     const agreed = statuses.filter((status) => status !== undefined && status.raftIndex >= target).length
     if (agreed === addresses.length || performance.now() >= end) return agreed

@@ -1,4 +1,4 @@
-/** Asks every member of a cluster for its status, for `skein status` and `skein doctor`. */
+/** Fetches every member's status, for `skein status` and `skein doctor`. */
 import { SkeinError } from '../../base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { Member, StatusResponse } from '../../messages/index.ts'
@@ -23,26 +23,22 @@ import {
 } from '../../health/index.ts'
 
 const ASK_MS = 1_000
-/**
- * If too few answer in that time, the servers may be busy, and get this much. Where nothing runs, the answer comes
- * at once.
- */
+/** The longer timeout if too few servers respond: they may be overloaded. A closed port still fails at once. */
 const PATIENT_MS = 5_000
 /** How long to wait for the end of an election or a restart, so that `kill leader ; status` shows the new leader. */
 const SETTLE_MS = 1_500
 const ASK_AGAIN_MS = 50
 
-/** What the servers at the endpoints of a command have answered about their cluster. */
+/** The state of a cluster as seen from a command's endpoints. */
 export type Survey = {
   readonly standing: Standing
-  /** Endpoints without a member of this cluster. Either nothing answers there, or another server. */
+  /** Endpoints that are unreachable or belong to another cluster. */
   readonly strangers: readonly Asked[]
 }
 
 /**
- * Asks every member for its status. Members that no given endpoint leads to are asked at their own addresses, which may
- * not be reachable from here, for example through a tunnel. If an election or a restart is under way, asks again until
- * it is over, for SETTLE_MS at most.
+ * Fetches every member's status. Members not among the endpoints are tried at their advertised addresses, which may be
+ * unreachable from here. Retries for up to `SETTLE_MS` during an election or restart.
  */
 export async function surveyCluster(session: Omit<CommandSession, 'world'>): Promise<Survey> {
   const { connect, options, endpoints } = session
@@ -73,7 +69,7 @@ export async function surveyCluster(session: Omit<CommandSession, 'world'>): Pro
   return found
 }
 
-/** Returns whether too few have answered to say how the cluster is, and others may only be slow. */
+/** True if fewer than a quorum responded and some of the others may only be slow. */
 function isUnclear(standing: Standing): boolean {
   const answered = standing.asked.filter(({ status }) => status !== undefined).length
   return (
@@ -82,10 +78,7 @@ function isUnclear(standing: Standing): boolean {
   )
 }
 
-/**
- * Returns an address for each member that has started. This is the given endpoint at which it answered, or else the
- * address that the member names itself.
- */
+/** Returns an address per started member: the endpoint at which it responded, or else its advertised address. */
 export async function addressesFromHere(client: Client, given: readonly string[]): Promise<readonly string[]> {
   const [{ members }, answers] = await Promise.all([
     client.memberList(),
@@ -99,7 +92,7 @@ export async function addressesFromHere(client: Client, given: readonly string[]
     })
 }
 
-/** Answers are matched to members by id, because a tunnel answers at another address than the member's. */
+/** Matches responses to members by id, because through a tunnel the endpoint differs from the advertised address. */
 async function judge(
   members: readonly Member[],
   answers: readonly Asked[],
@@ -124,7 +117,7 @@ async function judge(
   return { standing: standingOf(await withConnections(asked, tls)), strangers }
 }
 
-/** Says why a member gave no answer. */
+/** Builds the probe result of a member that did not respond, with the reason. */
 function silenceOf(member: Member, answers: readonly Asked[]): Asked {
   const address = addressesOf(member)[0] ?? ''
   const found = answers.find((one) => one.address === address)
@@ -139,7 +132,7 @@ function silenceOf(member: Member, answers: readonly Asked[]): Asked {
   return { ...silence, problem: found?.status === undefined ? found?.problem : 'another server answers there' }
 }
 
-/** Adds to members that did not answer whether the others are connected to them. Such a member may still run. */
+/** For unreachable members, checks whether their peers are still connected to them, in which case they are running. */
 async function withConnections(asked: readonly Asked[], tls: TlsOptions | undefined): Promise<readonly Asked[]> {
   if (!asked.some(isInDoubt)) return asked
   const scrapes = asked.map(async ({ status, address }) =>
@@ -148,10 +141,7 @@ async function withConnections(asked: readonly Asked[], tls: TlsOptions | undefi
   return withWitnesses(asked, await Promise.all(scrapes))
 }
 
-/**
- * Returns the name of the server at an endpoint, if it is known: in the cluster of a directory, it follows from
- * the order.
- */
+/** The server name for an endpoint. In a local cluster it follows from the endpoint's index. */
 function knownName({ from }: CommandSession['endpoints'], index: number): string {
   return from === 'data' || from === 'default' ? serverName(index) : '?'
 }
@@ -169,7 +159,7 @@ async function membersFrom(
   return Promise.any(answers).catch(() => [])
 }
 
-/** Returns what the supervisor knows about each server, by address. The result is empty if there is no supervisor. */
+/** Returns the supervisor's state of each server process by address, or an empty map without a supervisor. */
 async function processesOf(
   directory: string | undefined,
 ): Promise<ReadonlyMap<string, { readonly name: string; readonly state: ServerState }>> {
@@ -178,7 +168,7 @@ async function processesOf(
   return new Map((answer?.servers ?? []).map((server) => [server.address, server]))
 }
 
-/** Returns the status of one server, or why there is none. */
+/** Returns one server's status, or the reason why the request failed. */
 export async function ask(
   client: Client,
   name: string,
@@ -199,7 +189,7 @@ export async function ask(
   try {
     return told(await client.status(address, { timeoutMs }), undefined)
   } catch (error) {
-    // The server works, but the command line lacks a user.
+    // The server is up, but the command has no valid credentials.
     if (error instanceof SkeinError && error.code === 'authentication-failed') throw error
     return told(undefined, problemOf(error, timeoutMs), isSlowness(error))
   }
@@ -210,7 +200,7 @@ function problemOf(error: unknown, timeoutMs: number): string {
   return isSlowness(error) ? `no answer within ${timeoutMs / 1000} s` : inFewWords(error)
 }
 
-/** Returns the addresses for clients that a member names, or those for members if it has not started yet. */
+/** Returns a member's client addresses, or its peer addresses if it has not started yet. */
 function addressesOf({ clientUrls, peerUrls }: Member): readonly string[] {
   return (clientUrls.length > 0 ? clientUrls : peerUrls).map(addressOfUrl)
 }

@@ -1,4 +1,4 @@
-/** Asks the servers what they remember of their past, for `skein status` and `skein doctor`. */
+/** Fetches the servers' event history and metrics, for `skein status` and `skein doctor`. */
 import { askForText } from '../../client/index.ts'
 import type { Asked, Past } from '../../health/index.ts'
 import { joinPast } from '../../health/index.ts'
@@ -10,7 +10,7 @@ const MOST_BYTES = 4 * 1024 * 1024
 
 export type AskedPast = {
   readonly past: Past
-  /** What each server has answered, with the figures that were asked for. */
+  /** Each server's response, with the requested metrics. */
   readonly answers: readonly HistoryAnswer[]
 }
 

@@ -55,7 +55,7 @@ export async function bench(session: CommandSession, parsed: Parsed, output: Out
   const go = async (kind: string, request: Request): Promise<BenchSummary> =>
     measure(kind, { requests, concurrency, clients, isStopped: () => isStopped }, request)
   try {
-    // If the servers cannot be used, this call fails with the reason, before anything is measured.
+    // Fail early, with a clear error, if the cluster is unusable.
     await first.put(key(0), value)
     const summaries = [await go('put', (client, i) => client.put(key(i), value))]
     if (!isStopped) summaries.push(await go(get, (client, i) => client.range({ key: key(i), serializable })))
@@ -77,7 +77,7 @@ type BenchLoad = {
   readonly isStopped: () => boolean
 }
 
-/** Keeps `concurrency` requests in progress: whenever one ends, the next one begins. */
+/** A closed-loop benchmark with `concurrency` requests in flight. */
 async function measure(kind: string, load: BenchLoad, request: Request): Promise<BenchSummary> {
   const { requests, concurrency, clients, isStopped } = load
   const tookMs = new Float64Array(requests)
@@ -105,7 +105,7 @@ async function measure(kind: string, load: BenchLoad, request: Request): Promise
 
 export function summarise(tookMs: Float64Array, elapsedMs: number): Omit<BenchSummary, 'kind' | 'failed'> {
   const sorted = tookMs.slice().sort()
-  /** Returns the time within which this part of the requests was answered. */
+  /** Nearest-rank percentile of the latencies. */
   const at = (part: number): number => sorted[Math.max(0, Math.ceil(sorted.length * part) - 1)] ?? 0
   return {
     requests: sorted.length,

@@ -1,4 +1,4 @@
-/** `skein defrag`. Only one server at a time defragments its file, because it answers more slowly meanwhile. */
+/** `skein defrag`. Defragments one server at a time, because a server is slower while it does so. */
 import { SkeinError } from '../../base/index.ts'
 import { addressesFromHere } from './ask-members.ts'
 import type { CommandSession } from '../client-session.ts'
@@ -14,10 +14,10 @@ export const DEFRAG_OPTIONS: OptionSpecs = {
   cluster: flag('defragment every member of the cluster, also those that --endpoints does not name'),
 }
 
-/** The server copies its whole file before it answers, so this call may take much longer than others. */
+/** A long timeout, because the server copies its whole database file before it responds. */
 const PATIENCE_MS = 600_000
 
-/** If a server fails, the others are still defragmented, and the command ends with EXIT.refused. */
+/** If one server fails, continues with the others and exits with `EXIT.refused`. */
 export async function defrag(session: CommandSession, parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 0)
     usage(`skein defrag takes options only, not ${JSON.stringify(parsed.positionals[0])}`)

@@ -1,4 +1,4 @@
-/** `skein drain SERVER` moves all copies of spaces away from a server, for example before its machine is taken away. */
+/** `skein drain SERVER` moves all replicas off a server, for example before it is decommissioned. */
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
@@ -15,9 +15,9 @@ export const DRAIN_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
 }
 
-/** How often the command checks whether copies are left. */
+/** Poll interval for the remaining replicas. */
 const LOOK_MS = 500
-/** After so long without a change people learn the reason, and again each time that it is another one. */
+/** After this long without progress, print the reason, and again whenever it changes. */
 const QUIET_MS = 15_000
 
 export async function drain(parsed: Parsed, output: Output): Promise<number> {
@@ -60,7 +60,7 @@ type Emptied = { readonly isAway: boolean; readonly isMember: boolean; readonly 
 const isHeldElsewhere = ({ kind, copies }: SpaceInfo, id: bigint): boolean =>
   kind === 'available' && copies.some(({ memberId, state }) => memberId !== id && state === undefined)
 
-/** Resolves once the server has no copies. Rejects with drain-undone if it may keep them after all. */
+/** Resolves once the server has no replicas. Rejects with `drain-undone` if the drain is cancelled. */
 async function waitUntilEmpty(
   client: Client,
   { id, name }: { readonly id: bigint; readonly name: string },
@@ -73,8 +73,8 @@ async function waitUntilEmpty(
   for (let quietMs = 0; ; quietMs += LOOK_MS) {
     const left = spaces.filter(isThere)
     const self = spaces.find((space) => space.name === 'default')?.copies.find(({ memberId }) => memberId === id)
-    // Such copies stay in the list until their server is back, because only it may have some writes. Nothing else is
-    // left to wait for.
+    // A down server keeps its replicas of available spaces until it returns, because it may have unreplicated writes.
+    // Do not wait for those.
     const isOnlyAway = self?.isAway === true && quietMs >= QUIET_MS && left.every((space) => isHeldElsewhere(space, id))
     if (left.length === 0 || isOnlyAway) return { isAway: self?.isAway === true, isMember: self !== undefined, spaces }
     const which = `${left
@@ -82,7 +82,7 @@ async function waitUntilEmpty(
       .map((space) => space.name)
       .join(', ')}${left.length > 5 ? ', …' : ''}`
     const still = `${left.length} ${left.length === 1 ? 'copy is' : 'copies are'} still on ${name}: ${which}`
-    // The copies that are left may stay there, so this command could wait for ever.
+    // The drain was undone, so the remaining replicas will never move.
     if (self !== undefined && !drained.some(({ memberId }) => memberId === id))
       refuse('drain-undone', `somebody has let ${name} have copies again, and ${still}`)
     if (left.length !== told) output.progress(still)
@@ -95,7 +95,7 @@ async function waitUntilEmpty(
       reason = why
     }
     await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
-    // Unlike a list of spaces, this answer has the space for files too.
+    // Unlike `spaces.list`, this response includes the object metadata space.
     ;({ spaces, drained } = await client.spaces.drain())
   }
 }

@@ -34,7 +34,7 @@ const FORMS = {
   update: 'SERVER HOST:PORT',
 } as const
 type MemberForm = keyof typeof FORMS
-/** How long `member remove` waits for copies of spaces to move. */
+/** How long `member remove` waits for replicas to move. */
 const REMOVAL_MS = 240_000
 
 type Asked = {
@@ -73,7 +73,7 @@ async function run(form: MemberForm, words: readonly string[], asked: Asked): Pr
       if (words.length < 2 || rest.length > 0) wrong()
       const old = await findMember(client, first)
       const [name, address] = third === undefined ? [old.name, second] : [second, third]
-      // This is refused if the server answers. Then nothing may have begun.
+      // Runs first because it is rejected if the server still responds, and then nothing must have changed.
       if (parsed.flag('disk-lost')) await client.spaces.drain(old.id, { diskLost: true })
       await add(asked, name, address, old, false)
       return EXIT.ok
@@ -111,12 +111,10 @@ async function run(form: MemberForm, words: readonly string[], asked: Asked): Pr
   }
 }
 
-/** These say that copies still move, or that a server was silent while they did. A removal can be asked for again. */
+/** Errors after which a removal is retried: replicas are still moving, or a server did not respond meanwhile. */
 const STILL_MOVING: ReadonlySet<string> = new Set(['config-change-refused', 'outcome-unknown', 'timed-out'])
 
-/**
- * Copies of spaces move away first, which may take longer than one call. So the call is repeated, and goes on waiting.
- */
+/** Removes a member, with retries, because moving its replicas off may outlast one call. */
 async function removeMember(client: Client, { id }: Member, output: Output): ReturnType<Client['memberRemove']> {
   const endMs = Date.now() + REMOVAL_MS
   for (let hasWaited = false; ; hasWaited = true) {
@@ -124,7 +122,7 @@ async function removeMember(client: Client, { id }: Member, output: Output): Ret
       return await client.memberRemove(id)
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
-      // A member that was replaced leaves by itself once its copies have moved, which may be between two calls.
+      // A replaced member removes itself once its replicas have moved, which may happen between two retries.
       if (hasWaited && error.code === 'member-not-found') return client.memberList()
       if (!STILL_MOVING.has(error.code) || Date.now() >= endMs) throw error
       output.progress(error.message)
@@ -148,8 +146,7 @@ async function add(
   const added = response.member
   if (added === undefined) refuse('protocol-error', 'the server did not say which member it has added')
   const called = name === undefined || name === '' ? 'NAME' : name
-  // The directory of the old server may still exist under its name. Started on that, the new server would be the old
-  // member.
+  // Use a new directory name: a server started on the old directory would come up as the old member.
   const folder = replaces?.name === called ? `${called}-${added.id.toString(16)}` : called
   const command = commandFor(asked, called, address, folder, response.members)
   if (output.json) {
@@ -173,7 +170,7 @@ function commandFor(
   { session, parsed }: Asked,
   name: string,
   address: string,
-  /** The name of its data directory. */
+  /** The name of the new server's data directory. */
   folder: string,
   members: readonly Member[],
 ): string {
@@ -200,8 +197,8 @@ function urlOf({ session }: Pick<Asked, 'session'>, address: string): string {
 }
 
 /**
- * Finds a member by its name, id or address. A successor may have the name and the address of a member that leaves.
- * Then they mean the successor, and the other one is found by its id.
+ * Finds a member by name, id or address. If a leaving member and its replacement share a name or address, the
+ * replacement wins, and the leaving one must be given by id.
  */
 export async function findMember(client: Client, word: string): Promise<Member> {
   const { members } = await client.memberList()
@@ -237,7 +234,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'CLIENTS AT', leaveOut: 2 },
 ]
 
-/** Returns what a member still waits for that leaves. Who may not list spaces only learns that it leaves. */
+/** Describes a leaving member, with its count of remaining replicas if the user may list spaces. */
 async function leavingText(client: Client, { id }: Member): Promise<string> {
   const left = await client.spaces.drain().then(
     ({ spaces }) => copiesOn(id, spaces),

@@ -1,14 +1,14 @@
-/** Finds out how much the copies of available spaces differ, for `skein status` and `skein space list`. */
+/** Fetches the replication lag of available spaces, for `skein status` and `skein space list`. */
 import type { Client, CopyDistance, SpaceInfo } from '../../client/index.ts'
 import { spanText } from '../duration.ts'
 
 export type Distances = ReadonlyMap<string, readonly CopyDistance[]>
 
 const ASK_MS = 2_000
-/** The number of spaces that are asked at the same time. */
+/** The number of spaces queried concurrently. */
 const AT_ONCE = 16
 
-/** Leaves out spaces of which no copy answers. */
+/** Omits spaces with no reachable replica. */
 export async function distancesOf(client: Client, spaces: readonly SpaceInfo[]): Promise<Distances> {
   const found = new Map<string, readonly CopyDistance[]>()
   const left = spaces.flatMap(({ name, kind }) => (kind === 'available' ? [name] : []))
@@ -23,10 +23,7 @@ export async function distancesOf(client: Client, spaces: readonly SpaceInfo[]):
   return found
 }
 
-/**
- * Returns a text such as `S3 lacks 12 changes, the oldest for 340 ms; S2 is away for 15 s`. It is empty if all copies
- * are equal.
- */
+/** Formats lag, as in `S3 lacks 12 changes, the oldest for 340 ms`. Empty if all replicas have converged. */
 export function apart(copies: readonly CopyDistance[]): string {
   return copies.flatMap((copy) => behind(copy) ?? []).join('; ')
 }

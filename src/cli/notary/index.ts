@@ -1,4 +1,4 @@
-/** `skein notary` signs the history of a space, and checks what a notary has signed. */
+/** `skein notary`: signs a space's history into a transparency log, and audits, proves and verifies its entries. */
 import { text, utf8 } from '../../base/index.ts'
 import { audit, openJournal, readTreeNote } from '../../notary/index.ts'
 import type { Change } from '../../proof/index.ts'
@@ -62,7 +62,7 @@ function changeOf(parsed: Parsed, words: readonly string[], what: string): Chang
   return isDeleted ? { key, revision } : { key, value, revision }
 }
 
-/** Compares what the cluster still has with the notary's tree. Exits with 1 if they differ. */
+/** Audits the cluster's uncompacted history against the notary's Merkle tree. Exits with 1 if they differ. */
 async function check(parsed: Parsed, output: Output): Promise<number> {
   const directory = parsed.text('dir') ?? usage('say where the notary keeps its tree: --dir DIR')
   const world = openNodeWorld({
