@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { mutated, openWorkshop, WORKER } from '../src/cli/lab/mutants.ts'
-import { mutantsPage, mutantsTable } from '../src/cli/lab/mutants-table.ts'
+import { mutantsTable } from '../src/cli/lab/mutants-table.ts'
 import { SCENARIOS } from '../src/lab/index.ts'
 import { MUTANTS } from './mutants.ts'
 
@@ -55,36 +55,4 @@ test('the table is made of what was printed: the last line of a mutant counts, a
   assert.match(rowOf(two.name), /\| not within 4 seeds \|/)
   assert.match(rowOf(three.name), /\| not run \|/)
   assert.match(table, new RegExp(`Of ${MUTANTS.length} mutants 1 are found`))
-})
-
-test('a result stays in the page until its mutant runs again, or something else must find it', () => {
-  const [one, two] = MUTANTS.filter(({ test: named }) => named === undefined)
-  const byTest = MUTANTS.find(({ test: named }) => named !== undefined)
-  assert.ok(one?.test === undefined && one && two && byTest)
-  const three = [one, two, byTest]
-  const first = mutantsPage(three, '', [
-    { name: one.name, found: true, seeds: 3 },
-    { name: two.name, found: false, seeds: 9 },
-    { name: byTest.name, found: true, seeds: 0 },
-  ])
-  assert.match(
-    first,
-    /\| 3 seeds \|[^]*\| not within 9 seeds \|[^]*\| at once \|[^]*Of 3 mutants 2 are found .*: 1 by campaigns, 1 by tests/,
-  )
-  assert.equal(mutantsPage(three, first, []), first)
-  const second = mutantsPage(three, first, [{ name: two.name, found: true, seeds: 1 }])
-  assert.equal(
-    second,
-    first
-      .replace('not within 9 seeds', '1 seed')
-      .replace('2 are found', '3 are found')
-      .replace('1 by campaigns', '2 by campaigns'),
-  )
-  assert.match(mutantsPage([{ ...one, check: 'another' }], first, []), /\| `another` \| not run \|/)
-})
-
-test('docs/mutants.md is what the command writes of these mutants, and each of them has run', () => {
-  const page = readFileSync(`${ROOT}docs/mutants.md`, 'utf8')
-  assert.ok(mutantsPage(MUTANTS, page, []) === page, 'run: skein lab mutants --only NAME')
-  assert.deepEqual(page.match(/^.*\| not run \|/gm) ?? [], [], 'run: skein lab mutants --only NAME')
 })

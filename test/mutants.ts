@@ -1,7 +1,4 @@
-/**
- * The mistakes that the lab must find. `skein lab mutants` puts each of them into a copy of the source, so they are
- * never part of a build. docs/mutants.md says what finds each mistake, and how soon.
- */
+/** The bugs that tests and scenarios must detect. `skein lab mutants` plants each in a copy of the source. */
 import type { Mutant } from '../src/cli/lab/mutants.ts'
 import { APPLICATION_MUTANTS } from './mutants-application.ts'
 import { CAUSAL_MUTANTS } from './mutants-causal.ts'

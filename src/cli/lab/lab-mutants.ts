@@ -1,9 +1,5 @@
-/**
- * `skein lab mutants` tells whether the lab finds bugs. It builds each known mistake into a copy of this checkout, and
- * runs seeds until the check that must find the mistake does. The terminal and `docs/mutants.md` say how many seeds
- * that took.
- */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+/** `skein lab mutants` plants each known bug in a copy of the checkout, and runs the check that must detect it. */
+import { existsSync } from 'node:fs'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { checkOf } from '../../lab/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
@@ -11,7 +7,7 @@ import { openLabThread } from './lab-thread.ts'
 import type { Mutant, SoughtBySeeds, Workshop } from './mutants.ts'
 import { openWorkshop, WORKER } from './mutants.ts'
 import { type NamedTest, runNamedTest, type Verdict } from './mutant-tests.ts'
-import { type MutantResult, mutantsPage, mutantsTable } from './mutants-table.ts'
+import { mutantsTable } from './mutants-table.ts'
 import { commandName } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
@@ -27,7 +23,6 @@ export const LAB_MUTANTS_OPTIONS: OptionSpecs = {
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 const LIST = `${ROOT}dist/test/mutants.js`
-const PAGE = `${ROOT}docs/mutants.md`
 /** A run that takes longer counts as hanging, which is a finding. */
 const LONGEST_RUN_MS = 180_000
 
@@ -74,9 +69,6 @@ export async function labMutants(parsed: Parsed, output: Output): Promise<number
       const isFound = hunted.check === wantedOf(mutant)
       if (!isFound) missed++
       report(mutant, hunted, output)
-      // Each result is written at once, because Ctrl-C may end the command early. Results of --seeds are not written,
-      // because they could not be compared with the others.
-      if (most === undefined) note(MUTANTS, { ...hunted, name: mutant.name, found: isFound })
     }
     if (!output.json) output.print(`${mutants.length - missed} of ${mutants.length} found`)
     return missed === 0 ? EXIT.ok : EXIT.refused
@@ -85,10 +77,6 @@ export async function labMutants(parsed: Parsed, output: Output): Promise<number
     process.off('SIGTERM', stop)
     workshop.remove()
   }
-}
-
-function note(mutants: readonly Mutant[], result: MutantResult): void {
-  writeFileSync(PAGE, mutantsPage(mutants, existsSync(PAGE) ? readFileSync(PAGE, 'utf8') : '', [result]))
 }
 
 /** Returns the name of the check, or of the test, that has to find the mutant. */

@@ -145,7 +145,7 @@ const COMMANDS: readonly Subcommand[] = [
     usage: '[--only NAME] [--seeds N]',
     options: LAB_MUTANTS_OPTIONS,
     details: [
-      'Builds each mistake into a copy of this checkout. Prints how many seeds it took until the right check found the mistake, and also writes that to docs/mutants.md unless --seeds is given.',
+      'Builds each mistake into a copy of this checkout. Prints how many seeds it took until the right check found the mistake.',
       'Exits with 1 if a mistake was not found.',
     ],
     examples: ['mutants --only stale'],

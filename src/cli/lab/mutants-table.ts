@@ -1,11 +1,8 @@
-/**
- * The table of `docs/mutants.md`, which `skein lab mutants` writes. It says which check found each mutant, and after
- * how many seeds. A mutant that is not run again keeps its result, unless another check has to find it now.
- */
+/** The Markdown table of `skein lab mutants --table`: which check killed each mutant, and after how many seeds. */
 import type { Mutant } from './mutants.ts'
 
 /** The fields of `skein lab mutants --json` that the table needs, for one mutant. */
-export type MutantResult = {
+type MutantResult = {
   readonly name: string
   readonly found: boolean
   readonly seeds: number
@@ -14,31 +11,10 @@ export type MutantResult = {
 
 const NOT_RUN = 'not run'
 
-const INTRODUCTION = `# Known mistakes, tried
-
-\`skein lab mutants\` writes this page: it puts one mistake after the other into a copy of the source, and looks for what finds it.
-[robustness.md](robustness.md#does-it-find-mistakes) says how.
-`
-
 /** Makes the table from the output of `--json`. If a mutant has several results in `lines`, the last one counts. */
 export function mutantsTable(mutants: readonly Mutant[], lines: readonly string[]): string {
   const results = lines.filter((line) => line.startsWith('{')).map((line) => JSON.parse(line) as MutantResult)
   return tableOf(mutants, resultsBy(mutants, results))
-}
-
-/** Returns the page with new results. `before` is the present page, or empty if there is none. */
-export function mutantsPage(mutants: readonly Mutant[], before: string, results: readonly MutantResult[]): string {
-  const told = new Map<string, string>()
-  const rows = before.split('\n')
-  for (const mutant of mutants) {
-    const beginning = beginningOf(mutant)
-    const row = rows.find((one) => one.startsWith(beginning))
-    if (row !== undefined) told.set(mutant.name, row.slice(beginning.length).split(' | ')[0] ?? NOT_RUN)
-  }
-  for (const [name, result] of resultsBy(mutants, results)) told.set(name, result)
-  // What people have written behind the table stays.
-  const behind = before.indexOf('\n## ')
-  return `${INTRODUCTION}\n${tableOf(mutants, told)}\n${behind < 0 ? '' : before.slice(behind)}`
 }
 
 function resultsBy(mutants: readonly Mutant[], results: readonly MutantResult[]): ReadonlyMap<string, string> {
@@ -63,7 +39,7 @@ function tableOf(mutants: readonly Mutant[], results: ReadonlyMap<string, string
   ].join('\n')
 }
 
-/** Returns a mutant's row up to the result. If this part has changed, the old result is not valid any more. */
+/** Returns a mutant's row up to the result. */
 function beginningOf(mutant: Mutant): string {
   const { name, mistake } = mutant
   const sought =
