@@ -9,9 +9,15 @@ import { createServerConnection } from '../src/client/index.ts'
 import type { Client } from '../src/index.ts'
 import { Skein } from '../src/index.ts'
 import { deploy } from '../src/lab/real/index.ts'
-import { AVAILABLE_PATHS, encodeAvailableWrite, SPACE_METADATA, VALUE_TYPE, WRITE_ACTION } from '../src/wire/index.ts'
-import type { World } from '../src/world/index.ts'
-import { openNodeWorld } from '../src/world/node/index.ts'
+import {
+  AVAILABLE_PATHS,
+  encodeAvailableWrite,
+  SPACE_METADATA,
+  VALUE_TYPE,
+  WRITE_ACTION,
+} from '../src/protocol/wire/index.ts'
+import type { World } from '../src/platform/world/index.ts'
+import { openNodeWorld } from '../src/platform/world/node/index.ts'
 import { createSpace } from './available-spaces.ts'
 import { makeDirectory, removeDirectory } from './leftovers.ts'
 import { inParallel, pause } from './operations/row.ts'

@@ -6,9 +6,9 @@
  * The figures are the server's processor time, because that depends less on what else the machine does than the elapsed
  * time.
  */
-import { decodeRangeResponse, encodeRangeRequest, encodeTxnRequest } from '../src/messages/index.ts'
-import type { RangeRequest } from '../src/messages/index.ts'
-import { PUT_DEFAULTS, RANGE_DEFAULTS } from '../src/messages/index.ts'
+import { decodeRangeResponse, encodeRangeRequest, encodeTxnRequest } from '../src/protocol/etcd/index.ts'
+import type { RangeRequest } from '../src/protocol/etcd/index.ts'
+import { PUT_DEFAULTS, RANGE_DEFAULTS } from '../src/protocol/etcd/index.ts'
 import type { Cluster } from './processes.ts'
 import { cpuMs, startEtcd, startSkein } from './processes.ts'
 import { unary } from './unary.ts'

@@ -13,7 +13,7 @@ import {
   encodeRangeRequest,
   PUT_DEFAULTS,
   RANGE_DEFAULTS,
-} from '../src/messages/index.ts'
+} from '../src/protocol/etcd/index.ts'
 import type { Cluster } from './processes.ts'
 import { cpuMs, startEtcd, startSkein } from './processes.ts'
 import type { Measured } from './h2load.ts'

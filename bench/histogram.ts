@@ -2,7 +2,7 @@
  * Measures what one observation of a histogram costs besides the loop around it, and checks that it allocates no
  * memory.
  */
-import { exponentialBounds, Histogram } from '../src/base/index.ts'
+import { exponentialBounds, Histogram } from '../src/platform/base/index.ts'
 
 const COUNT = 50_000_000
 const BOUNDS = exponentialBounds(0.00025, 2, 16)

@@ -23,11 +23,11 @@ import {
   problemsOf,
   createHistory,
   type HistoryRecorder,
-} from '../src/histories/index.ts'
+} from '../src/lab/checkers/index.ts'
 import { startCampaign, traceHashOf } from '../src/cli/lab/lab-campaign.ts'
 import { RUN_LIMIT_MS } from '../src/cli/lab/lab-thread.ts'
 import { connectClient } from '../src/client/index.ts'
-import { yieldMacrotask } from '../src/world/node/index.ts'
+import { yieldMacrotask } from '../src/platform/world/node/index.ts'
 import { processorMs } from './processor.ts'
 
 const SERVERS = 5

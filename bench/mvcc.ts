@@ -8,14 +8,14 @@
  * the output shows as well.
  */
 import { readFileSync } from 'node:fs'
-import { EMPTY, groupId, logIndex, spaceId } from '../src/base/index.ts'
-import type { Engine } from '../src/engine/index.ts'
-import { openEngine } from '../src/engine/index.ts'
-import type { MvccStore } from '../src/mvcc/index.ts'
-import { openStore } from '../src/mvcc/index.ts'
-import type { PutRequest, RangeRequest } from '../src/messages/index.ts'
-import { PUT_DEFAULTS, RANGE_DEFAULTS } from '../src/messages/index.ts'
-import { openNodeWorld } from '../src/world/node/index.ts'
+import { EMPTY, groupId, logIndex, spaceId } from '../src/platform/base/index.ts'
+import type { Engine } from '../src/storage/engine/index.ts'
+import { openEngine } from '../src/storage/engine/index.ts'
+import type { MvccStore } from '../src/storage/mvcc/index.ts'
+import { openStore } from '../src/storage/mvcc/index.ts'
+import type { PutRequest, RangeRequest } from '../src/protocol/etcd/index.ts'
+import { PUT_DEFAULTS, RANGE_DEFAULTS } from '../src/protocol/etcd/index.ts'
+import { openNodeWorld } from '../src/platform/world/node/index.ts'
 import { makeDirectory, removeDirectory } from './leftovers.ts'
 import { processorMs } from './processor.ts'
 

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { run } from './h2load.ts'
 import { killProcess, makeDirectory, removeDirectory, startProcess } from './leftovers.ts'
 import { spentMs } from './machine.ts'
-import { freePorts } from '../src/world/node/index.ts'
+import { freePorts } from '../src/platform/world/node/index.ts'
 
 export type Cluster = {
   readonly name: string

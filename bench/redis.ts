@@ -1,6 +1,6 @@
 /** Starts Debian's redis-server for benchmarks, as one process that writes every command to disk before it answers. */
 import { Redis } from 'ioredis'
-import { freePorts } from '../src/world/node/index.ts'
+import { freePorts } from '../src/platform/world/node/index.ts'
 import { killProcess, makeDirectory, removeDirectory, startProcess } from './leftovers.ts'
 
 export type RedisServer = { readonly port: number; stop(): Promise<void> }

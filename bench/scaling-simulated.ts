@@ -5,7 +5,7 @@
  */
 import { connectClient } from '../src/client/index.ts'
 import { createSimCluster, createSimulation } from '../src/lab/index.ts'
-import { yieldMacrotask } from '../src/world/node/index.ts'
+import { yieldMacrotask } from '../src/platform/world/node/index.ts'
 import type { Layout } from './layouts.ts'
 
 /** The number of concurrent writes in each space, which is enough to keep the servers busy. */

@@ -5,7 +5,7 @@
  * servers with their own processors could take is simulated (scaling-simulated.ts).
  */
 import { connectClient } from '../src/client/index.ts'
-import { openNodeWorld } from '../src/world/node/index.ts'
+import { openNodeWorld } from '../src/platform/world/node/index.ts'
 import { othersShare } from './machine.ts'
 import { inParallel, pause } from './operations/row.ts'
 import type { Layout } from './layouts.ts'

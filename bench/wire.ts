@@ -11,10 +11,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import http2 from 'node:http2'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openPort } from '../src/port/index.ts'
-import type { GrpcLimits } from '../src/http/index.ts'
-import { createGrpcClient, createGrpcServer } from '../src/http/index.ts'
-import { openNodeWorld } from '../src/world/node/index.ts'
+import { openPort } from '../src/api/listener/index.ts'
+import type { GrpcLimits } from '../src/protocol/http/index.ts'
+import { createGrpcClient, createGrpcServer } from '../src/protocol/http/index.ts'
+import { openNodeWorld } from '../src/platform/world/node/index.ts'
 
 const LIMITS: GrpcLimits = {
   maxMessageBytes: 4 << 20,

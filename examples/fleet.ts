@@ -1,6 +1,6 @@
 /**
  * A shop that can run in any number of instances. They share sessions, a rate limit, settings that can change at any
- * time, a queue that sends mails, and a report that only one of them makes. `test/fleet.long.test.ts` crashes instances
+ * time, a queue that sends mails, and a report that only one of them makes. `test/docs/fleet.long.test.ts` crashes instances
  * in the simulator and kills real servers: no order is lost, and none is confirmed twice.
  */
 import { Hono } from 'hono'

@@ -26,8 +26,7 @@ function isFresh() {
   const built = statSync(stamp).mtimeMs
   const inputs = [
     'src',
-    'viewer',
-    'console',
+    'web',
     'test',
     'bench',
     'examples',
@@ -86,10 +85,10 @@ function buildCommonJs(buildSync) {
     stdin: {
       contents: [
         "export * as skein from './index.js'",
-        "export * as client from './client-face.js'",
-        "export * as edge from './edge-node.js'",
-        "export * as lab from './lab/sandbox/index.js'",
-        "export * as proof from './proof/index.js'",
+        "export * as client from './client.js'",
+        "export * as edge from './edge.js'",
+        "export * as lab from './lab.js'",
+        "export * as proof from './proof.js'",
       ].join('\n'),
       resolveDir: from,
     },
@@ -109,7 +108,7 @@ function buildCommonJs(buildSync) {
   // Browsers have no modules of Node.js, so pages that are bundled from CommonJS get files of their own.
   for (const [entry, outfile] of [
     ['edge-web.js', 'edge-web.cjs'],
-    ['proof/index.js', 'proof/web.cjs'],
+    ['proof.js', 'proof-web.cjs'],
   ])
     buildSync({
       entryPoints: [join(from, entry)],
@@ -121,10 +120,10 @@ function buildCommonJs(buildSync) {
       logLevel: 'warning',
     })
   writeFileSync(join(from, 'index.cjs'), "module.exports = require('./commonjs.cjs').skein\n")
-  writeFileSync(join(from, 'client-face.cjs'), "module.exports = require('./commonjs.cjs').client\n")
-  writeFileSync(join(from, 'edge-node.cjs'), "module.exports = require('./commonjs.cjs').edge\n")
-  writeFileSync(join(from, 'proof', 'index.cjs'), "module.exports = require('../commonjs.cjs').proof\n")
-  writeFileSync(join(from, 'lab', 'sandbox', 'index.cjs'), "module.exports = require('../../commonjs.cjs').lab\n")
+  for (const name of ['client', 'edge', 'lab', 'proof'])
+    writeFileSync(join(from, `${name}.cjs`), `module.exports = require('./commonjs.cjs').${name}\n`)
+  // The bundle looks for the worker thread's entry point beside itself.
+  writeFileSync(join(from, 'server-thread.js'), "import './server/embedded/server-thread.js'\n")
 }
 
 /** What applications do with queues, locks and counters, as opposed to looking at them. The parts are those of `src/client`. */
@@ -143,10 +142,10 @@ async function buildConsole(build) {
   ])
     await build({
       entryPoints: {
-        main: join(root, from, 'main.tsx'),
-        style: join(root, from, 'style.css'),
-        index: join(root, from, 'index.html'),
-        icon: join(root, 'console', 'icon.svg'),
+        main: join(root, 'web', from, 'main.tsx'),
+        style: join(root, 'web', from, 'style.css'),
+        index: join(root, 'web', from, 'index.html'),
+        icon: join(root, 'web', 'console', 'icon.svg'),
       },
       outdir: join(dist, to),
       loader: { '.html': 'copy', '.svg': 'copy' },
@@ -164,7 +163,7 @@ async function buildConsole(build) {
   /** A module of which the page uses nothing is left out, although it may do something when it is loaded. */
   function leaveOutUnused({ onResolve }, onlyLooks) {
     const standFor = (stand, ...modules) =>
-      modules.map((name) => [join(root, 'src', 'client', `${name}.ts`), join(root, 'console', `${stand}.ts`)])
+      modules.map((name) => [join(root, 'src', 'client', `${name}.ts`), join(root, 'web', 'console', `${stand}.ts`)])
     const stands = new Map([
       ...standFor('no-wide', 'wide/wide'),
       ...standFor('no-option-table', 'option-table'),
@@ -242,10 +241,10 @@ if (status === 0) {
   // The pages of `skein lab show` and `skein lab run` load nothing: the script of each is one file.
   buildSync({
     entryPoints: {
-      viewer: join(root, 'viewer', 'main.ts'),
-      style: join(root, 'viewer', 'style.css'),
-      campaign: join(root, 'viewer', 'campaign.tsx'),
-      'campaign-style': join(root, 'viewer', 'campaign.css'),
+      viewer: join(root, 'web', 'viewer', 'main.ts'),
+      style: join(root, 'web', 'viewer', 'style.css'),
+      campaign: join(root, 'web', 'viewer', 'campaign.tsx'),
+      'campaign-style': join(root, 'web', 'viewer', 'campaign.css'),
     },
     outdir: join(dist, 'src', 'cli', 'viewer'),
     bundle: true,

@@ -1,7 +1,7 @@
 /** `Skein.connect`: wires the client to the Node.js World. */
 import type { Client, ClientOptions } from './client/index.ts'
 import { checkClientOptions, connectClient } from './client/index.ts'
-import { hearsOfEnd, loadTracing, openNodeWorld, warn } from './world/node/index.ts'
+import { hearsOfEnd, loadTracing, openNodeWorld, warn } from './platform/world/node/index.ts'
 
 /**
  * Creates a client for any etcd v3 cluster; it connects on first use. Throws `invalid-request` for invalid options.

@@ -1,6 +1,6 @@
 /** The `skein/edge` entry point in browsers: an offline client that stores its data in IndexedDB, shared by tabs. */
-import type { DeviceOptions, Edge } from './edge/index.ts'
-import { checkDevice, createMemoryStore, openOn } from './edge/index.ts'
+import type { DeviceOptions, Edge } from './client/offline/index.ts'
+import { checkDevice, createMemoryStore, openOn } from './client/offline/index.ts'
 import {
   askForLines,
   canShare,
@@ -14,9 +14,9 @@ import {
   watchNetwork,
   watchSleep,
   webRandom,
-} from './world/web/index.ts'
+} from './platform/world/web/index.ts'
 
-export { SkeinError } from './base/index.ts'
+export { SkeinError } from './platform/base/index.ts'
 export type {
   Edge,
   EdgeCounter,
@@ -26,7 +26,7 @@ export type {
   EdgeState,
   EdgeWrite,
   TextCodec,
-} from './edge/index.ts'
+} from './client/offline/index.ts'
 
 export type EdgeOptions = DeviceOptions
 

@@ -6,21 +6,21 @@
  * process, handles its signals or writes to its console.
  * Never: has logic of its own. It only wires client and server to the Node.js World.
  */
-import { callback, failure, SkeinError } from './base/index.ts'
+import { callback, failure, SkeinError } from './platform/base/index.ts'
 import type { ClientOptions } from './client/index.ts'
 import { connect } from './connect.ts'
-import type { EmbeddedServer, RunningHere, SingleServerOptions, StartOptions } from './embedded.ts'
-import { startHere, startInThread } from './embedded.ts'
-import type { ServerEvent, ServerOptions } from './server/index.ts'
-import { peerTlsOf } from './server/index.ts'
-import { checkStartOptions } from './start-options.ts'
-import { hearsOfEnd, warn } from './world/node/index.ts'
+import type { EmbeddedServer, RunningHere, SingleServerOptions, StartOptions } from './server/embedded/index.ts'
+import { startHere, startInThread } from './server/embedded/index.ts'
+import type { ServerEvent, ServerOptions } from './cluster/member/index.ts'
+import { peerTlsOf } from './cluster/member/index.ts'
+import { checkStartOptions } from './server/embedded/index.ts'
+import { hearsOfEnd, warn } from './platform/world/node/index.ts'
 
-export type * from './client-face.ts'
-export { codecs, FAILURES, networkOf, serveDevices, sessionStore, SkeinError } from './client-face.ts'
-export type { BootstrapMember, ServerEvent, ServerOptions, ServerStatus } from './server/index.ts'
+export type * from './client.ts'
+export { codecs, FAILURES, networkOf, serveDevices, sessionStore, SkeinError } from './client.ts'
+export type { BootstrapMember, ServerEvent, ServerOptions, ServerStatus } from './cluster/member/index.ts'
 
-export type { EmbeddedServer, SingleServerOptions, StartOptions } from './embedded.ts'
+export type { EmbeddedServer, SingleServerOptions, StartOptions } from './server/embedded/index.ts'
 
 const ALONE = '127.0.0.1:7701'
 

@@ -1,9 +1,9 @@
 /** Devices of `skein/edge` with three servers. Their stores are in memory, as those of the other libraries here. */
 import type { Client } from '../../src/index.ts'
 import { Skein } from '../../src/index.ts'
-import { createMemoryStore, type Edge, openOn } from '../../src/edge/index.ts'
-import { warn } from '../../src/world/node/index.ts'
-import { askForLines, webClock, webRandom } from '../../src/world/web/index.ts'
+import { createMemoryStore, type Edge, openOn } from '../../src/client/offline/index.ts'
+import { warn } from '../../src/platform/world/node/index.ts'
+import { askForLines, webClock, webRandom } from '../../src/platform/world/web/index.ts'
 import { startSkein } from '../processes.ts'
 import type { BenchDevice, Side } from './side.ts'
 import { nameOf, textOf, untilTrue } from './side.ts'

@@ -4,13 +4,13 @@
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fromHex, latin1, SkeinError, utf8 } from '../../src/base/index.ts'
+import { fromHex, latin1, SkeinError, utf8 } from '../../src/platform/base/index.ts'
 import { Skein } from '../../src/index.ts'
-import { rootToken } from '../../src/server/index.ts'
-import { FILES_SPACE, SPACE_METADATA } from '../../src/wire/index.ts'
+import { rootToken } from '../../src/cluster/member/index.ts'
+import { FILES_SPACE, SPACE_METADATA } from '../../src/protocol/wire/index.ts'
 import { inParallel } from '../operations/row.ts'
-import { putting, encodeObjectHead, headKey } from '../../src/files/index.ts'
-import type { PlainHead } from '../../src/files/index.ts'
+import { putting, encodeObjectHead, headKey } from '../../src/objects/metadata/index.ts'
+import type { PlainHead } from '../../src/objects/metadata/index.ts'
 
 const PER_TXN = 128
 const WIDTH = 16

@@ -3,7 +3,7 @@
  * takes as little as possible of the processors that it shares with the servers.
  */
 import { Agent, request as ask } from 'node:http'
-import { signedFields, type Signer } from '../../src/s3/index.ts'
+import { signedFields, type Signer } from '../../src/objects/s3/index.ts'
 
 export type S3 = {
   readonly put: (name: string, body: Uint8Array) => Promise<void>

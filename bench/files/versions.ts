@@ -2,9 +2,9 @@
  * `npm run bench -- versions [COUNT]` lists pages of a name with a million versions, and of a million names that were
  * deleted. Each is compared with a thousand of them. Then a hundred clients write one name at once.
  */
-import { latin1, utf8 } from '../../src/base/index.ts'
+import { latin1, utf8 } from '../../src/platform/base/index.ts'
 import { Skein } from '../../src/index.ts'
-import { encodeObjectHead, headKey, markerKey, versionAfter, versionKey } from '../../src/files/index.ts'
+import { encodeObjectHead, headKey, markerKey, versionAfter, versionKey } from '../../src/objects/metadata/index.ts'
 import { othersShare } from '../machine.ts'
 import { quantile } from '../operations/row.ts'
 import type { Cluster } from '../processes.ts'

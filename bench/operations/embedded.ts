@@ -1,6 +1,6 @@
 /** Measures reads of an application from its embedded server, through the client. */
 import { join } from 'node:path'
-import { freePorts } from '../../src/world/node/index.ts'
+import { freePorts } from '../../src/platform/world/node/index.ts'
 import type { Figure, Row } from './row.ts'
 import { inParallel, VALUE } from './row.ts'
 

@@ -3,8 +3,8 @@
  * history. Times in which other programs had the processor are in both, so the ratio is right on a busy machine as well.
  */
 import { askForText } from '../../src/client/index.ts'
-import { readScrape } from '../../src/health/index.ts'
-import { openNodeWorld } from '../../src/world/node/index.ts'
+import { readScrape } from '../../src/ops/health/index.ts'
+import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import type { Cluster } from '../processes.ts'
 
 const TASKS: ReadonlySet<string> = new Set(['keep-figures', 'count-outages', 'compare-past'])

@@ -5,7 +5,7 @@
 import type { Client } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
 import { Skein } from '../../src/index.ts'
-import { openNodeWorld } from '../../src/world/node/index.ts'
+import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { makeDirectory, removeDirectory } from '../leftovers.ts'
 import { othersShare } from '../machine.ts'
 import type { Cluster } from '../processes.ts'

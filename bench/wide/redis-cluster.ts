@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path'
 import { Cluster, Redis } from 'ioredis'
-import { freePorts } from '../../src/world/node/index.ts'
+import { freePorts } from '../../src/platform/world/node/index.ts'
 import { run } from '../h2load.ts'
 import { killProcess, makeDirectory, removeDirectory, startProcess } from '../leftovers.ts'
 

@@ -1,7 +1,7 @@
 /** A wide space on six servers of Skein. */
 import type { Client, SpaceInfo } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
-import { openNodeWorld } from '../../src/world/node/index.ts'
+import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { inParallel, pause } from '../operations/row.ts'
 import { startSkein } from '../processes.ts'
 import type { Side } from './side.ts'

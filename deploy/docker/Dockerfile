@@ -9,8 +9,7 @@ RUN npm ci --ignore-scripts
 COPY tsconfig.json LICENSE ./
 COPY scripts ./scripts
 COPY src ./src
-COPY viewer ./viewer
-COPY console ./console
+COPY web ./web
 COPY test ./test
 COPY bench ./bench
 COPY examples ./examples

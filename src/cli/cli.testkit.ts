@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { text } from '../base/index.ts'
+import { text } from '../platform/base/index.ts'
 import { runCommandLine } from './dispatch.ts'
 import { toJson } from './output.ts'
 
-export { freeRow } from '../world/node/index.ts'
+export { freeRow } from '../platform/world/node/index.ts'
 
 export const MAIN: string = fileURLToPath(new URL('main.js', import.meta.url))
 /** A test fails after this time. On a very busy machine it takes a minute only to load the program. */

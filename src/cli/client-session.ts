@@ -3,12 +3,12 @@
  * paused or partitioned server costs milliseconds instead of a timeout.
  */
 import { readFileSync } from 'node:fs'
-import { SkeinError, tlsHintFor } from '../base/index.ts'
+import { SkeinError, tlsHintFor } from '../platform/base/index.ts'
 import type { AvailableSpace, Client, ClientOptions, WideSpace } from '../client/index.ts'
 import { codecs, connectClient } from '../client/index.ts'
-import type { TlsOptions, World } from '../world/index.ts'
-import type { PemPart } from '../world/node/index.ts'
-import { fileText, openNodeWorld, pemOf } from '../world/node/index.ts'
+import type { TlsOptions, World } from '../platform/world/index.ts'
+import type { PemPart } from '../platform/world/node/index.ts'
+import { fileText, openNodeWorld, pemOf } from '../platform/world/node/index.ts'
 import { howToBringBack } from './up/bring-back.ts'
 import { askControl } from './up/control.ts'
 import type { Endpoints } from './endpoints.ts'

@@ -1,5 +1,5 @@
 /** The table of all commands: what `skein help` says about each, its options, and the function that runs it. */
-import { VERSION } from '../base/index.ts'
+import { VERSION } from '../platform/base/index.ts'
 import { alarm } from './cluster/alarm.ts'
 import { bench, BENCH_OPTIONS } from './cluster/bench.ts'
 import { backup, BACKUP_OPTIONS } from './backup/backup.ts'

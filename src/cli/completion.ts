@@ -1,7 +1,7 @@
 /**
  * `skein completion SHELL` prints a script that completes commands and options. It is made from the table of commands.
  */
-import { FAILURES } from '../base/index.ts'
+import { FAILURES } from '../platform/base/index.ts'
 import { ALARM_FORMS } from './cluster/alarm.ts'
 import type { Command } from './command.ts'
 import { EXIT, usage } from './exit.ts'

@@ -1,5 +1,5 @@
 /** Finds the command that a command line names, runs it, and turns errors into messages and exit codes. */
-import { nearest } from '../base/index.ts'
+import { nearest } from '../platform/base/index.ts'
 import type { GuardedParsed } from './client-session.ts'
 import type { Command } from './command.ts'
 import { COMMANDS, withSubcommands } from './commands.ts'

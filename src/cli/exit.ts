@@ -1,6 +1,6 @@
 /** The command's exit codes, which are never renumbered, and the error that ends a command. */
-import type { FailureCode } from '../base/index.ts'
-import { failure, FAILURES, SkeinError } from '../base/index.ts'
+import type { FailureCode } from '../platform/base/index.ts'
+import { failure, FAILURES, SkeinError } from '../platform/base/index.ts'
 import { commandName } from './name.ts'
 
 export const EXIT = {

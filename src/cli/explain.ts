@@ -1,6 +1,6 @@
 /** `skein explain CODE` says what an error means, and what to do about it. */
-import type { FailureCode } from '../base/index.ts'
-import { FAILURES, nearest } from '../base/index.ts'
+import type { FailureCode } from '../platform/base/index.ts'
+import { FAILURES, nearest } from '../platform/base/index.ts'
 import { exitCodeFor, EXIT, usage } from './exit.ts'
 import type { Parsed } from './options.ts'
 import type { Output } from './output.ts'

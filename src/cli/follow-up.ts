@@ -1,5 +1,5 @@
 /** Builds the commands that Skein suggests as a next step, so that they reach the same cluster and space. */
-import { quote } from '../base/index.ts'
+import { quote } from '../platform/base/index.ts'
 import { commandName } from './name.ts'
 import type { Parsed } from './options.ts'
 

@@ -1,6 +1,6 @@
 /** Reads standard input to its end, up to a limit. */
-import { concatBytes } from '../base/index.ts'
-import { strictFileText } from '../world/node/index.ts'
+import { concatBytes } from '../platform/base/index.ts'
+import { strictFileText } from '../platform/world/node/index.ts'
 import { refuse } from './exit.ts'
 
 /** No request may be as large as this. */

@@ -3,7 +3,7 @@
  * On a terminal it asks first. Scripts are never stopped.
  */
 import { createInterface } from 'node:readline/promises'
-import { describeLevel, firstWith, KNOWN_LEVEL, LEVELS, RELEASED } from '../base/index.ts'
+import { describeLevel, firstWith, KNOWN_LEVEL, LEVELS, RELEASED } from '../platform/base/index.ts'
 import type { CommandSession, SessionGuard } from './client-session.ts'
 import { refuse } from './exit.ts'
 import type { LevelNeed } from './level-needs.ts'

@@ -2,8 +2,8 @@
  * Which command lines make a server raise the cluster feature level (`Levels.need`). level-guard.test.ts holds this
  * table and the manual to the callers of `need`.
  */
-import type { LeveledFunction } from '../base/index.ts'
-import { NEWEST_FUNCTION } from '../base/index.ts'
+import type { LeveledFunction } from '../platform/base/index.ts'
+import { NEWEST_FUNCTION } from '../platform/base/index.ts'
 import type { Command } from './command.ts'
 import type { Parsed } from './options.ts'
 import { flag } from './options.ts'

@@ -3,7 +3,7 @@
  * a checkout.
  */
 import { existsSync } from 'node:fs'
-import { quote } from '../base/index.ts'
+import { quote } from '../platform/base/index.ts'
 
 export function commandName(): string {
   const { env } = process

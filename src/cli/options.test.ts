@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SkeinError } from '../base/index.ts'
+import { SkeinError } from '../platform/base/index.ts'
 import type { OptionSpecs } from './options.ts'
 import { flag, option, parseOptions } from './options.ts'
 

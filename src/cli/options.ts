@@ -2,7 +2,7 @@
  * Parses the options of a command, and helps with typing errors. This is not a library's parser, because a value may
  * begin with a minus sign: `skein put balance -5` means minus five.
  */
-import { nearest } from '../base/index.ts'
+import { nearest } from '../platform/base/index.ts'
 import { usage } from './exit.ts'
 
 export type OptionSpec = {

@@ -2,7 +2,7 @@
  * Writes results to stdout and progress to stderr, with colours only on a terminal. It is not an error if the reader
  * ends early, as in `skein watch | head`.
  */
-import { text } from '../base/index.ts'
+import { text } from '../platform/base/index.ts'
 import { EXIT } from './exit.ts'
 import { printable } from './printable.ts'
 

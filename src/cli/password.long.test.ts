@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { startCluster } from '../../test/cluster.testkit.ts'
+import { startCluster } from '../../test/support/cluster.testkit.ts'
 import { Skein } from '../index.ts'
 import { startSkein } from './cli.testkit.ts'
 

@@ -1,5 +1,14 @@
 /** Helpers for keys, values and key ranges, which callers pass as bytes or UTF-8 strings. */
-import { asBytes, concatBytes, EMPTY, failure, handleRejection, isAwaitable, SkeinError, utf8 } from '../base/index.ts'
+import {
+  asBytes,
+  concatBytes,
+  EMPTY,
+  failure,
+  handleRejection,
+  isAwaitable,
+  SkeinError,
+  utf8,
+} from '../platform/base/index.ts'
 
 export type Bytes = Uint8Array | string
 

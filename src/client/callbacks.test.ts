@@ -1,7 +1,7 @@
 /** What functions of the application throw changes nothing of what the client does, whatever it is that they throw. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { asViolation, callback, messageOf } from '../base/index.ts'
+import { asViolation, callback, messageOf } from '../platform/base/index.ts'
 import type { Codec } from './index.ts'
 import { codecs, connectClient, sessionStore } from './index.ts'
 import { story } from './simulated.testkit.ts'

@@ -1,5 +1,5 @@
 /** Validates a client's options, so that misconfiguration fails fast with a clear cause. */
-import { failure, SkeinError } from '../base/index.ts'
+import { failure, SkeinError } from '../platform/base/index.ts'
 import { checkTypes } from './option-types.ts'
 import type { ClientOptions } from './types.ts'
 

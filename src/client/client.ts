@@ -1,6 +1,6 @@
 /** Assembles a `Client` from the RPC layer and the feature modules. */
-import { sparing } from '../base/index.ts'
-import type { World } from '../world/index.ts'
+import { sparing } from '../platform/base/index.ts'
+import type { World } from '../platform/world/index.ts'
 import type { AvailableSpace } from './available/available.ts'
 import { createAvailableSpace } from './available/available.ts'
 import { createAvailableWatches } from './available/available-watch.ts'

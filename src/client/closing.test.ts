@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimCluster, createSimulation } from '../lab/index.ts'
-import { yieldMacrotask } from '../world/node/index.ts'
+import { yieldMacrotask } from '../platform/world/node/index.ts'
 import { codecs, connectClient } from './index.ts'
 
 test('who waits without a lease is told when the client is closed', async () => {

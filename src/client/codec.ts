@@ -2,7 +2,7 @@
  * Codecs convert values to and from bytes. A codec's exception becomes the `cause` of a `codec-failed` error. Decoding
  * is lazy, so one bad value does not fail a whole range, watch or transaction.
  */
-import type { Warn } from '../base/index.ts'
+import type { Warn } from '../platform/base/index.ts'
 import {
   asBytes,
   describeLoss,
@@ -15,7 +15,7 @@ import {
   strictText,
   text,
   utf8,
-} from '../base/index.ts'
+} from '../platform/base/index.ts'
 import { toBytes } from './bytes.ts'
 
 /**

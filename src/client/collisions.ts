@@ -1,5 +1,5 @@
 /** Jittered backoff for retrying a compare-and-swap after a conflict. */
-import type { World } from '../world/index.ts'
+import type { World } from '../platform/world/index.ts'
 
 /** The maximum backoff per attempt made so far (linear growth). */
 const PAUSE_MS = 4

@@ -1,8 +1,8 @@
 /** The client's coordination API. It is built on leases and transactions, so it also works with etcd. */
 import type { Barrier, DoubleBarrier } from './locks/barrier.ts'
 import { createBarrier, createDoubleBarrier } from './locks/barrier.ts'
-import type { Warn } from '../base/index.ts'
-import { text } from '../base/index.ts'
+import type { Warn } from '../platform/base/index.ts'
+import { text } from '../platform/base/index.ts'
 import type { Bytes } from './bytes.ts'
 import { toBytes } from './bytes.ts'
 import type { Codec } from './codec.ts'

@@ -1,11 +1,11 @@
 /**
  * Classifies a failed attempt: the error to report, whether it may have been applied, and whether and where to retry.
  */
-import type { Failure, FailureCode } from '../base/index.ts'
-import { failure, withTlsHint } from '../base/index.ts'
-import type { GrpcStatus } from '../http/index.ts'
-import { decodeGrpcMessage, GRPC_STATUS } from '../http/index.ts'
-import { MOVED_METADATA } from '../wire/index.ts'
+import type { Failure, FailureCode } from '../platform/base/index.ts'
+import { failure, withTlsHint } from '../platform/base/index.ts'
+import type { GrpcStatus } from '../protocol/http/index.ts'
+import { decodeGrpcMessage, GRPC_STATUS } from '../protocol/http/index.ts'
+import { MOVED_METADATA } from '../protocol/wire/index.ts'
 import type { Ended } from './calls/connection.ts'
 import { readRefusal, TOO_LARGE } from './calls/refusals.ts'
 import { FEWER_KEYS, wayOut } from './calls/ways-out.ts'

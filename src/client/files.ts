@@ -1,5 +1,5 @@
 /** Administers buckets and access keys for the S3 API. Objects are read and written with any S3 client. */
-import { EMPTY, failure, SkeinError, text, utf8 } from '../base/index.ts'
+import { EMPTY, failure, SkeinError, text, utf8 } from '../platform/base/index.ts'
 import type {
   BucketCounts,
   Expiration,
@@ -9,7 +9,7 @@ import type {
   KeepRequest,
   RuleFlaw,
   RuleSummary,
-} from '../wire/index.ts'
+} from '../protocol/wire/index.ts'
 import {
   decodeAddressResponse,
   decodeCheckFilesResponse,
@@ -28,7 +28,7 @@ import {
   FILES_PATHS,
   numberOfRight,
   rightOfNumber,
-} from '../wire/index.ts'
+} from '../protocol/wire/index.ts'
 import type { Call } from './calls/calls.ts'
 import type { CallOptions } from './types.ts'
 

@@ -2,9 +2,9 @@
  * A plain HTTP GET, for instance of a server's metrics. It uses the World's network, so it also works in a browser,
  * over its WebSocket.
  */
-import { text } from '../base/index.ts'
-import { createHttpGet } from '../http/index.ts'
-import type { Address, TlsOptions, World } from '../world/index.ts'
+import { text } from '../platform/base/index.ts'
+import { createHttpGet } from '../protocol/http/index.ts'
+import type { Address, TlsOptions, World } from '../platform/world/index.ts'
 
 export type TextAsked = {
   readonly address: Address

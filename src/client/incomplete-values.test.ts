@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { jsonLossIn } from '../base/index.ts'
+import { jsonLossIn } from '../platform/base/index.ts'
 import type { Codec } from './index.ts'
 import { codecs, connectClient, sessionStore } from './index.ts'
 import { story } from './simulated.testkit.ts'

@@ -5,7 +5,7 @@
  * Start with `interface.ts` (the public API), then `calls/asking.ts` (the retry policy).
  * Guarantees: (1) every error is a `SkeinError` with a stable code and a `retryable` flag; (2) retries are
  * exactly-once: a write that may have been applied is resent only to the same Skein cluster, with the same session and
- * sequence number (`calls/sessions.ts`, `wire/skein-session.ts`); (3) an unknown outcome is reported as such; (4) a
+ * sequence number (`calls/sessions.ts`, `protocol/wire/skein-session.ts`); (3) an unknown outcome is reported as such; (4) a
  * call fails over from a dead or silent server within its deadline; (5) all I/O goes through a World, so the client
  * runs in the simulator.
  * Never: resends a write with an unknown outcome to etcd; lets a call outlive its deadline.
@@ -68,7 +68,7 @@ export type {
   LostFileInfo,
 } from './files.ts'
 export { describeExpirations, describeRule } from './retention-text.ts'
-export type { Expiration } from '../wire/index.ts'
+export type { Expiration } from '../protocol/wire/index.ts'
 export type { SavingCalls } from './saving.ts'
 export { connectSaving } from './saving.ts'
 export type { SpaceCopyInfo, SpaceInfo } from './spaces.ts'

@@ -1,8 +1,8 @@
 /** The client's calls for the maintenance of a cluster: alarms, defragmentation, checksums and backups. */
-import type { Failure } from '../base/index.ts'
-import { EMPTY, failure, ok, SkeinError } from '../base/index.ts'
-import type { AlarmMember, AlarmRequest, AlarmResponse, HashKvResponse } from '../messages/index.ts'
-import type { Metadata } from '../http/index.ts'
+import type { Failure } from '../platform/base/index.ts'
+import { EMPTY, failure, ok, SkeinError } from '../platform/base/index.ts'
+import type { AlarmMember, AlarmRequest, AlarmResponse, HashKvResponse } from '../protocol/etcd/index.ts'
+import type { Metadata } from '../protocol/http/index.ts'
 import {
   ALARM_ACTION,
   ALARM_TYPE,
@@ -12,8 +12,8 @@ import {
   decodeSnapshotResponse,
   encodeAlarmRequest,
   encodeHashKvRequest,
-} from '../messages/index.ts'
-import type { BackupFormat, FollowEntry, FollowState, RestoreEntry, RestoreProgress } from '../wire/index.ts'
+} from '../protocol/etcd/index.ts'
+import type { BackupFormat, FollowEntry, FollowState, RestoreEntry, RestoreProgress } from '../protocol/wire/index.ts'
 import {
   decodeFollowState,
   decodeRestoreProgress,
@@ -23,9 +23,9 @@ import {
   FOLLOW_PATH,
   FORMAT_METADATA,
   RESTORE_PATH,
-} from '../wire/index.ts'
-import { GRPC_STATUS } from '../http/index.ts'
-import type { Address } from '../world/index.ts'
+} from '../protocol/wire/index.ts'
+import { GRPC_STATUS } from '../protocol/http/index.ts'
+import type { Address } from '../platform/world/index.ts'
 import type { Borrowed, Call, CallAt } from './calls/calls.ts'
 import type { OpenStream, ServerConnection } from './calls/connection.ts'
 import { judge } from './errors.ts'

@@ -1,14 +1,19 @@
 /** Cluster membership calls: etcd's, with Skein's extensions. */
-import { EMPTY } from '../base/index.ts'
-import type { Result } from '../base/index.ts'
-import type { MemberAddRequest, MemberAddResponse, MemberListResponse, MemberUpdateRequest } from '../messages/index.ts'
+import { EMPTY } from '../platform/base/index.ts'
+import type { Result } from '../platform/base/index.ts'
+import type {
+  MemberAddRequest,
+  MemberAddResponse,
+  MemberListResponse,
+  MemberUpdateRequest,
+} from '../protocol/etcd/index.ts'
 import {
   decodeMemberAddResponse,
   decodeMemberListResponse,
   encodeMemberAddRequest,
   encodeMemberIdRequest,
   encodeMemberUpdateRequest,
-} from '../messages/index.ts'
+} from '../protocol/etcd/index.ts'
 import type { Call } from './calls/calls.ts'
 import type { CallOptions } from './types.ts'
 

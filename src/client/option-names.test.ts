@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { unknownOption } from '../base/index.ts'
+import { unknownOption } from '../platform/base/index.ts'
 import type { Client } from './index.ts'
 import { checkClientOptions, codecs, sessionStore } from './index.ts'
 import { story } from './simulated.testkit.ts'

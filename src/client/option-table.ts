@@ -1,6 +1,6 @@
 /** The valid option names of every client method, for warnings about unknown options. */
-import type { OptionNames, Warn } from '../base/index.ts'
-import type { TlsOptions } from '../world/index.ts'
+import type { OptionNames, Warn } from '../platform/base/index.ts'
+import type { TlsOptions } from '../platform/world/index.ts'
 import type {
   AvailableCounter,
   AvailableDeleteOptions,

@@ -1,5 +1,5 @@
 /** Formats lifecycle rules and their effects as text, for the CLI and the console. */
-import type { Expiration, RuleSummary } from '../wire/index.ts'
+import type { Expiration, RuleSummary } from '../protocol/wire/index.ts'
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 /** The caller formats dates, because the client does not use `Date`. */

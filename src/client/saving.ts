@@ -1,8 +1,8 @@
 /** Root-only calls to back up and restore a cluster's S3 objects. Applications use the S3 API instead. */
-import type { Result } from '../base/index.ts'
-import { crc32, EMPTY, failure, ok, readU32, SkeinError } from '../base/index.ts'
-import type { Metadata } from '../http/index.ts'
-import { GRPC_STATUS } from '../http/index.ts'
+import type { Result } from '../platform/base/index.ts'
+import { crc32, EMPTY, failure, ok, readU32, SkeinError } from '../platform/base/index.ts'
+import type { Metadata } from '../protocol/http/index.ts'
+import { GRPC_STATUS } from '../protocol/http/index.ts'
 import type {
   FileBlob,
   HoldAct,
@@ -11,7 +11,7 @@ import type {
   RestoreFileRequest,
   RestoreKeyRequest,
   RestoreResponse,
-} from '../wire/index.ts'
+} from '../protocol/wire/index.ts'
 import {
   decodeHoldResponse,
   decodeRestoreResponse,
@@ -22,8 +22,8 @@ import {
   encodeRestoreFileRequest,
   encodeRestoreKeyRequest,
   SAVING_PATHS,
-} from '../wire/index.ts'
-import type { Address, World } from '../world/index.ts'
+} from '../protocol/wire/index.ts'
+import type { Address, World } from '../platform/world/index.ts'
 import type { Calls } from './calls/calls.ts'
 import { createCalls } from './calls/calls.ts'
 import type { OpenStream } from './calls/connection.ts'

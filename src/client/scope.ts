@@ -2,8 +2,8 @@
  * Cancellation scopes for waits on locks, jobs and barriers. A scope combines an AbortSignal, a timeout and lease loss
  * into one signal, and remembers the cause.
  */
-import { failure, growingPauseMs, SkeinError, DEFAULT_TTL_SECONDS } from '../base/index.ts'
-import type { World } from '../world/index.ts'
+import { failure, growingPauseMs, SkeinError, DEFAULT_TTL_SECONDS } from '../platform/base/index.ts'
+import type { World } from '../platform/world/index.ts'
 import type { Lease, LeaseCalls } from './lease.ts'
 import { checkTypes } from './option-types.ts'
 import type { Signals } from './calls/signals.ts'

@@ -2,7 +2,7 @@
 import { test } from 'node:test'
 import type { SimCluster, Simulation } from '../lab/index.ts'
 import { createSimCluster, createSimulation } from '../lab/index.ts'
-import { yieldMacrotask } from '../world/node/index.ts'
+import { yieldMacrotask } from '../platform/world/node/index.ts'
 import type { CallReport, Client } from './index.ts'
 import { connectClient } from './index.ts'
 

@@ -1,5 +1,5 @@
 /** Administration of spaces (independent keyspaces in one cluster): creation, listing, placement and permissions. */
-import { failure, SkeinError, DEFAULT_COPIES } from '../base/index.ts'
+import { failure, SkeinError, DEFAULT_COPIES } from '../platform/base/index.ts'
 import {
   decodeSpacesResponse,
   decodeSpaceUsersResponse,
@@ -17,8 +17,8 @@ import {
   rightOfNumber,
   SPACE_METADATA,
   SPACE_PATHS,
-} from '../wire/index.ts'
-import type { AllowRequest, SpaceCopyView, SpacesResponse, SpaceUserView, SpaceView } from '../wire/index.ts'
+} from '../protocol/wire/index.ts'
+import type { AllowRequest, SpaceCopyView, SpacesResponse, SpaceUserView, SpaceView } from '../protocol/wire/index.ts'
 import type { Bytes } from './bytes.ts'
 import type { Call } from './calls/calls.ts'
 import type { CallOptions } from './types.ts'

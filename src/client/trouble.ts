@@ -2,7 +2,7 @@
  * Reports errors of background work (workers and repeated jobs) to the application's `onError`, or else as rate-limited
  * process warnings, so that they do not go unnoticed.
  */
-import { callback, messageOf, SkeinError } from '../base/index.ts'
+import { callback, messageOf, SkeinError } from '../platform/base/index.ts'
 import { type Surroundings, willPass } from './scope.ts'
 
 export interface Trouble {

@@ -1,8 +1,8 @@
 /** The client's common public types: client options, call options, key ranges and watches. */
 /// <reference lib="esnext.disposable" preserve="true" />
-import type { SkeinError } from '../base/index.ts'
-import type { KeyValue } from '../messages/index.ts'
-import type { Address, TlsOptions } from '../world/index.ts'
+import type { SkeinError } from '../platform/base/index.ts'
+import type { KeyValue } from '../protocol/etcd/index.ts'
+import type { Address, TlsOptions } from '../platform/world/index.ts'
 import type { Bytes } from './bytes.ts'
 import type { UserOptions } from './calls/credentials.ts'
 import type { HedgeOptions } from './calls/hedging.ts'

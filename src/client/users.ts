@@ -1,6 +1,6 @@
 /** User and role calls (etcd's Auth service). On a space's client they manage that space's users. */
-import type { Result } from '../base/index.ts'
-import { EMPTY, ok, toBase64, utf8 } from '../base/index.ts'
+import type { Result } from '../platform/base/index.ts'
+import { EMPTY, ok, toBase64, utf8 } from '../platform/base/index.ts'
 import {
   decodeAuthenticateResponse,
   decodeAuthStatusResponse,
@@ -12,7 +12,7 @@ import {
   encodeRevokePermissionRequest,
   encodeUserAddRequest,
   PERMISSION_TYPE,
-} from '../messages/index.ts'
+} from '../protocol/etcd/index.ts'
 import { keysOf } from './bytes.ts'
 import type { Call } from './calls/calls.ts'
 import type { CallOptions, Keys } from './types.ts'

@@ -2,7 +2,7 @@
  * Rejects writes under names with lone surrogates, such as a truncated emoji. UTF-8 turns those into U+FFFD, so
  * different names would map to one key. Existing data under such names can still be read and deleted.
  */
-import { failure, isWholeText, SkeinError } from '../base/index.ts'
+import { failure, isWholeText, SkeinError } from '../platform/base/index.ts'
 import type { Bytes } from './bytes.ts'
 import { toBytes } from './bytes.ts'
 

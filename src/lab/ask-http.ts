@@ -1,6 +1,6 @@
 /** HTTP GET against a simulated server, as a health probe or metrics scraper would send it. */
-import { text, utf8 } from '../base/index.ts'
-import type { Address, TlsOptions, World } from '../world/index.ts'
+import { text, utf8 } from '../platform/base/index.ts'
+import type { Address, TlsOptions, World } from '../platform/world/index.ts'
 
 const TIMEOUT_MS = 1_000
 

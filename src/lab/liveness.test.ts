@@ -1,7 +1,7 @@
 /** Tests that the liveness check passes with a healthy quorum and detects a cluster without progress. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { yieldMacrotask } from '../world/node/index.ts'
+import { yieldMacrotask } from '../platform/world/node/index.ts'
 import { checkOf, createSimCluster, createSimulation, type Fault, type FaultPlan, startNemesis } from './index.ts'
 import { createBudget } from './faults/budget.ts'
 import { judgeProgress } from './liveness.ts'

@@ -5,9 +5,9 @@
  *
  * Source: the liveness mode of TigerBeetle's VOPR.
  */
-import { SkeinError, utf8 } from '../base/index.ts'
+import { SkeinError, utf8 } from '../platform/base/index.ts'
 import { connectClient } from '../client/index.ts'
-import type { ServerOptions } from '../server/index.ts'
+import type { ServerOptions } from '../cluster/member/index.ts'
 import { type Draws, drawsOf } from './sim/draws.ts'
 import type { Budget } from './faults/budget.ts'
 import type { Fault } from './faults/fault.ts'

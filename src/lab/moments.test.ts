@@ -1,8 +1,8 @@
 /** Tests that trigger points are detected and that faults wait for them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { yieldMacrotask } from '../world/node/index.ts'
-import type { MemberId } from '../base/index.ts'
+import { yieldMacrotask } from '../platform/world/node/index.ts'
+import type { MemberId } from '../platform/base/index.ts'
 import type { RaftStanding, RaftStart, Ready } from '../raft/index.ts'
 import { type Fault, scenarioOf } from './index.ts'
 import { createMoments, MOMENTS } from './moments.ts'

@@ -5,7 +5,7 @@
  *
  * Source: Gunawi et al., FATE, NSDI 2011.
  */
-import type { ReplicaObserver } from '../replica/index.ts'
+import type { ReplicaObserver } from '../replication/replica/index.ts'
 
 /** Fault trigger points: each is an operation that a server has started but not completed. */
 export const MOMENTS = [

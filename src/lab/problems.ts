@@ -1,5 +1,5 @@
 /** Formats the problems found in a run. Each is one line: `<check name>: <description>`. */
-import { InvariantViolation, messageOf } from '../base/index.ts'
+import { InvariantViolation, messageOf } from '../platform/base/index.ts'
 import type { Finding, Simulation } from './sim/simulation.ts'
 
 const CHECK = /^([a-z]+(?:[ -][a-z0-9]+)*): /

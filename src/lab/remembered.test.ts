@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { PastEvent } from '../wire/index.ts'
+import type { PastEvent } from '../protocol/wire/index.ts'
 import { toldByServers } from './remembered.ts'
 import type { SimServer } from './sim-server.ts'
 import { EPOCH_MS } from './sim/clock.ts'

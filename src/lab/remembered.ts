@@ -1,6 +1,6 @@
 /** Summarizes a run as the console would, from its servers' own event histories. */
-import { joinPast, storyOf, type Told } from '../health/index.ts'
-import type { HistoryAnswer } from '../wire/index.ts'
+import { joinPast, storyOf, type Told } from '../ops/health/index.ts'
+import type { HistoryAnswer } from '../protocol/wire/index.ts'
 import type { SimServer } from './sim-server.ts'
 import { EPOCH_MS } from './sim/clock.ts'
 

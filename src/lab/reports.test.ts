@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connectClient } from '../client/index.ts'
-import { yieldMacrotask } from '../world/node/index.ts'
+import { yieldMacrotask } from '../platform/world/node/index.ts'
 import { createSimCluster, createSimulation } from './index.ts'
 
 test('writes in a space do not fire the trigger points of the home group', async () => {

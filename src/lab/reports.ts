@@ -2,16 +2,16 @@
  * Checks servers' self-reported health against ground truth. Polls `/readyz` and the status during faults; after
  * healing, `/metrics` must show a healthy cluster and the identity files must be up to date.
  */
-import type { ServerStatus } from '../server/index.ts'
+import type { ServerStatus } from '../cluster/member/index.ts'
 import { askHttp, type HttpReply } from './ask-http.ts'
-import { judgeFarewell, judgeIdentity } from './checks/files.ts'
+import { judgeFarewell, judgeIdentity } from './invariants/files.ts'
 import type { SimCluster, SimServer } from './cluster.ts'
 import type { Simulation } from './sim/simulation.ts'
 
 const ASK_EVERY_MS = 250
 /**
  * Election timeouts, on a server's own clock, within which it has certainly rechecked its readiness
- * (`server/members/readiness.ts`). Large because a fault may triple its election timeout.
+ * (`cluster/member/members/readiness.ts`). Large because a fault may triple its election timeout.
  */
 const CHECKS_AGAIN = 6.5
 /** Time limit for metrics to look healthy after all faults have healed. */

@@ -2,8 +2,8 @@
  * The reproducer file of a failing run: everything needed to replay it, and a trace hash to verify the replay. It is
  * JSON with one fault per line, for hand editing.
  */
-import { crc32, err, failure, ok, type Result, utf8 } from '../base/index.ts'
-import { deepPlace, TOO_DEEP } from '../histories/index.ts'
+import { crc32, err, failure, ok, type Result, utf8 } from '../platform/base/index.ts'
+import { deepPlace, TOO_DEEP } from './checkers/index.ts'
 import { parsePlan } from './faults/plan.ts'
 import { PLANETS } from './planets.ts'
 import type { Case, Workload } from './scenario.ts'

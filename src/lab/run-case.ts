@@ -2,12 +2,12 @@
  * The harness shared by scenarios: runs clients against a simulated cluster under the fault plan, heals all faults,
  * waits for the clients, then checks the run. A scenario supplies only its clients and checkers.
  */
-import type { ServerOptions } from '../server/index.ts'
-import type { MemberId } from '../base/index.ts'
+import type { ServerOptions } from '../cluster/member/index.ts'
+import type { MemberId } from '../platform/base/index.ts'
 import { type Budget, createBudget, NO_BUDGET } from './faults/budget.ts'
 import { settledMembers } from './members.ts'
 import { startNemesis } from './faults/nemesis.ts'
-import type { Evidence, Operation } from '../histories/index.ts'
+import type { Evidence, Operation } from './checkers/index.ts'
 import { JOINED_ADDRESSES } from './faults/operator.ts'
 import type { FaultPlan } from './faults/fault.ts'
 import { changesMembers } from './faults/plan.ts'

@@ -5,7 +5,7 @@
 import { drawsOf } from './sim/draws.ts'
 import { changesMembers, drawPlan } from './faults/plan.ts'
 import type { FaultCounts, FaultKind, FaultPlan } from './faults/fault.ts'
-import type { Evidence, Operation } from '../histories/index.ts'
+import type { Evidence, Operation } from './checkers/index.ts'
 import { type PlanetName, PLANETS } from './planets.ts'
 import type { ScenarioDoors } from './sim/simulation.ts'
 

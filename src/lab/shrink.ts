@@ -2,7 +2,7 @@
  * Shrinks a failing case while the same check still fails: shorter duration, fewer servers, faults and operations, and
  * simpler faults. Keyed random draws make this work: a removal changes only its own consequences.
  */
-import { crc32, utf8 } from '../base/index.ts'
+import { crc32, utf8 } from '../platform/base/index.ts'
 import type { Fault } from './faults/fault.ts'
 import { parsePlan } from './faults/plan.ts'
 import { reduce } from './reduce.ts'

@@ -1,8 +1,8 @@
 /** One simulated server: its restarts, disk and membership. Cluster-wide state is in `cluster.ts`. */
-import type { Failure, FailureCode, MemberId, Result } from '../base/index.ts'
-import { startServer } from '../host/index.ts'
-import type { RunningServer, ServerEvent, ServerOptions } from '../server/index.ts'
-import type { World } from '../world/index.ts'
+import type { Failure, FailureCode, MemberId, Result } from '../platform/base/index.ts'
+import { startServer } from '../server/index.ts'
+import type { RunningServer, ServerEvent, ServerOptions } from '../cluster/member/index.ts'
+import type { World } from '../platform/world/index.ts'
 import { createSimMessages, type SimMessages } from './messages.ts'
 import { isOwed } from './problems.ts'
 import type { CrashOptions, SimProcess, Simulation } from './sim/simulation.ts'

@@ -1,6 +1,6 @@
 /** A follower's handlers of its leader's messages: appends, heartbeats, commits and snapshots. */
-import type { LogIndex, MemberId } from '../base/index.ts'
-import { invariant, logIndex, term as makeTerm } from '../base/index.ts'
+import type { LogIndex, MemberId } from '../platform/base/index.ts'
+import { invariant, logIndex, term as makeTerm } from '../platform/base/index.ts'
 import { commitTo } from './commit.ts'
 import type { Core, MessageOf } from './core.ts'
 import { cutLog, forgetDurable, sendOnceDurable, sendOnceTermIsDurable } from './core.ts'

@@ -2,8 +2,8 @@
  * The leader's append and commit logic. A commit may leave a joint configuration, make the leader step down, or free
  * proposal capacity.
  */
-import type { LogIndex } from '../base/index.ts'
-import { invariant, logIndex } from '../base/index.ts'
+import type { LogIndex } from '../platform/base/index.ts'
+import { invariant, logIndex } from '../platform/base/index.ts'
 import { isJoint, isVoter, leave } from './config.ts'
 import { encodeConfigEntry } from './config-codec.ts'
 import type { Core } from './core.ts'

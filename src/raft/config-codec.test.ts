@@ -1,7 +1,7 @@
 /** Encoding of a configuration and its proposer's context in a log entry. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EMPTY, memberId } from '../base/index.ts'
+import { EMPTY, memberId } from '../platform/base/index.ts'
 import { decodeConfig, decodeConfigEntry, encodeConfig, encodeConfigEntry } from './config-codec.ts'
 import type { Config } from './types.ts'
 

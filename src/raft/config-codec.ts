@@ -5,8 +5,8 @@
  *
  * Feature level 0 is written as version 1, the only one that servers without feature levels read.
  */
-import type { MemberId, Result } from '../base/index.ts'
-import { concatBytes, EMPTY, err, failure, invariant, memberId, ok } from '../base/index.ts'
+import type { MemberId, Result } from '../platform/base/index.ts'
+import { concatBytes, EMPTY, err, failure, invariant, memberId, ok } from '../platform/base/index.ts'
 import type { Config } from './types.ts'
 
 const VERSION = 1

@@ -1,6 +1,6 @@
 /** Configurations of a group and the steps between them (dissertation chapter 4). */
-import type { MemberId, Result } from '../base/index.ts'
-import { err, failure, ok } from '../base/index.ts'
+import type { MemberId, Result } from '../platform/base/index.ts'
+import { err, failure, ok } from '../platform/base/index.ts'
 import type { Config, ConfigChange } from './types.ts'
 
 const byId = (a: bigint, b: bigint): number => (a < b ? -1 : a > b ? 1 : 0)

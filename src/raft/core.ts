@@ -1,6 +1,6 @@
 /** The state of one Raft node, including the contents of the next Ready. The other files are functions over it. */
-import type { LogIndex, MemberId, Term } from '../base/index.ts'
-import { invariant, logIndex } from '../base/index.ts'
+import type { LogIndex, MemberId, Term } from '../platform/base/index.ts'
+import { invariant, logIndex } from '../platform/base/index.ts'
 import type { LogView } from './log-view.ts'
 import { createLogView } from './log-view.ts'
 import type { Progress } from './progress.ts'

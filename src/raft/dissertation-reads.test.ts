@@ -1,7 +1,7 @@
 /** The claims of Ongaro's dissertation (2014) about reads: sections 6.4 and 6.4.1, one test each. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { logIndex, memberId, term as makeTerm } from '../base/index.ts'
+import { logIndex, memberId, term as makeTerm } from '../platform/base/index.ts'
 import type { Group } from './group.testkit.ts'
 import { createGroup, diskWith } from './group.testkit.ts'
 import { configOf, ids } from './server.testkit.ts'

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { logIndex, memberId, term as makeTerm } from '../base/index.ts'
+import { logIndex, memberId, term as makeTerm } from '../platform/base/index.ts'
 import type { Group } from './group.testkit.ts'
 import { createGroup, diskWith, termsOf } from './group.testkit.ts'
 import { configOf, emptyDisk, ids } from './server.testkit.ts'

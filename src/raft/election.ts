@@ -2,7 +2,7 @@
  * Elections: pre-votes (dissertation 9.6), votes, the start of a leadership, and the leader's check that a quorum still
  * answers (CheckQuorum, 6.2).
  */
-import { invariant, term as makeTerm } from '../base/index.ts'
+import { invariant, term as makeTerm } from '../platform/base/index.ts'
 import { appendData } from './commit.ts'
 import { isVoter, membersOf } from './config.ts'
 import type { Core, MessageOf } from './core.ts'

@@ -1,6 +1,6 @@
 /** A leader's handlers of its followers' answers. */
-import type { LogIndex } from '../base/index.ts'
-import { invariant, logIndex } from '../base/index.ts'
+import type { LogIndex } from '../platform/base/index.ts'
+import { invariant, logIndex } from '../platform/base/index.ts'
 import { maybeCommit } from './commit.ts'
 import type { Core, MessageOf } from './core.ts'
 import type { Progress } from './progress.ts'

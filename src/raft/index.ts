@@ -7,7 +7,7 @@
  * despite lost, duplicated or reordered messages and a slow disk; (2) an acknowledgement or vote is sent, or counted
  * for this server, only once it is durable; (3) every queue is bounded by `RaftOptions`.
  *
- * The caller must keep this order (the real loop is in `replica/turn.ts` and `replica/ready.ts`):
+ * The caller must keep this order (the real loop is in `replication/replica/turn.ts` and `replication/replica/ready.ts`):
  *
  * ```ts
  * const raft = createRaft(options, start)

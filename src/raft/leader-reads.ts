@@ -5,7 +5,7 @@
  * Guarantees: (1) a read is released only by a round that started after it was requested; (2) at most `MAX_READS` reads
  * wait, and send times are kept only while a leader lease may depend on them.
  */
-import type { LogIndex, MemberId, Writable } from '../base/index.ts'
+import type { LogIndex, MemberId, Writable } from '../platform/base/index.ts'
 
 type Asked = { readonly from: MemberId; readonly context: number }
 type Begun = Asked & { readonly index: LogIndex; readonly round: number }

@@ -1,5 +1,5 @@
 /** An in-memory cache of the newest log entries. Above a size limit, durable entries are evicted oldest first. */
-import { logIndex, term } from '../base/index.ts'
+import { logIndex, term } from '../platform/base/index.ts'
 import type { Entry } from './types.ts'
 
 export type LogTail = {

@@ -5,8 +5,8 @@
  * Guarantees: (1) `termAt` covers every index from the base to the end; (2) entries above `persisted` are always in
  * memory; (3) truncation also removes the configurations in the truncated suffix.
  */
-import type { LogIndex, Term, Writable } from '../base/index.ts'
-import { invariant, logIndex, term as makeTerm } from '../base/index.ts'
+import type { LogIndex, Term, Writable } from '../platform/base/index.ts'
+import { invariant, logIndex, term as makeTerm } from '../platform/base/index.ts'
 import { decodeConfigEntry } from './config-codec.ts'
 import { addToTail, cutTail, dropThrough, emptyTail, sliceOfBytes, trimTail } from './log-tail.ts'
 import type { Config, Entry, RaftStart, SnapshotMeta } from './types.ts'

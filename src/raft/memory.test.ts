@@ -1,7 +1,7 @@
 /** A Raft node's memory stays bounded. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { logIndex, memberId, term } from '../base/index.ts'
+import { logIndex, memberId, term } from '../platform/base/index.ts'
 import { createLeaderReads, MAX_READS } from './leader-reads.ts'
 import { addToTail, cutTail, dropThrough, emptyTail, type LogTail, sliceOfBytes, trimTail } from './log-tail.ts'
 

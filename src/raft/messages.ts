@@ -1,6 +1,6 @@
 /** Handles what all messages have in common before their own handlers run: newer and older terms (Raft 5.1). */
-import type { MemberId } from '../base/index.ts'
-import { logIndex } from '../base/index.ts'
+import type { MemberId } from '../platform/base/index.ts'
+import { logIndex } from '../platform/base/index.ts'
 import { onAppend, onCommit, onHeartbeat, onSnapshot } from './appends.ts'
 import type { Core, MessageOf } from './core.ts'
 import { sendOnceTermIsDurable } from './core.ts'

@@ -1,7 +1,7 @@
 /** The claims of the Raft paper (Ongaro and Ousterhout 2014, extended version), one test each, named by section. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { logIndex, memberId, term as makeTerm } from '../base/index.ts'
+import { logIndex, memberId, term as makeTerm } from '../platform/base/index.ts'
 import { bytes, createGroup, diskWith, readable, termsOf } from './group.testkit.ts'
 import { compact, configOf } from './server.testkit.ts'
 import type { Entry, RaftMessage } from './types.ts'

@@ -6,7 +6,7 @@
  * survives a restart, because it counts only once durable; (3) the leader's lease expires before the grants do,
  * provided that clock drift stays within `maxDriftPpm`.
  */
-import type { LogIndex } from '../base/index.ts'
+import type { LogIndex } from '../platform/base/index.ts'
 import type { Core } from './core.ts'
 import { reachedByQuorum } from './quorum.ts'
 

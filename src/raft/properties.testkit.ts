@@ -2,7 +2,7 @@
  * Checks every Ready of every server against the Raft paper's figure 3, read linearizability and commit durability. A
  * violation throws with the property's name.
  */
-import type { MemberId } from '../base/index.ts'
+import type { MemberId } from '../platform/base/index.ts'
 import type { Server } from './server.testkit.ts'
 import { configIn, diskTerm, mirrorTerm, mix } from './server.testkit.ts'
 import type { Config, Entry, Ready } from './types.ts'

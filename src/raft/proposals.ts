@@ -2,8 +2,8 @@
  * Appends proposals to the leader's log. Data is refused if too many bytes are uncommitted, and a membership change if
  * the last one is not committed yet.
  */
-import type { Failure, LogIndex, Result, Term } from '../base/index.ts'
-import { err, failure, ok } from '../base/index.ts'
+import type { Failure, LogIndex, Result, Term } from '../platform/base/index.ts'
+import { err, failure, ok } from '../platform/base/index.ts'
 import { appendConfig, appendData } from './commit.ts'
 import { enter, isJoint, leave } from './config.ts'
 import type { Core } from './core.ts'

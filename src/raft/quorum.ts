@@ -1,5 +1,5 @@
 /** Computes majorities. In a joint configuration, a decision needs the majorities of both sets of voters. */
-import type { MemberId } from '../base/index.ts'
+import type { MemberId } from '../platform/base/index.ts'
 import type { Config } from './types.ts'
 
 export type Outcome = 'won' | 'lost' | 'pending'

@@ -3,8 +3,8 @@
  * confirms its leadership; followers forward to the leader. Reads wait for the term's first commit. No clock is
  * trusted; lease reads are in `promises.ts`.
  */
-import type { LogIndex, MemberId } from '../base/index.ts'
-import { logIndex } from '../base/index.ts'
+import type { LogIndex, MemberId } from '../platform/base/index.ts'
+import { logIndex } from '../platform/base/index.ts'
 import type { Core, MessageOf } from './core.ts'
 import { send } from './core.ts'
 import { reachedByQuorum } from './quorum.ts'

@@ -1,7 +1,7 @@
 /** Invalid requests are rejected immediately with a reason, and leave the log unchanged. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { memberId, type MemberId } from '../base/index.ts'
+import { memberId, type MemberId } from '../platform/base/index.ts'
 import { createGroup, type Group } from './group.testkit.ts'
 import { configOf } from './server.testkit.ts'
 import type { RaftInput } from './types.ts'

@@ -1,8 +1,8 @@
 /**
  * Everything that a leader sends to its followers: appends as far as their progress allows, snapshots and heartbeats.
  */
-import type { LogIndex, MemberId, Term } from '../base/index.ts'
-import { logIndex } from '../base/index.ts'
+import type { LogIndex, MemberId, Term } from '../platform/base/index.ts'
+import { logIndex } from '../platform/base/index.ts'
 import { membersOf } from './config.ts'
 import type { Core } from './core.ts'
 import { send } from './core.ts'

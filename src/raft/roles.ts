@@ -1,6 +1,6 @@
 /** Transitions to the follower role: stepping down, dropping leader state, and hearing from a leader. */
-import type { MemberId, Term } from '../base/index.ts'
-import { invariant } from '../base/index.ts'
+import type { MemberId, Term } from '../platform/base/index.ts'
+import { invariant } from '../platform/base/index.ts'
 import type { Core } from './core.ts'
 import { drawElectionDeadline } from './core.ts'
 import { reachedByQuorum } from './quorum.ts'

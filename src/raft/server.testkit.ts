@@ -2,8 +2,8 @@
  * A Raft node with a test disk and state machine. It handles Readies like a replica, but one step at a time, so that a
  * test controls what is persisted, applied or lost in a crash.
  */
-import type { LogIndex, MemberId, Result } from '../base/index.ts'
-import { logIndex, memberId, term as makeTerm } from '../base/index.ts'
+import type { LogIndex, MemberId, Result } from '../platform/base/index.ts'
+import { logIndex, memberId, term as makeTerm } from '../platform/base/index.ts'
 import { decodeConfig } from './config-codec.ts'
 import type { Proposed, Raft } from './raft.ts'
 import { createRaft } from './raft.ts'

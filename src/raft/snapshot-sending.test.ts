@@ -1,7 +1,7 @@
 /** When a leader sends a snapshot. Streaming one to an unresponsive follower is wasted work. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { logIndex, memberId } from '../base/index.ts'
+import { logIndex, memberId } from '../platform/base/index.ts'
 import { createGroup, type Group } from './group.testkit.ts'
 import { compact } from './server.testkit.ts'
 

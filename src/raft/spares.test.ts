@@ -1,7 +1,7 @@
 /** Lazy replication: followers outside the quorum get small appends later, unless an exception applies. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { memberId } from '../base/index.ts'
+import { memberId } from '../platform/base/index.ts'
 import { createGroup, type Group, termsOf } from './group.testkit.ts'
 import type { Config, RaftOptions } from './types.ts'
 import { configOf } from './server.testkit.ts'

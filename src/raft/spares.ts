@@ -7,7 +7,7 @@
  * (3) a follower at three times its usual latency does not count for that; (4) nothing is delayed during a membership
  * change or leader transfer, or for a follower with waiting clients.
  */
-import type { MemberId } from '../base/index.ts'
+import type { MemberId } from '../platform/base/index.ts'
 import type { Core } from './core.ts'
 import type { Progress } from './progress.ts'
 import { isPaused } from './progress.ts'

@@ -2,7 +2,7 @@
  * The types of the core's interface: messages, inputs and Ready. Ready also defines the order in which the replica must
  * work.
  */
-import type { LogIndex, MemberId, Term } from '../base/index.ts'
+import type { LogIndex, MemberId, Term } from '../platform/base/index.ts'
 
 /**
  * One entry of the replicated log. The data of a 'normal' entry belongs to the state machine, and is empty for the

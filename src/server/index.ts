@@ -1,47 +1,10 @@
 /**
- * One cluster member: owns its identity, storage and peer connections, hosts replicas, and routes requests to them.
- * Start with `member.ts` (per-member state) and `requests.ts` (the interface for the APIs).
+ * Assembles a running server from the member, the listener and the client APIs. Start with `host.ts`.
  *
- * Guarantees: (1) no request is served until identity, WAL and engine are recovered and consistent; (2) a peer's
- * instance id is durable before its first message is processed; (3) every limit is in `limits.ts`; (4) a graceful
- * shutdown transfers leadership and leaves all state durable; (5) membership is decided by consensus; a removed member
- * reports and persists its removal, and never rejoins. Never: speaks a client protocol, listens on a socket, or exits
- * the process. Source: ARCHITECTURE.md, "What belongs to the member, and what to a group?".
+ * Guarantees: (1) the same code runs standalone, embedded and in the simulator; (2) a failed start leaks no resources;
+ * (3) `stop` is idempotent. Never: calls the operating system directly, or exits the process. Source: ARCHITECTURE.md,
+ * architecture rule 5.
  */
-export { LIMITS } from './limits.ts'
-export { advertisedBy, clientTlsOf, peerTlsOf } from './options.ts'
-export type { Caller, Credentials, Looked, Users } from './users/users.ts'
-export { isRootToken, rootToken, issueToken } from './users/tokens.ts'
-// Permission checks and their errors belong to the replica module.
-export { refusalOfRoot, unknownRole, unknownUser } from '../replica/index.ts'
-export type { MemberAsk, Requests, Watching, WriteKind } from './requests.ts'
-export type { Answer, Backup } from '../replica/index.ts'
-export type { BackupSummary } from './storage/restore.ts'
-export { readBackup, restoreServer } from './storage/restore.ts'
-export { type AskToJoin, type OpenedMember, openMember } from './opening.ts'
-export { clusterIdOf, lifeIdOf, readIdentity, type Beginning, type Identity } from './members/identity.ts'
-export { afterLostDisk, type Directory } from './members/membership.ts'
-export type { AccessRules, JwtOptions, RunningServer, ServerEvent, ServerOptions, ServerStatus } from './types.ts'
-export type { BootstrapMember } from './members/identity.ts'
-export type { MemberState, MemberContext } from './member.ts'
-export type { Groups, GroupEnvironment } from './groups/groups.ts'
-export { quotaOf } from './storage/quota.ts'
-export type { ServerTransport } from './groups/transport.ts'
-export type { HeldCopies, HeldCopy } from './storage/held-copies.ts'
-export { HOME_GROUP } from './groups/home-group.ts'
-export { countStored } from './storage/stored-bytes.ts'
-export { replicaOptions } from './groups/replica-options.ts'
-export type { Past } from './past/past.ts'
-export { historyOf, remembered } from './past/answer.ts'
-export type { Remembered } from './past/remembered.ts'
-export type { KeptDays } from './past/days.ts'
-export type { KeptJobs } from './past/jobs.ts'
-export { tellOfOlderLeader } from './past/older-leader.ts'
-export type { MemberListener } from './listener.ts'
-export type { Levels } from './members/levels.ts'
-export { createApi, type SpaceApi, createSpaceApi } from './api.ts'
-export { type CopyAddresses, createCopyAddresses } from './groups/copy-addresses.ts'
-export { type Leaderless, createLeaderless } from './groups/leaderless.ts'
-export type { ServedSpace } from './space-copy.ts'
-export { createSessionCheck } from './requests/session-check.ts'
-export { isNewCluster } from './members/founding.ts'
+export type { PageFiles } from './console.ts'
+export { pageFile } from './console.ts'
+export { startServer } from './host.ts'

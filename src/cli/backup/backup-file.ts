@@ -1,10 +1,10 @@
 /** Reads backup files, for the commands that write, check and restore them. */
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import type { BackupSummary } from '../../server/index.ts'
-import { toHex } from '../../base/index.ts'
-import { openNodeWorld } from '../../world/node/index.ts'
-import type { World } from '../../world/index.ts'
+import type { BackupSummary } from '../../cluster/member/index.ts'
+import { toHex } from '../../platform/base/index.ts'
+import { openNodeWorld } from '../../platform/world/node/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import { isOfValues } from './backup-values.ts'
 import { isOfWide } from './backup-wide.ts'
 import { completed } from '../up/cluster-directory.ts'
@@ -23,7 +23,7 @@ export function refuseMissing(file: string): void {
 /** Reads a whole backup, which checks it, and returns what it contains. */
 export async function summaryOf(file: string): Promise<BackupSummary> {
   refuseMissing(file)
-  const { readBackup } = await import('../../server/index.ts')
+  const { readBackup } = await import('../../cluster/member/index.ts')
   return withDisk((world) => completed<BackupSummary>((done) => readBackup(world, resolve(file), {}, done)))
 }
 

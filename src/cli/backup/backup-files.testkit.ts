@@ -1,10 +1,10 @@
 /** A cluster with files of every kind, for tests that save and restore them. */
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
-import type { S3Client } from '../../../test/s3.testkit.ts'
-import { s3Client } from '../../../test/s3.testkit.ts'
+import type { S3Client } from '../../../test/support/s3.testkit.ts'
+import { s3Client } from '../../../test/support/s3.testkit.ts'
 import { connectClient } from '../../client/index.ts'
-import { openNodeWorld } from '../../world/node/index.ts'
+import { openNodeWorld } from '../../platform/world/node/index.ts'
 
 export const ROOT = { username: 'root', password: 'secret' } as const
 

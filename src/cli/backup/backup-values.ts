@@ -2,10 +2,10 @@
  * Backups of available spaces. They have the same file format as those of strong spaces. The records are those of
  * `AvailableSpace.backup`, and the key of each is its number. If users besides root may use the space, a last record names them.
  */
-import type { Result } from '../../base/index.ts'
-import { concatBytes, EMPTY, equalBytes, LEVELS, SkeinError, startsWith, utf8 } from '../../base/index.ts'
+import type { Result } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, equalBytes, LEVELS, SkeinError, startsWith, utf8 } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import type { BackupPair, SpaceSettings, SpaceUserView } from '../../wire/index.ts'
+import type { BackupPair, SpaceSettings, SpaceUserView } from '../../protocol/wire/index.ts'
 import {
   createBackupEncoder,
   decodeSpaceSettings,
@@ -14,8 +14,8 @@ import {
   encodeSpaceUsersResponse,
   numberOfRight,
   rightOfNumber,
-} from '../../wire/index.ts'
-import { nodeSums } from '../../world/node/index.ts'
+} from '../../protocol/wire/index.ts'
+import { nodeSums } from '../../platform/world/node/index.ts'
 import type { MissingValues } from './missing-values.ts'
 
 /** This number in the header marks a backup of an available space, because no strong space can have it. */

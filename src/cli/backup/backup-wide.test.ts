@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { text, utf8 } from '../../base/index.ts'
+import { text, utf8 } from '../../platform/base/index.ts'
 import { firstCuts } from './backup-wide.ts'
 
 const keysOf = (count: number): readonly string[] => Array.from({ length: count }, (_, n) => `${1_000 + n}/`)

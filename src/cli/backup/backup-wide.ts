@@ -5,11 +5,11 @@
  *
  * Each record's key begins with a byte that says what it is: the parts, a key of the space, the users, or the settings.
  */
-import type { Result } from '../../base/index.ts'
-import { compareBytes, concatBytes, EMPTY, equalBytes, LEVELS, SkeinError } from '../../base/index.ts'
+import type { Result } from '../../platform/base/index.ts'
+import { compareBytes, concatBytes, EMPTY, equalBytes, LEVELS, SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo, WideSpace } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
-import type { BackupPair, SpaceSettings } from '../../wire/index.ts'
+import type { BackupPair, SpaceSettings } from '../../protocol/wire/index.ts'
 import {
   createBackupEncoder,
   decodeCreateWideRequest,
@@ -19,8 +19,8 @@ import {
   encodeSpaceUsersResponse,
   folderOf,
   MOST_FIRST_PARTS,
-} from '../../wire/index.ts'
-import { nodeSums } from '../../world/node/index.ts'
+} from '../../protocol/wire/index.ts'
+import { nodeSums } from '../../platform/world/node/index.ts'
 import { letIn, settingsOfInfo, usersOf } from './backup-values.ts'
 import { putMissing } from './missing-keys.ts'
 

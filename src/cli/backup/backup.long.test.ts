@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { text, utf8 } from '../../base/index.ts'
+import { text, utf8 } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
-import { openNodeWorld } from '../../world/node/index.ts'
+import { openNodeWorld } from '../../platform/world/node/index.ts'
 import { freeRow, skein, startCluster, temporaryDirectory } from '../cli.testkit.ts'
 
 const KEYS = 700

@@ -1,10 +1,10 @@
 /** `skein backup`. A backup gets its name only once it is complete, checked and on disk. */
 import { closeSync, fsyncSync, lstatSync, mkdirSync, openSync, renameSync, writeSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import type { SpaceSource } from '../../backup/index.ts'
-import { quote, SkeinError } from '../../base/index.ts'
+import type { SpaceSource } from '../../ops/backup/index.ts'
+import { quote, SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import type { BackupSummary } from '../../server/index.ts'
+import type { BackupSummary } from '../../cluster/member/index.ts'
 import { refuseMissing, SUFFIX, summaryOf, tell, tellEtcd } from './backup-file.ts'
 import { warnInsideDataDirectory } from './data-directory-warning.ts'
 import type { FromEtcd } from './etcd-source.ts'

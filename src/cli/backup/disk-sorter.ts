@@ -4,7 +4,7 @@
  */
 import { closeSync, openSync, readSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
-import type { PairSorter } from '../../mvcc/index.ts'
+import type { PairSorter } from '../../storage/mvcc/index.ts'
 import { unwritable } from '../unwritable.ts'
 
 /** Each pair of a run: key length u32, value length u32, key, value. */

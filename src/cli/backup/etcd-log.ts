@@ -8,15 +8,15 @@
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Result } from '../../base/index.ts'
-import type { MessageCodec } from '../../messages/index.ts'
+import type { Result } from '../../platform/base/index.ts'
+import type { MessageCodec } from '../../protocol/etcd/index.ts'
 import {
   bytesField,
   decodeLeaseGrantRequest,
   decodeLeaseRevokeRequest,
   message,
   uint64Field,
-} from '../../messages/index.ts'
+} from '../../protocol/etcd/index.ts'
 
 const RECORD_TYPE = { entry: 2, snapshot: 5 } as const
 const SUFFIX = '.wal'

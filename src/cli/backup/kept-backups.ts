@@ -2,8 +2,8 @@
  * `skein backup list`, `check` and `forget`: looks after a place that has many backups with files. They ask no server.
  */
 import { hostname } from 'node:os'
-import type { BackupContext } from '../../backup/index.ts'
-import { checkTarget, forget, readMoments, requireTarget } from '../../backup/index.ts'
+import type { BackupContext } from '../../ops/backup/index.ts'
+import { checkTarget, forget, readMoments, requireTarget } from '../../ops/backup/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'

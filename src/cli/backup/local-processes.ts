@@ -3,7 +3,7 @@
  * names both. Everywhere else nothing is proven.
  */
 import { readFileSync, readlinkSync, statfsSync } from 'node:fs'
-import type { Processes } from '../../backup/index.ts'
+import type { Processes } from '../../ops/backup/index.ts'
 
 /** The statfs magic numbers of file systems that only one kernel writes to. NFS, SMB, FUSE and 9p are not among them. */
 const LOCAL_FILE_SYSTEMS: ReadonlySet<number> = new Set([

@@ -1,9 +1,9 @@
 /** Chooses from records of an available space the values that the space lacks, so that a repeated restore keeps what programs have written. */
-import { EMPTY, SkeinError, toHex } from '../../base/index.ts'
+import { EMPTY, SkeinError, toHex } from '../../platform/base/index.ts'
 import type { AvailableSpace } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
-import type { AvailableChange } from '../../wire/index.ts'
-import { decodeAvailableNews, encodeAvailableNews, VALUE_TYPE } from '../../wire/index.ts'
+import type { AvailableChange } from '../../protocol/wire/index.ts'
+import { decodeAvailableNews, encodeAvailableNews, VALUE_TYPE } from '../../protocol/wire/index.ts'
 
 /** Returns the record without values that the space has, or undefined if nothing is left. */
 export type MissingValues = (record: Uint8Array) => Promise<Uint8Array | undefined>

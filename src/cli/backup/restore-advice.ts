@@ -1,5 +1,5 @@
 /** The commands that follow the creation of a cluster from a backup. Each runs as it is printed. */
-import { LEVELS, quote } from '../../base/index.ts'
+import { LEVELS, quote } from '../../platform/base/index.ts'
 import { commandLine } from '../name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'

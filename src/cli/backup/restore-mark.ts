@@ -2,7 +2,7 @@
  * A space that is being restored by value has a key of its own as long as it is not whole. So a repeated command goes on where another one was
  * interrupted, and never takes half of a space for a space in use.
  */
-import { EMPTY, failure, SkeinError, text } from '../../base/index.ts'
+import { EMPTY, failure, SkeinError, text } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { refuse } from '../exit.ts'
 import { commandLine } from '../name.ts'

@@ -1,10 +1,10 @@
-/** Sends the records of a backup to a strong space, which keeps their revisions (replica/spaces/restoring.ts). */
-import { compareBytes, equalBytes, SkeinError, spaceId } from '../../base/index.ts'
+/** Sends the records of a backup to a strong space, which keeps their revisions (replication/replica/spaces/restoring.ts). */
+import { compareBytes, equalBytes, SkeinError, spaceId } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import { recordToRestore } from '../../replica/index.ts'
-import type { BackupPair, RestoreProgress } from '../../wire/index.ts'
-import { MAX_RESTORE_RECORDS } from '../../wire/index.ts'
-import type { World } from '../../world/index.ts'
+import { recordToRestore } from '../../replication/replica/index.ts'
+import type { BackupPair, RestoreProgress } from '../../protocol/wire/index.ts'
+import { MAX_RESTORE_RECORDS } from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import { refuse } from '../exit.ts'
 import { asksForLogins } from './restore-mark.ts'
 import { hasLogins } from './restore-users.ts'

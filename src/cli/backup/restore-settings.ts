@@ -1,8 +1,8 @@
 /** Restores what the catalogue knew of a space and its shards: replication factors and leader zones. */
-import { compareBytes, DEFAULT_COPIES, EMPTY, quote, SkeinError } from '../../base/index.ts'
+import { compareBytes, DEFAULT_COPIES, EMPTY, quote, SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import type { SpaceSettings } from '../../wire/index.ts'
-import { FILES_SPACE } from '../../wire/index.ts'
+import type { SpaceSettings } from '../../protocol/wire/index.ts'
+import { FILES_SPACE } from '../../protocol/wire/index.ts'
 import { commandLine } from '../name.ts'
 import type { Output } from '../output.ts'
 

@@ -1,8 +1,8 @@
 /** Restores users and roles from a backup into a space of a running cluster. Passwords are restored as hashes. */
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, Right } from '../../client/index.ts'
-import type { UserOrRole } from '../../replica/index.ts'
-import { PERMISSION_TYPE } from '../../messages/index.ts'
+import type { UserOrRole } from '../../replication/replica/index.ts'
+import { PERMISSION_TYPE } from '../../protocol/etcd/index.ts'
 import type { Mark } from './restore-mark.ts'
 
 export const hasLogins = (found: readonly UserOrRole[]): boolean =>

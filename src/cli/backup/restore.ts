@@ -4,10 +4,10 @@
  */
 import { readdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import type { BackupSummary } from '../../server/index.ts'
-import { SkeinError } from '../../base/index.ts'
-import { FILES_SPACE } from '../../wire/index.ts'
-import type { World } from '../../world/index.ts'
+import type { BackupSummary } from '../../cluster/member/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
+import { FILES_SPACE } from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import { allSpaceFilesIn, fileOfSpace } from './space-files.ts'
 import { count, refuseMissing, summaryOf, tell, tellEtcd, withDisk } from './backup-file.ts'
 import type { FromEtcd } from './etcd-source.ts'
@@ -156,7 +156,7 @@ async function createCluster(parsed: Parsed, output: Output, file: string, rest:
     const need = (name: string): string => parsed.text(name) ?? usage(`skein restore needs --${name}, or --up-data DIR`)
     const dataDirectory = resolve(need('data'))
     const clusterToken = parsed.text('cluster-token')
-    const { restoreServer } = await import('../../server/index.ts')
+    const { restoreServer } = await import('../../cluster/member/index.ts')
     const options = {
       dataDirectory,
       name: need('name'),
@@ -221,7 +221,7 @@ async function restoreCluster(
       const hint = 'Choose a new directory with --up-data.'
       refuse('already-exists', `${directory} holds a cluster already`, hint)
     }
-    const { restoreServer } = await import('../../server/index.ts')
+    const { restoreServer } = await import('../../cluster/member/index.ts')
     const members = addressesOf(cluster).map((_, i) => ({ name: serverName(i), address: serverAddress(cluster, i) }))
     let summary: BackupSummary | undefined
     try {

@@ -1,8 +1,8 @@
 /** Sends requests to an S3 server from this machine. Connections stay open between requests. */
 import { Agent as PlainAgent, request as askPlainly } from 'node:http'
 import { Agent as SecureAgent, request as askSecurely } from 'node:https'
-import type { S3Answer, S3Bucket } from '../../backup/index.ts'
-import { failure, SkeinError } from '../../base/index.ts'
+import type { S3Answer, S3Bucket } from '../../ops/backup/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 
 /** A server that is silent for so long does not answer any more. */
 const SILENCE_MS = 60_000

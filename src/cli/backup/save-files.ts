@@ -1,7 +1,7 @@
 /** `skein backup TARGET --all-spaces --files`: saves the whole cluster with its files, and sends only what is new. */
 import { hostname } from 'node:os'
-import type { SaveReport } from '../../backup/index.ts'
-import { saveCluster, storedName } from '../../backup/index.ts'
+import type { SaveReport } from '../../ops/backup/index.ts'
+import { saveCluster, storedName } from '../../ops/backup/index.ts'
 import { connectSaving } from '../../client/index.ts'
 import { withClient } from '../client-session.ts'
 import { EXIT } from '../exit.ts'

@@ -2,7 +2,7 @@
 import { lstatSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Processes } from '../../backup/index.ts'
+import type { Processes } from '../../ops/backup/index.ts'
 import { processesAt } from './local-processes.ts'
 
 const OWNED = /^skein-restore-([\w-]+)-\w{6}$/

@@ -1,6 +1,6 @@
 /** Says how each space is read for a backup. */
-import type { SpaceSource } from '../../backup/index.ts'
-import { SkeinError } from '../../base/index.ts'
+import type { SpaceSource } from '../../ops/backup/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { addressesFromHere } from '../cluster/ask-members.ts'
 import { findEndpoints } from '../endpoints.ts'

@@ -1,16 +1,22 @@
 /** Reads the backup of one space, and describes what a restore needs to know before it writes anything. */
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import type { Result } from '../../base/index.ts'
-import { SkeinError } from '../../base/index.ts'
+import type { Result } from '../../platform/base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { SpaceInfo } from '../../client/index.ts'
-import { newestOf } from '../../mvcc/index.ts'
-import type { UserOrRole } from '../../replica/index.ts'
-import { catalogueRecordIn, settingsIn, settingsOf, spaceNameOf, userOrRoleOf } from '../../replica/index.ts'
-import type { BackupSummary } from '../../server/index.ts'
-import { readBackup } from '../../server/index.ts'
-import type { BackupHeader, BackupPair, SpaceSettings } from '../../wire/index.ts'
-import type { World } from '../../world/index.ts'
+import { newestOf } from '../../storage/mvcc/index.ts'
+import type { UserOrRole } from '../../replication/replica/index.ts'
+import {
+  catalogueRecordIn,
+  settingsIn,
+  settingsOf,
+  spaceNameOf,
+  userOrRoleOf,
+} from '../../replication/replica/index.ts'
+import type { BackupSummary } from '../../cluster/member/index.ts'
+import { readBackup } from '../../cluster/member/index.ts'
+import type { BackupHeader, BackupPair, SpaceSettings } from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import { SUFFIX, withDisk } from './backup-file.ts'
 import { isOfValues, settingsInValues } from './backup-values.ts'
 import { isOfWide, settingsInWide } from './backup-wide.ts'

@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { isSpaceName } from '../../wire/index.ts'
+import { isSpaceName } from '../../protocol/wire/index.ts'
 import { refuse } from '../exit.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'

@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { promisify } from 'node:util'
-import type { S3Client } from '../../../test/s3.testkit.ts'
+import type { S3Client } from '../../../test/support/s3.testkit.ts'
 import { freeRow, skein, startCluster, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 import { LARGE, s3Client, withClient } from './backup-files.testkit.ts'
 

@@ -1,7 +1,7 @@
 /** Opens the place that a person names for backups with files: a directory, or a bucket of an S3 server. */
-import type { Target } from '../../backup/index.ts'
-import { openBucket, withLimits } from '../../backup/index.ts'
-import type { World } from '../../world/index.ts'
+import type { Target } from '../../ops/backup/index.ts'
+import { openBucket, withLimits } from '../../ops/backup/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { openDirectory } from './directory-target.ts'

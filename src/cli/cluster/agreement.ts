@@ -1,7 +1,7 @@
 /** Polls the servers' status to find the leader and count the servers that have persisted the latest entry. */
 import type { Client } from '../../client/index.ts'
-import type { StatusResponse } from '../../messages/index.ts'
-import { leaderAmong, majorityOf } from '../../health/index.ts'
+import type { StatusResponse } from '../../protocol/etcd/index.ts'
+import { leaderAmong, majorityOf } from '../../ops/health/index.ts'
 
 const ASK_MS = 1_000
 const POLL_MS = 15

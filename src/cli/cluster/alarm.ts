@@ -1,7 +1,7 @@
 /** `skein alarm list | disarm`. It prints the same lines as etcdctl. */
 import type { Client } from '../../client/index.ts'
-import type { AlarmMember } from '../../messages/index.ts'
-import { ALARM_TYPE } from '../../messages/index.ts'
+import type { AlarmMember } from '../../protocol/etcd/index.ts'
+import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { commandName } from '../name.ts'
 import type { Parsed } from '../options.ts'

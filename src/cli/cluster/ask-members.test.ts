@@ -7,11 +7,11 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import type { Client } from '../../client/index.ts'
-import { failure, SkeinError } from '../../base/index.ts'
-import type { Member, StatusResponse } from '../../messages/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
 import { addressesFromHere, surveyCluster } from './ask-members.ts'
 import type { CommandSession } from '../client-session.ts'
-import { isWritable } from '../../health/standing.ts'
+import { isWritable } from '../../ops/health/standing.ts'
 
 const CLUSTER = 7n
 /** The members know each other by these addresses. From here, nobody answers there. */

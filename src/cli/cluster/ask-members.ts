@@ -1,15 +1,15 @@
 /** Fetches every member's status, for `skein status` and `skein doctor`. */
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import type { Member, StatusResponse } from '../../messages/index.ts'
-import type { TlsOptions } from '../../world/index.ts'
-import { addressOfUrl } from '../../world/index.ts'
+import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
+import type { TlsOptions } from '../../platform/world/index.ts'
+import { addressOfUrl } from '../../platform/world/index.ts'
 import { pause } from './agreement.ts'
 import type { Connect, CommandSession } from '../client-session.ts'
 import { inFewWords } from '../client-session.ts'
 import { serverName } from '../up/cluster-directory.ts'
 import { askControl } from '../up/control.ts'
-import type { Asked, ServerState, Standing } from '../../health/index.ts'
+import type { Asked, ServerState, Standing } from '../../ops/health/index.ts'
 import { scrape } from '../doctor/scrape.ts'
 import {
   aboutMember,
@@ -20,7 +20,7 @@ import {
   isSettled,
   standingOf,
   withWitnesses,
-} from '../../health/index.ts'
+} from '../../ops/health/index.ts'
 
 const ASK_MS = 1_000
 /** The longer timeout if too few servers respond: they may be overloaded. A closed port still fails at once. */

@@ -1,8 +1,8 @@
 /** Fetches the servers' event history and metrics, for `skein status` and `skein doctor`. */
 import { askForText } from '../../client/index.ts'
-import type { Asked, Past } from '../../health/index.ts'
-import { joinPast } from '../../health/index.ts'
-import { HISTORY_OF_SERVER, type HistoryAnswer, type PastFigure } from '../../wire/index.ts'
+import type { Asked, Past } from '../../ops/health/index.ts'
+import { joinPast } from '../../ops/health/index.ts'
+import { HISTORY_OF_SERVER, type HistoryAnswer, type PastFigure } from '../../protocol/wire/index.ts'
 import type { CommandSession } from '../client-session.ts'
 
 const ASK_MS = 2_000

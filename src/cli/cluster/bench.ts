@@ -3,7 +3,7 @@
  * begin with a prefix of their own, and are deleted at the end.
  */
 import { randomBytes } from 'node:crypto'
-import { toHex } from '../../base/index.ts'
+import { toHex } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { CommandSession } from '../client-session.ts'
 import { spaceName } from '../client-session.ts'

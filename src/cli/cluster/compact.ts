@@ -1,6 +1,6 @@
 /** `skein compact REVISION` deletes the history before a revision. */
 import type { Client } from '../../client/index.ts'
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'

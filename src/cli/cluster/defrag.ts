@@ -1,5 +1,5 @@
 /** `skein defrag`. Defragments one server at a time, because a server is slower while it does so. */
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import { addressesFromHere } from './ask-members.ts'
 import type { CommandSession } from '../client-session.ts'
 import { CLIENT_OPTIONS, inFewWords } from '../client-session.ts'

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { SkeinError, text } from '../../base/index.ts'
+import { SkeinError, text } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
-import { openNodeWorld } from '../../world/node/index.ts'
+import { openNodeWorld } from '../../platform/world/node/index.ts'
 import { freeRow, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 
 const SETTLED_BYTES = 4_000_000

@@ -3,11 +3,11 @@
  * member, it prints the command that starts the server.
  */
 import { resolve } from 'node:path'
-import { quote, SkeinError } from '../../base/index.ts'
+import { quote, SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import { addressOfUrl, isLoopback } from '../../world/index.ts'
-import { copiesOn } from '../../health/index.ts'
-import type { Member } from '../../messages/index.ts'
+import { addressOfUrl, isLoopback } from '../../platform/world/index.ts'
+import { copiesOn } from '../../ops/health/index.ts'
+import type { Member } from '../../protocol/etcd/index.ts'
 import type { CommandSession } from '../client-session.ts'
 import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'

@@ -6,9 +6,9 @@ import assert from 'node:assert/strict'
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
-import { openNodeWorld } from '../../world/node/index.ts'
+import { openNodeWorld } from '../../platform/world/node/index.ts'
 import { freeRow, skein, startCluster, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 
 const QUOTA_BYTES = 4_000_000

@@ -1,6 +1,6 @@
 /** `skein status --since 1h` says what has happened lately, from what the servers remember. */
-import type { Standing, Told } from '../../health/index.ts'
-import { FIGURES_OF_SLOWNESS, isWritable, keepsNoHistory, storyOf, toldWithSlowness } from '../../health/index.ts'
+import type { Standing, Told } from '../../ops/health/index.ts'
+import { FIGURES_OF_SLOWNESS, isWritable, keepsNoHistory, storyOf, toldWithSlowness } from '../../ops/health/index.ts'
 import type { CommandSession } from '../client-session.ts'
 import { EXIT } from '../exit.ts'
 import type { Output } from '../output.ts'

@@ -1,11 +1,11 @@
 /** The part of `skein status` about the spaces besides `default`. */
 import type { SpaceInfo } from '../../client/index.ts'
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { CommandSession } from '../client-session.ts'
 import { inFewWords } from '../client-session.ts'
 import type { Distances } from './space-distance.ts'
 import { apart, distancesOf } from './space-distance.ts'
-import { canStore } from '../../health/index.ts'
+import { canStore } from '../../ops/health/index.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
 

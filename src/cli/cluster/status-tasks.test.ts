@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { BackgroundTask } from '../../messages/index.ts'
-import type { Standing } from '../../health/index.ts'
+import type { BackgroundTask } from '../../protocol/etcd/index.ts'
+import type { Standing } from '../../ops/health/index.ts'
 import type { Output } from '../output.ts'
 import { taskLines } from './status-tasks.ts'
 

@@ -1,5 +1,5 @@
 /** Shows what servers do in the background, and what they try in vain. */
-import type { Standing } from '../../health/index.ts'
+import type { Standing } from '../../ops/health/index.ts'
 import { spanText } from '../duration.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'

@@ -17,8 +17,8 @@ import {
   versionsIn,
   votersIn,
   votersUp,
-} from '../../health/index.ts'
-import { tlsHintFor } from '../../base/index.ts'
+} from '../../ops/health/index.ts'
+import { tlsHintFor } from '../../platform/base/index.ts'
 import { surveyCluster } from './ask-members.ts'
 import { howToBringBack } from '../up/bring-back.ts'
 import type { CommandSession } from '../client-session.ts'
@@ -30,7 +30,7 @@ import { commandLine, commandName } from '../name.ts'
 import type { Output, Style } from '../output.ts'
 import { paint } from '../output.ts'
 import { sizeText } from '../size.ts'
-import type { Asked, Margin, ServerState, Standing } from '../../health/index.ts'
+import type { Asked, Margin, ServerState, Standing } from '../../ops/health/index.ts'
 import { lastingIn, plainTold, toldLine } from './status-past.ts'
 import { plainSpace, spaceLines, surveySpaces } from './status-spaces.ts'
 import { taskLines } from './status-tasks.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import { FILES_SPACE } from '../../wire/index.ts'
+import { FILES_SPACE } from '../../protocol/wire/index.ts'
 import { whyNothingMoves } from './stuck-drain.ts'
 
 const spaceOf = (name: string): SpaceInfo =>

@@ -1,6 +1,6 @@
 /** Finds out why copies do not leave a drained server, for `skein drain`. */
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import { FILES_SPACE } from '../../wire/index.ts'
+import { FILES_SPACE } from '../../protocol/wire/index.ts'
 import { whatIsFull } from '../data/check-files.ts'
 import { commandName } from '../name.ts'
 

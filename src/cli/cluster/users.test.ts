@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import bcrypt from 'bcryptjs'
-import { startCluster } from '../../../test/cluster.testkit.ts'
+import { startCluster } from '../../../test/support/cluster.testkit.ts'
 import { Skein } from '../../index.ts'
 import { skein } from '../cli.testkit.ts'
 

@@ -1,5 +1,5 @@
 /** `skein auth`, `skein user` and `skein role` control who may read and write what in a space. */
-import { SkeinError, text } from '../../base/index.ts'
+import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client, Right } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { followUp } from '../follow-up.ts'

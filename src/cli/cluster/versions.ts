@@ -1,8 +1,8 @@
 /** What `skein status` says about the versions of the servers. */
-import { compareVersions, describeLevel, firstWith, LEVELS } from '../../base/index.ts'
+import { compareVersions, describeLevel, firstWith, LEVELS } from '../../platform/base/index.ts'
 import { commandName } from '../name.ts'
-import { canFinishUpgrade, levelIn, versionsIn } from '../../health/index.ts'
-import type { Standing } from '../../health/index.ts'
+import { canFinishUpgrade, levelIn, versionsIn } from '../../ops/health/index.ts'
+import type { Standing } from '../../ops/health/index.ts'
 
 /**
  * Tells an operator during an upgrade which servers are older, and whether the cluster can go back to the old version.

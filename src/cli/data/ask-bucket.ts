@@ -2,9 +2,9 @@
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import { request as askPlainly } from 'node:http'
 import { request as askSecurely } from 'node:https'
-import { failure, SkeinError, utf8 } from '../../base/index.ts'
-import { percentEncoded, readXml, signedFields, type Signer } from '../../s3/index.ts'
-import type { TlsOptions } from '../../world/index.ts'
+import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
+import { percentEncoded, readXml, signedFields, type Signer } from '../../objects/s3/index.ts'
+import type { TlsOptions } from '../../platform/world/index.ts'
 
 /** An election takes a few seconds. */
 export const ATTEMPTS = 10

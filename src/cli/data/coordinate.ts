@@ -1,7 +1,7 @@
 /** `skein lock` and `skein elect`. They compete for the same locks and elections as etcdctl and as Skein's client. */
 import { spawn } from 'node:child_process'
 import { constants } from 'node:os'
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, Held } from '../../client/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { listLocks } from './lock-list.ts'

@@ -1,4 +1,4 @@
-/** Tests `skein bucket copy` with servers that are silent or refuse. `test/s3-parts.test.ts` copies to real servers. */
+/** Tests `skein bucket copy` with servers that are silent or refuse. `test/compatibility/s3/s3-parts.test.ts` copies to real servers. */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'

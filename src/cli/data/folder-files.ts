@@ -4,7 +4,7 @@
  */
 import type { Dirent } from 'node:fs'
 import { readdir } from 'node:fs/promises'
-import { strictText } from '../../base/index.ts'
+import { strictText } from '../../platform/base/index.ts'
 
 /** `name` has slashes between its folders, whatever the system has. */
 export type FolderFile = { readonly path: Buffer; readonly name: Buffer }

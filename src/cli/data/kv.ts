@@ -1,8 +1,8 @@
 /** `skein get | put | del | txn`: the key-value calls, through any server. */
-import { EMPTY, fromHex, strictText, text, toHex, utf8 } from '../../base/index.ts'
+import { EMPTY, fromHex, strictText, text, toHex, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import type { KeyValue, ResponseOp, TxnResponse } from '../../messages/index.ts'
-import { SORT_ORDER, SORT_TARGET } from '../../messages/index.ts'
+import type { KeyValue, ResponseOp, TxnResponse } from '../../protocol/etcd/index.ts'
+import { SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { readInput, readInputText } from '../input.ts'
 import { leaseIdOf } from './lease-id.ts'

@@ -1,5 +1,5 @@
 /** `skein lease grant | revoke | keep-alive | timetolive | list`. Ids are hex, as etcdctl writes and reads them. */
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { show } from './kv.ts'

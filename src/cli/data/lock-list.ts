@@ -1,7 +1,7 @@
 /**
  * `skein lock list` shows who holds or waits for which lock. It also lists elections, because their keys look the same.
  */
-import { text } from '../../base/index.ts'
+import { text } from '../../platform/base/index.ts'
 import type { Client, Contender } from '../../client/index.ts'
 import { lockLines } from '../../client/index.ts'
 import { spanText } from '../duration.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import type { TestCluster } from '../../../test/cluster.testkit.ts'
-import { startCluster } from '../../../test/cluster.testkit.ts'
+import type { TestCluster } from '../../../test/support/cluster.testkit.ts'
+import { startCluster } from '../../../test/support/cluster.testkit.ts'
 import { skein, untilTrue } from '../cli.testkit.ts'
 
 describe('skein log', () => {

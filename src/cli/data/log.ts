@@ -1,5 +1,5 @@
 /** `skein log` shows what has changed in the past: when, and with users switched on, by whom. */
-import { strictText, toHex } from '../../base/index.ts'
+import { strictText, toHex } from '../../platform/base/index.ts'
 import type { Client, PastChange } from '../../client/index.ts'
 import { EXIT } from '../exit.ts'
 import { plain, RANGE_OPTIONS, rangeOf } from './kv.ts'

@@ -1,5 +1,5 @@
 /** `skein queue` shows the jobs of a queue: which ones wait, who works on the others, and which have failed. */
-import { SkeinError, text, utf8 } from '../../base/index.ts'
+import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Client, JobQueue } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { test } from 'node:test'
-import { startCluster } from '../../../test/cluster.testkit.ts'
-import { missing } from '../../../test/etcd.testkit.ts'
-import { toHex } from '../../base/index.ts'
+import { startCluster } from '../../../test/support/cluster.testkit.ts'
+import { missing } from '../../../test/compatibility/etcd/etcd.testkit.ts'
+import { toHex } from '../../platform/base/index.ts'
 import { Skein } from '../../index.ts'
 import { parseTxn } from './txn-input.ts'
 

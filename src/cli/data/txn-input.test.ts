@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SkeinError, text, utf8 } from '../../base/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET } from '../../messages/index.ts'
+import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import { parseTxn } from './txn-input.ts'
 
 const refusal = (input: string): string => {

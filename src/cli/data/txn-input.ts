@@ -5,9 +5,9 @@
  *   value("key") = "text"      mod("key") > "5"      create("key") = "0"      version("key") < "3"      lease("key") = "0"
  *   put key value      get key [end]      del key [end]      each with etcdctl's flags
  */
-import { EMPTY, text, utf8 } from '../../base/index.ts'
-import type { Compare, TxnRequest } from '../../messages/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET } from '../../messages/index.ts'
+import { EMPTY, text, utf8 } from '../../platform/base/index.ts'
+import type { Compare, TxnRequest } from '../../protocol/etcd/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import { usage } from '../exit.ts'
 import { leaseIdOf } from './lease-id.ts'
 import { parseOperation } from './txn-operation.ts'

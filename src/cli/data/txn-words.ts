@@ -2,7 +2,7 @@
  * Splits a line of a transaction into words as etcdctl does. Single quotes enclose text literally, and double quotes
  * take Go's escapes. What etcdctl would silently drop, such as an unmatched quote, is an error here.
  */
-import { concatBytes, isWholeText, utf8 } from '../../base/index.ts'
+import { concatBytes, isWholeText, utf8 } from '../../platform/base/index.ts'
 import { usage } from '../exit.ts'
 
 export const QUOTED: string = String.raw`"(?:[^"\\]|\\.)*"|'[^']*'`

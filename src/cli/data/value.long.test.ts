@@ -1,7 +1,7 @@
 /** Tests the commands for available spaces. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { startCluster } from '../../../test/cluster.testkit.ts'
+import { startCluster } from '../../../test/support/cluster.testkit.ts'
 import type { Ran } from '../cli.testkit.ts'
 import { skein, startSkein } from '../cli.testkit.ts'
 

@@ -1,7 +1,7 @@
 /**
  * Reads and changes values of available spaces: `skein get | put | del` for registers, and `skein value` for all types.
  */
-import { strictText, text, toHex, utf8 } from '../../base/index.ts'
+import { strictText, text, toHex, utf8 } from '../../platform/base/index.ts'
 import type {
   AvailableReadOptions,
   AvailableSpace,
@@ -10,7 +10,7 @@ import type {
   Written,
 } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
-import { MAX_SPACE_COPIES } from '../../wire/index.ts'
+import { MAX_SPACE_COPIES } from '../../protocol/wire/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { readInput } from '../input.ts'
 import { show, STALE_OPTION, WRITTEN_OPTIONS } from './kv.ts'

@@ -1,5 +1,5 @@
 /** `skein watch` in an available space prints one line for each changed value, of every type. */
-import { strictText, text, toHex, utf8 } from '../../base/index.ts'
+import { strictText, text, toHex, utf8 } from '../../platform/base/index.ts'
 import type { AvailableChange, AvailableSpace } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'

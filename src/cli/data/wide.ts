@@ -1,5 +1,5 @@
 /** `skein get | put | del` in a wide space. */
-import { utf8 } from '../../base/index.ts'
+import { utf8 } from '../../platform/base/index.ts'
 import type { Entry, ViewRange, WideSpace } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { readInput } from '../input.ts'

@@ -2,7 +2,7 @@
  * The story of `skein demo cap`: the network between five servers is cut in two, and a strong and an available space
  * show what each side can still do. Each step is checked before it is told.
  */
-import { SkeinError, text } from '../../base/index.ts'
+import { SkeinError, text } from '../../platform/base/index.ts'
 import type { AvailableSpace, Client } from '../../client/index.ts'
 import type { Deployment } from '../../lab/real/index.ts'
 import { deploy } from '../../lab/real/index.ts'

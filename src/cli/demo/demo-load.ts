@@ -1,5 +1,5 @@
 /** Writes to several spaces without a pause, and remembers what was acknowledged. */
-import { SkeinError, text } from '../../base/index.ts'
+import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { pause } from '../cluster/agreement.ts'
 

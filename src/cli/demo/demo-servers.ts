@@ -1,6 +1,6 @@
 /** The real servers of `skein demo`: some that begin a cluster, and more that join it. */
-import { SkeinError } from '../../base/index.ts'
-import { freePorts } from '../../world/node/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
+import { freePorts } from '../../platform/world/node/index.ts'
 import type { ClusterDirectory } from '../up/cluster-directory.ts'
 import { serverName } from '../up/cluster-directory.ts'
 import type { Output } from '../output.ts'

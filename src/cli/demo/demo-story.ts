@@ -1,10 +1,10 @@
 /**
  * The story of `skein demo`: three of five servers are killed and come back. Each step is checked before it is told.
  */
-import { FAILURES, SkeinError, text, utf8 } from '../../base/index.ts'
+import { FAILURES, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { askAll, countAgreed, pause, waitForLeader } from '../cluster/agreement.ts'
-import { majorityOf } from '../../health/index.ts'
+import { majorityOf } from '../../ops/health/index.ts'
 import type { Connect } from '../client-session.ts'
 import { prefixEnd } from '../data/prefix.ts'
 import type { ServerView, Supervisor } from '../up/supervisor.ts'

@@ -3,8 +3,8 @@
  * and acts there. Otherwise two devices on Node.js play the story, and each step is checked before it is told.
  */
 import { join } from 'node:path'
-import type { Edge } from '../../edge-node.ts'
-import { openEdge } from '../../edge-node.ts'
+import type { Edge } from '../../edge.ts'
+import { openEdge } from '../../edge.ts'
 import type { AvailableSpace } from '../../client/index.ts'
 import type { Connect } from '../client-session.ts'
 import type { Supervisor } from '../up/supervisor.ts'

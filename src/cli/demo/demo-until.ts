@@ -1,5 +1,5 @@
 /** Waits in the stories of `skein demo` for what servers do by themselves. */
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import { pause } from '../cluster/agreement.ts'
 import { expect } from './demo-story.ts'
 

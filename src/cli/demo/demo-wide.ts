@@ -2,7 +2,7 @@
  * The story of `skein demo wide`: one space that is larger than what any server may have. Each step is checked before
  * it is told.
  */
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo, WideSpace } from '../../client/index.ts'
 import { pause, waitForLeader } from '../cluster/agreement.ts'
 import type { Connect } from '../client-session.ts'

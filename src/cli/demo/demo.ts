@@ -5,7 +5,7 @@
  * end, also if the command is interrupted.
  */
 import { join } from 'node:path'
-import { openNodeWorld } from '../../world/node/index.ts'
+import { openNodeWorld } from '../../platform/world/node/index.ts'
 import type { Connect } from '../client-session.ts'
 import { withWorld } from '../client-session.ts'
 import type { ClusterDirectory } from '../up/cluster-directory.ts'

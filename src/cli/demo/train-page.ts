@@ -6,8 +6,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, request as ask } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { pageFile } from '../../host/index.ts'
-import { readPageFiles } from '../../world/node/index.ts'
+import { pageFile } from '../../server/index.ts'
+import { readPageFiles } from '../../platform/world/node/index.ts'
 
 const TEXT = 'text/plain; charset=utf-8'
 

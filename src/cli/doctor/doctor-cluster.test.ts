@@ -1,17 +1,17 @@
 /** Tests what `skein doctor` finds in the answers and metrics of the servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { StatusResponse } from '../../messages/index.ts'
-import type { Live } from '../../health/cluster.ts'
-import { examineCluster } from '../../health/cluster.ts'
-import type { Finding } from '../../health/findings.ts'
-import { together } from '../../health/findings.ts'
+import type { StatusResponse } from '../../protocol/etcd/index.ts'
+import type { Live } from '../../ops/health/cluster.ts'
+import { examineCluster } from '../../ops/health/cluster.ts'
+import type { Finding } from '../../ops/health/findings.ts'
+import { together } from '../../ops/health/findings.ts'
 import { commandsFor } from './doctor-commands.ts'
 import type { Endpoints } from '../endpoints.ts'
-import { quantileOf } from '../../health/figures.ts'
-import { readScrape } from '../../health/figures.ts'
-import type { Asked } from '../../health/standing.ts'
-import { standingOf } from '../../health/standing.ts'
+import { quantileOf } from '../../ops/health/figures.ts'
+import { readScrape } from '../../ops/health/figures.ts'
+import type { Asked } from '../../ops/health/standing.ts'
+import { standingOf } from '../../ops/health/standing.ts'
 
 const NOW_MS = 1_800_000_000_000
 

@@ -1,6 +1,6 @@
-/** Tells the rules of `src/health` how people call the command, and which servers it has asked. */
-import { quote } from '../../base/index.ts'
-import type { Commands } from '../../health/index.ts'
+/** Tells the rules of `src/ops/health` how people call the command, and which servers it has asked. */
+import { quote } from '../../platform/base/index.ts'
+import type { Commands } from '../../ops/health/index.ts'
 import { howToReach, placeOf, tlsHint } from '../client-session.ts'
 import type { Endpoints } from '../endpoints.ts'
 import { commandLine, commandName } from '../name.ts'

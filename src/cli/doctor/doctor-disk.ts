@@ -1,9 +1,9 @@
 /** Finds problems of the disk under a directory: too little space, or a network file system. */
 import type { StatsFs } from 'node:fs'
-import { networkFileSystem } from '../../world/node/index.ts'
-import type { DiskSpace } from '../../world/index.ts'
-import type { Finding } from '../../health/index.ts'
-import { gibibytes, percent } from '../../health/index.ts'
+import { networkFileSystem } from '../../platform/world/node/index.ts'
+import type { DiskSpace } from '../../platform/world/index.ts'
+import type { Finding } from '../../ops/health/index.ts'
+import { gibibytes, percent } from '../../ops/health/index.ts'
 
 const DISK_LOW = 0.1
 

@@ -1,11 +1,11 @@
 /** Tests what `skein doctor` finds in logs. The logs are shortened copies of what real servers have written. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FAILURES } from '../../base/index.ts'
-import type { Finding } from '../../health/findings.ts'
+import { FAILURES } from '../../platform/base/index.ts'
+import type { Finding } from '../../ops/health/findings.ts'
 import { examineLog, isTold } from './doctor-history.ts'
 import { readLog } from './doctor-logs.ts'
-import { readScrape } from '../../health/figures.ts'
+import { readScrape } from '../../ops/health/figures.ts'
 
 const line = (time: string, level: string, event: string, fields: Readonly<Record<string, unknown>> = {}): string =>
   JSON.stringify({ time: `2026-11-25T${time}Z`, level, event, server: 'S1', ...fields })

@@ -2,10 +2,10 @@
  * Finds problems in the logs of the servers: failed starts, refused connections, slow disks and more. These are pure
  * functions.
  */
-import type { FailureCode } from '../../base/index.ts'
-import { FAILURES } from '../../base/index.ts'
-import { CLOCK, isRefusal, refusal, seconds } from '../../health/index.ts'
-import type { Finding, Scrape } from '../../health/index.ts'
+import type { FailureCode } from '../../platform/base/index.ts'
+import { FAILURES } from '../../platform/base/index.ts'
+import { CLOCK, isRefusal, refusal, seconds } from '../../ops/health/index.ts'
+import type { Finding, Scrape } from '../../ops/health/index.ts'
 import type { LogLine, ServerLog } from './doctor-logs.ts'
 
 /** Some events are normal if they are rare. They are reported only if they have happened this often. */

@@ -1,7 +1,7 @@
 /** What `skein doctor` says about stored lifecycle rules. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { BucketVersions, Client } from '../../client/index.ts'
 import { examineLifecycle } from './doctor-lifecycle.ts'
 

@@ -1,7 +1,7 @@
 /** Finds lifecycle rules that an older version has stored and that do not do what they say. */
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import type { Finding } from '../../health/index.ts'
+import type { Finding } from '../../ops/health/index.ts'
 import { inOneLine } from '../printable.ts'
 
 const TIMEOUT_MS = 2_000

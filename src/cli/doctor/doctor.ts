@@ -3,7 +3,7 @@
  * their status and metrics, and reads their logs if they are on this machine. It changes nothing.
  */
 import { statfs } from 'node:fs/promises'
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import { surveyCluster } from '../cluster/ask-members.ts'
 import { askPast } from '../cluster/ask-past.ts'
 import { secondOf } from '../cluster/status-past.ts'
@@ -27,10 +27,10 @@ import {
   unreadMetrics,
   unreadSpaces,
   withSince,
-} from '../../health/index.ts'
+} from '../../ops/health/index.ts'
 import { commandsFor } from './doctor-commands.ts'
-import type { Finding, KnownPast, Live } from '../../health/index.ts'
-import { diskSpaceOf } from '../../world/node/index.ts'
+import type { Finding, KnownPast, Live } from '../../ops/health/index.ts'
+import { diskSpaceOf } from '../../platform/world/node/index.ts'
 import { examineFileSystem, examineSpace } from './doctor-disk.ts'
 import { examineLog, isTold } from './doctor-history.ts'
 import { examineLifecycle } from './doctor-lifecycle.ts'

@@ -4,9 +4,9 @@
  */
 import http from 'node:http'
 import https from 'node:https'
-import type { TlsOptions } from '../../world/index.ts'
-import type { Scrape } from '../../health/index.ts'
-import { readScrape } from '../../health/index.ts'
+import type { TlsOptions } from '../../platform/world/index.ts'
+import type { Scrape } from '../../ops/health/index.ts'
+import { readScrape } from '../../ops/health/index.ts'
 
 const MOST_BYTES = 16 * 1024 * 1024
 

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimulation } from '../../lab/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { endAt, makeStoppable } from './finish-steps.testkit.ts'
 import type { Victim } from './finish-steps.testkit.ts'
 

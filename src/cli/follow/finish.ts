@@ -3,9 +3,9 @@
  * meanwhile: either no client reaches it any more, or an alarm stops its writes.
  */
 import { createInterface } from 'node:readline/promises'
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import { addressOfUrl } from '../../world/index.ts'
+import { addressOfUrl } from '../../platform/world/index.ts'
 import type { CommandSession } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandLine } from '../name.ts'

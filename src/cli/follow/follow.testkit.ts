@@ -3,13 +3,13 @@
  * that runs in the simulator.
  */
 import assert from 'node:assert/strict'
-import { concatBytes } from '../../base/index.ts'
+import { concatBytes } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
-import { startServer } from '../../host/index.ts'
+import { startServer } from '../../server/index.ts'
 import type { SimCluster, Simulation } from '../../lab/index.ts'
 import { createSimCluster } from '../../lab/index.ts'
-import { restoreServer } from '../../server/index.ts'
+import { restoreServer } from '../../cluster/member/index.ts'
 import { sidesOf } from './sides.ts'
 import type { Sides } from './steps.ts'
 

@@ -1,5 +1,5 @@
 /** `skein follow` lets a cluster follow a running etcd, and `skein follow finish` lets it take the etcd's place. */
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { ClientOptions } from '../../client/index.ts'
 import { withSession } from '../client-session.ts'
 import { parseEndpoints } from '../endpoints.ts'

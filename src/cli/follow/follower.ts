@@ -1,11 +1,17 @@
 /**
- * Reads what an etcd does, and proposes it to a cluster that is to take its place (replica/follow.ts). It remembers
+ * Reads what an etcd does, and proposes it to a cluster that is to take its place (replication/replica/follow.ts). It remembers
  * nothing itself: the cluster says how far it is, so the follower can be stopped and started again at any moment, and
  * two of them do no harm.
  */
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Client, Watch } from '../../client/index.ts'
-import type { FollowedChange, FollowedLease, FollowedRevision, FollowEntry, FollowState } from '../../wire/index.ts'
+import type {
+  FollowedChange,
+  FollowedLease,
+  FollowedRevision,
+  FollowEntry,
+  FollowState,
+} from '../../protocol/wire/index.ts'
 import type { Sides } from './steps.ts'
 import { giveBack, insist, MOST_STOPPED_MS, step } from './steps.ts'
 

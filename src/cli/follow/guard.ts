@@ -3,7 +3,7 @@
  * minute, or `finish` has ended, the etcd gets its writes back. The guard is a process of its own, because `finish` may
  * be killed at any moment.
  */
-import type { FollowPhase } from '../../wire/index.ts'
+import type { FollowPhase } from '../../protocol/wire/index.ts'
 import type { Sides } from './steps.ts'
 import { giveBack, MOST_STOPPED_MS } from './steps.ts'
 

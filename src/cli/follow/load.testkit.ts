@@ -1,7 +1,7 @@
 /** Programs that write to an etcd, and know what it must have afterwards. */
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import { codecs } from '../../client/index.ts'
 import type { Client } from '../../index.ts'
 

@@ -1,7 +1,7 @@
 /** Makes the two sides of following for a process that runs on this machine. */
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
-import type { World } from '../../world/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import type { Sides } from './steps.ts'
 
 export function sidesOf(

@@ -3,10 +3,10 @@
  * counts only if nobody else has taken one since. So a process that stood still cannot open the cluster after another
  * one has given the etcd its writes back.
  */
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import { ALARM_TYPE } from '../../messages/index.ts'
-import type { FollowState, FollowStep } from '../../wire/index.ts'
+import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
+import type { FollowState, FollowStep } from '../../protocol/wire/index.ts'
 
 /** The two clusters, and what everything here needs besides them. */
 export type Sides = {

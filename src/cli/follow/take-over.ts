@@ -6,7 +6,7 @@ import type { Side } from './comparison.ts'
 import { compareKeys, compareLeases, compareUsers } from './comparison.ts'
 import { follow } from './follower.ts'
 import { refuse } from '../exit.ts'
-import type { FollowState } from '../../wire/index.ts'
+import type { FollowState } from '../../protocol/wire/index.ts'
 import type { Sides } from './steps.ts'
 import { insist, step } from './steps.ts'
 

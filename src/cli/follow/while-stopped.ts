@@ -2,8 +2,8 @@
  * Stops the etcd's writes by an alarm while everything is compared. A guard gives them back if the cluster does not
  * open, also if this process ends on its way.
  */
-import { failure, SkeinError } from '../../base/index.ts'
-import type { FollowState } from '../../wire/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { FollowState } from '../../protocol/wire/index.ts'
 import { follow } from './follower.ts'
 import type { Sides } from './steps.ts'
 import { drawAlarm, giveBack, stopWrites } from './steps.ts'

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { VERSION } from '../../base/index.ts'
+import { VERSION } from '../../platform/base/index.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** Matches files that do not run in a simulation. */

@@ -1,6 +1,6 @@
 /** Reads the file of a history in pieces. */
 import { closeSync, openSync, readSync, statSync } from 'node:fs'
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import { refuse } from '../exit.ts'
 import { BEGINNING_BYTES, textOf } from './history-text.ts'
 

@@ -1,7 +1,7 @@
 /** Turns the bytes of a history's file into text. It unpacks gzip, and recognises the encoding by the first bytes. */
 import { gunzipSync } from 'node:zlib'
-import { concatBytes } from '../../base/index.ts'
-import { encodingOf } from '../../world/node/index.ts'
+import { concatBytes } from '../../platform/base/index.ts'
+import { encodingOf } from '../../platform/world/node/index.ts'
 import { refuse } from '../exit.ts'
 
 /** This many bytes are needed to recognise a file, because a tar archive has its mark only after 257 bytes. */

@@ -1,6 +1,6 @@
 /** `skein lab chaos` runs real processes under faults, and judges what their clients saw. */
 import { resolve } from 'node:path'
-import { quote } from '../../base/index.ts'
+import { quote } from '../../platform/base/index.ts'
 import { startChaos, TARGETS } from '../../lab/real/index.ts'
 import type { ChaosResult } from '../../lab/real/index.ts'
 import { usage } from '../exit.ts'

@@ -1,5 +1,5 @@
 /** `skein lab check` judges a recorded history. */
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import {
   checkHistory,
   type CheckHistoryOptions,
@@ -10,7 +10,7 @@ import {
   type HistoryVerdict,
   type ModelName,
   MODELS,
-} from '../../histories/index.ts'
+} from '../../lab/checkers/index.ts'
 import { describe, describeForPrograms, EXIT, usage } from '../exit.ts'
 import { readPieces } from './history-file.ts'
 import { commandName } from '../name.ts'

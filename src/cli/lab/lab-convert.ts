@@ -3,7 +3,7 @@
  * the clients of a recorded run saw.
  */
 import { closeSync, fstatSync, ftruncateSync, openSync, writeSync } from 'node:fs'
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import {
   type Converted,
   convertHistory,
@@ -14,7 +14,7 @@ import {
   guessModel,
   historyLines,
   type ModelName,
-} from '../../histories/index.ts'
+} from '../../lab/checkers/index.ts'
 import { buildOf } from './build.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { rereadable } from './history-file.ts'

@@ -1,6 +1,6 @@
 /** Makes the one page of a campaign, and the pages of some of its failures beside it. */
 import { basename, join } from 'node:path'
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import { type CampaignPicture, checkOf, scenarioOf, type ShownFailure, type WholeRun } from '../../lab/index.ts'
 import { commandName } from '../name.ts'
 import type { Output } from '../output.ts'

@@ -1,5 +1,5 @@
 /** Keeps each failure of a campaign as a file that runs it again. */
-import { SkeinError, quote } from '../../base/index.ts'
+import { SkeinError, quote } from '../../platform/base/index.ts'
 import { scenarioOf } from '../../lab/index.ts'
 import { buildOf } from './build.ts'
 import type { FailedSeed } from './lab-campaign.ts'

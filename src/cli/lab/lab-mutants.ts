@@ -22,7 +22,7 @@ export const LAB_MUTANTS_OPTIONS: OptionSpecs = {
 }
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
-const LIST = `${ROOT}dist/test/mutants.js`
+const LIST = `${ROOT}dist/test/mutation/mutants.js`
 /** A run that takes longer counts as hanging, which is a finding. */
 const LONGEST_RUN_MS = 180_000
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { type Case, formatReproducer, type Reproducer, runScenario, scenarioOf } from '../../lab/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { buildOf } from './build.ts'
 import { runCommandLine } from '../dispatch.ts'
 

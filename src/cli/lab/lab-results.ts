@@ -3,7 +3,7 @@
  * which is interrupted loses nothing. The files of several machines can be read together as one campaign.
  */
 import { appendFileSync, lstatSync } from 'node:fs'
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import { refuse } from '../exit.ts'
 import { type Campaign, type FailedSeed, inOrder, isOutcome } from './lab-campaign.ts'
 import type { Outcome } from './lab-worker.ts'

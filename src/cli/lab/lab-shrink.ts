@@ -11,7 +11,7 @@ import {
   shrink,
   type ShrinkStep,
 } from '../../lab/index.ts'
-import { quote } from '../../base/index.ts'
+import { quote } from '../../platform/base/index.ts'
 import { buildOf } from './build.ts'
 import { EXIT, usage } from '../exit.ts'
 import { limitOf } from './lab-limit.ts'

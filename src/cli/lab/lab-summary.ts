@@ -2,7 +2,7 @@
 import { checkOf } from '../../lab/index.ts'
 import { type Campaign, type FailedSeed, traceHashOf } from './lab-campaign.ts'
 import type { Outcome } from './lab-worker.ts'
-import { type ProbeName, PROBES } from '../../world/index.ts'
+import { type ProbeName, PROBES } from '../../platform/world/index.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
 

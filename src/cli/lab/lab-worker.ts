@@ -10,8 +10,8 @@ import {
   verifyRun,
 } from '../../lab/index.ts'
 import { guarded } from '../../lab/sandbox/index.ts'
-import type { ProbeName } from '../../world/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import type { ProbeName } from '../../platform/world/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { type Developed, type Shape, shapeOf } from './lab-picture.ts'
 import { ownSchedule, type Started } from './lab-starving.ts'
 

@@ -1,6 +1,6 @@
 /**
  * Mutants are known mistakes that are put into a copy of this checkout's source, to see whether the lab finds them. The
- * mistakes are listed in `test/mutants.ts`. The copy and its build are in a temporary directory, and never become part
+ * mistakes are listed in `test/mutation/mutants.ts`. The copy and its build are in a temporary directory, and never become part
  * of the product.
  *
  * One run of the compiler builds all mutants, because each changed file has a name of its own beside the unchanged one.

@@ -1,9 +1,9 @@
 /** Writes recorded runs to files, and reads them. */
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import { formatReproducer, parseReproducer, type Reproducer } from '../../lab/index.ts'
-import { fileText } from '../../world/node/index.ts'
+import { fileText } from '../../platform/world/node/index.ts'
 import { refuse } from '../exit.ts'
 import { inOneLine } from '../printable.ts'
 import { unwritable } from '../unwritable.ts'

@@ -2,9 +2,9 @@
  * Connects to Redis with `ioredis` and to PostgreSQL with `pg`. Both are optional peer dependencies, loaded on use.
  * Neither connection reconnects: a migration fails, and can be run again.
  */
-import { failure, messageOf, SkeinError } from '../../base/index.ts'
-import type { RedisConnection, RedisReply, SqlConnection } from '../../migration/index.ts'
-import { RemoteError } from '../../migration/index.ts'
+import { failure, messageOf, SkeinError } from '../../platform/base/index.ts'
+import type { RedisConnection, RedisReply, SqlConnection } from '../../ops/migration/index.ts'
+import { RemoteError } from '../../ops/migration/index.ts'
 import { refuse, usage } from '../exit.ts'
 
 export type OpenRedis = RedisConnection & { close(): void }

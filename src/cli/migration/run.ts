@@ -1,8 +1,8 @@
 /** Runs `skein import` and `skein export`: reads the options, connects both stores, and prints the report. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
-import type { MigrationClock, RedisConnection, Reporter } from '../../migration/index.ts'
-import { exportPostgresql, importBullmq, importRedis, REDIS_ENCODINGS, RemoteError } from '../../migration/index.ts'
+import type { MigrationClock, RedisConnection, Reporter } from '../../ops/migration/index.ts'
+import { exportPostgresql, importBullmq, importRedis, REDIS_ENCODINGS, RemoteError } from '../../ops/migration/index.ts'
 import { spaceName, withSpace } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandName } from '../name.ts'

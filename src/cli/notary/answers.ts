@@ -4,8 +4,8 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
-import { toHex } from '../../base/index.ts'
-import type { Journal } from '../../notary/index.ts'
+import { toHex } from '../../platform/base/index.ts'
+import type { Journal } from '../../ops/notary/index.ts'
 
 /** A proof is asked for right after a write, so its change may still be on its way. */
 const WAIT_MS = 10_000

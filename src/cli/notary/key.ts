@@ -1,11 +1,11 @@
 /** The notary's own key pair, for Ed25519, in the file `key.pem` of its directory. */
 import type { KeyObject } from 'node:crypto'
 import { createPrivateKey, createPublicKey, generateKeyPairSync, sign } from 'node:crypto'
-import { SkeinError, utf8 } from '../../base/index.ts'
-import type { Signature } from '../../notary/index.ts'
-import { promised } from '../../notary/index.ts'
-import { noteKey } from '../../proof/index.ts'
-import type { Disk } from '../../world/index.ts'
+import { SkeinError, utf8 } from '../../platform/base/index.ts'
+import type { Signature } from '../../ops/notary/index.ts'
+import { promised } from '../../ops/notary/index.ts'
+import { noteKey } from '../../ops/proof/index.ts'
+import type { Disk } from '../../platform/world/index.ts'
 import { refuse } from '../exit.ts'
 
 const MOST_BYTES = 10_000

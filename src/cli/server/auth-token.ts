@@ -2,7 +2,7 @@
  * Reads the option `--auth-token`, which has etcd's syntax: the kind of tokens that logins get, and the keys that
  * sign them.
  */
-import type { JwtOptions, ServerOptions } from '../../server/index.ts'
+import type { JwtOptions, ServerOptions } from '../../cluster/member/index.ts'
 import { readOptionBytes } from '../client-session.ts'
 import { durationMs } from '../duration.ts'
 import { usage } from '../exit.ts'

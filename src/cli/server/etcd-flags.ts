@@ -2,8 +2,8 @@
  * Translates etcd's flags into options of `skein server`, by their effect. A flag that controls access or data has
  * etcd's effect or is refused. etcd-flags.long.test.ts compares that with a real etcd.
  */
-import type { AccessRules } from '../../server/index.ts'
-import { isHostName, isLoopback, parseAddress } from '../../world/index.ts'
+import type { AccessRules } from '../../cluster/member/index.ts'
+import { isHostName, isLoopback, parseAddress } from '../../platform/world/index.ts'
 import { usage } from '../exit.ts'
 import type { EtcdSettings, EtcdVariables } from './etcd-settings.ts'
 import { readSettings } from './etcd-settings.ts'

@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { promisify } from 'node:util'
-import { missing } from '../../../test/etcd.testkit.ts'
+import { missing } from '../../../test/compatibility/etcd/etcd.testkit.ts'
 import { freeRow, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 
 const skip = missing('etcd') || missing('etcdctl')

@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { quote } from '../../base/index.ts'
+import { quote } from '../../platform/base/index.ts'
 import { refuse } from '../exit.ts'
 import { commandLine } from '../name.ts'
 import type { Parsed } from '../options.ts'

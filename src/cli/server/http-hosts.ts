@@ -1,6 +1,6 @@
 /** The option for the names by which a local server may be asked, which `skein up` hands on to its servers. */
-import type { ServerOptions } from '../../server/index.ts'
-import { isHostName } from '../../world/index.ts'
+import type { ServerOptions } from '../../cluster/member/index.ts'
+import { isHostName } from '../../platform/world/index.ts'
 import { usage } from '../exit.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'

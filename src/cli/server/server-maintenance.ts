@@ -2,7 +2,7 @@
  * The options for what a server does by itself: limits, compaction, checks and logins. Most have the names of
  * etcd's options.
  */
-import type { ServerOptions } from '../../server/index.ts'
+import type { ServerOptions } from '../../cluster/member/index.ts'
 import { jwtOf } from './auth-token.ts'
 import { durationMs } from '../duration.ts'
 import { usage } from '../exit.ts'

@@ -1,13 +1,13 @@
 /** The options of `skein server` about TLS: which certificate the server shows, and which ones it accepts. */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { resolve } from 'node:path'
-import type { ServerOptions } from '../../server/index.ts'
-import type { TlsOptions } from '../../world/index.ts'
+import type { ServerOptions } from '../../cluster/member/index.ts'
+import type { TlsOptions } from '../../platform/world/index.ts'
 import { readOptionBytes } from '../client-session.ts'
 import { refuse, usage } from '../exit.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
-import { opensslCipher, pemOf } from '../../world/node/index.ts'
+import { opensslCipher, pemOf } from '../../platform/world/node/index.ts'
 
 const CLIENT_NAMES = { hosts: 'client-cert-allowed-hostname', common: 'client-cert-allowed-cn' } as const
 const PEER_NAMES = { hosts: 'peer-cert-allowed-hostname', common: 'peer-cert-allowed-cn' } as const

@@ -1,8 +1,8 @@
 /** Reads which server a data directory belongs to, before that server starts. */
-import { SkeinError } from '../../base/index.ts'
-import type { Result } from '../../base/index.ts'
-import type { Identity } from '../../server/index.ts'
-import { readIdentity } from '../../server/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
+import type { Result } from '../../platform/base/index.ts'
+import type { Identity } from '../../cluster/member/index.ts'
+import { readIdentity } from '../../cluster/member/index.ts'
 import { withWorld } from '../client-session.ts'
 
 /** Resolves with undefined if no server has started on the directory, and nothing was restored into it. */

@@ -2,8 +2,8 @@
 import type { Effect, Proxy } from '../../lab/real/index.ts'
 import { openProxy } from '../../lab/real/index.ts'
 import { refuse } from '../exit.ts'
-import type { BreakState, BreakLink } from '../../wire/index.ts'
-import { BREAK_SLOW_MS } from '../../wire/index.ts'
+import type { BreakState, BreakLink } from '../../protocol/wire/index.ts'
+import { BREAK_SLOW_MS } from '../../protocol/wire/index.ts'
 
 type LinkState = BreakState['links'][number]['state']
 type LinkedServer = { readonly name: string; readonly address: string }

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { request } from 'node:http'
 import { after, before, describe, test } from 'node:test'
-import { text } from '../../base/index.ts'
+import { text } from '../../platform/base/index.ts'
 import type { AvailableSpace, Client } from '../../client/index.ts'
 import { connect } from '../../connect.ts'
 import type { Running } from '../cli.testkit.ts'
 import { freeRow, startCluster, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
-import type { BreakAnswer, BreakCommand, BreakState } from '../../wire/index.ts'
-import { BREAK_PATH, BREAK_SPACES } from '../../wire/index.ts'
+import type { BreakAnswer, BreakCommand, BreakState } from '../../protocol/wire/index.ts'
+import { BREAK_PATH, BREAK_SPACES } from '../../protocol/wire/index.ts'
 
 describe('skein up --breakable', { concurrency: false }, () => {
   const temporary = temporaryDirectory()

@@ -1,9 +1,9 @@
 /** Commands of the page of `skein up --breakable`, with servers that only note what is done to them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ServerState } from '../../health/index.ts'
-import type { BreakAnswer, BreakState } from '../../wire/index.ts'
-import { BREAK_PATH } from '../../wire/index.ts'
+import type { ServerState } from '../../ops/health/index.ts'
+import type { BreakAnswer, BreakState } from '../../protocol/wire/index.ts'
+import { BREAK_PATH } from '../../protocol/wire/index.ts'
 import { openBreakable } from './break.ts'
 import type { Supervisor } from './supervisor.ts'
 

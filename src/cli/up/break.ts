@@ -6,16 +6,16 @@
  * mended, or `BREAK_FAULT_MS` after the last request of an open page. Only a killed server stays down until somebody
  * starts it.
  */
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import { readPageFiles } from '../../world/node/index.ts'
+import { readPageFiles } from '../../platform/world/node/index.ts'
 import { withWorld } from '../client-session.ts'
 import { refuse } from '../exit.ts'
 import type { Output } from '../output.ts'
 import type { BreakPage } from './break-page.ts'
 import { openBreakPage } from './break-page.ts'
-import type { BreakCommand, BreakState } from '../../wire/index.ts'
-import { BREAK_SPACES, BREAK_FAULT_MS } from '../../wire/index.ts'
+import type { BreakCommand, BreakState } from '../../protocol/wire/index.ts'
+import { BREAK_SPACES, BREAK_FAULT_MS } from '../../protocol/wire/index.ts'
 import type { Links } from './break-links.ts'
 import { openLinks } from './break-links.ts'
 import { asOwner } from './owner.ts'

@@ -1,6 +1,6 @@
 /** Says how to bring servers back if none of them answers, although the `skein up` that started them still runs. */
 import { commandLine } from '../name.ts'
-import type { ServerState } from '../../health/index.ts'
+import type { ServerState } from '../../ops/health/index.ts'
 
 export type Process = { readonly name: string; readonly state: ServerState | undefined }
 

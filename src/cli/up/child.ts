@@ -5,8 +5,8 @@
  */
 import type { ChildProcess } from 'node:child_process'
 import { spawn } from 'node:child_process'
-import type { FailureCode } from '../../base/index.ts'
-import { failure, FAILURES, SkeinError } from '../../base/index.ts'
+import type { FailureCode } from '../../platform/base/index.ts'
+import { failure, FAILURES, SkeinError } from '../../platform/base/index.ts'
 import { hangupEnvironment } from '../server/hangup.ts'
 
 export type ChildEvents = {

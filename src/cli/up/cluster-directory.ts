@@ -7,11 +7,11 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Done, Result } from '../../base/index.ts'
-import { SkeinError, toHex, utf8, quote } from '../../base/index.ts'
-import type { World } from '../../world/index.ts'
-import { LOST_AND_FOUND } from '../../world/index.ts'
-import { fileText, isLockFile } from '../../world/node/index.ts'
+import type { Done, Result } from '../../platform/base/index.ts'
+import { SkeinError, toHex, utf8, quote } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { LOST_AND_FOUND } from '../../platform/world/index.ts'
+import { fileText, isLockFile } from '../../platform/world/node/index.ts'
 import { refuse } from '../exit.ts'
 
 export const DEFAULT_PORT = 7701

@@ -1,6 +1,6 @@
 /** `skein kill | pause | resume | restart`, for servers that `skein up` runs on this machine. */
 import { askAll } from '../cluster/agreement.ts'
-import { leaderAmong } from '../../health/index.ts'
+import { leaderAmong } from '../../ops/health/index.ts'
 import { withWorld } from '../client-session.ts'
 import type { ControlAnswer, ControlCommand } from './control.ts'
 import { askControl } from './control.ts'

@@ -27,7 +27,7 @@ export async function refuseOtherCluster({ directory, addresses }: Endpoints, co
   ).catch(() => undefined)
   client.close()
   if (answer === undefined) return
-  const { clusterIdOf } = await import('../../server/index.ts')
+  const { clusterIdOf } = await import('../../cluster/member/index.ts')
   const members = addressesOf(cluster).map((address, i) => ({ name: serverName(i), address }))
   if (answer.id === clusterIdOf(cluster.token, members)) return
   refuse(

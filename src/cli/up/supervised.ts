@@ -1,6 +1,6 @@
 /** One server of `skein up`, whose process may be started and ended many times. */
-import { failure, SkeinError } from '../../base/index.ts'
-import type { ServerState } from '../../health/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { ServerState } from '../../ops/health/index.ts'
 import type { Child, ChildEnd } from './child.ts'
 import { startChild } from './child.ts'
 

@@ -6,11 +6,11 @@
  * (`onStopAsked`). If a server is killed, the others go on. (4) Commands for one server run one after another.
  */
 import { join } from 'node:path'
-import type { SkeinError } from '../../base/index.ts'
+import type { SkeinError } from '../../platform/base/index.ts'
 import type { Child } from './child.ts'
 import { EXIT, refuse } from '../exit.ts'
 import { commandLine } from '../name.ts'
-import type { ServerState } from '../../health/index.ts'
+import type { ServerState } from '../../ops/health/index.ts'
 import type { Supervised } from './supervised.ts'
 import { endServer, startServer, supervised } from './supervised.ts'
 

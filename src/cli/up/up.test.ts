@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { EMPTY, text } from '../../base/index.ts'
+import { EMPTY, text } from '../../platform/base/index.ts'
 import type { ReadyEvent } from '../cli.testkit.ts'
 import {
   freeRow,

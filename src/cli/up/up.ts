@@ -5,11 +5,11 @@
 import { createServer } from 'node:net'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import { waitForLeader } from '../cluster/agreement.ts'
-import { majorityOf } from '../../health/index.ts'
+import { majorityOf } from '../../ops/health/index.ts'
 import { withWorld } from '../client-session.ts'
-import { MAX_SPACE_COPIES } from '../../wire/index.ts'
+import { MAX_SPACE_COPIES } from '../../protocol/wire/index.ts'
 import type { Breakable } from './break.ts'
 import type { ClusterDirectory } from './cluster-directory.ts'
 import {
@@ -38,7 +38,7 @@ import { createSupervisor } from './supervisor.ts'
 import { listenForStop } from '../until-stopped.ts'
 import { asOwner } from './owner.ts'
 import { prove, welcome } from './welcome.ts'
-import { openNodeWorld, readPageFiles } from '../../world/node/index.ts'
+import { openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts'
 
 /**
  * A cluster with --breakable has a default directory of its own, because it has two spaces that other clusters should

@@ -1,8 +1,8 @@
 /** What `npm start` shows: a value that is saved through one server and read through another, and what to try next. */
-import { text, utf8 } from '../../base/index.ts'
+import { text, utf8 } from '../../platform/base/index.ts'
 import type { Client, ClientOptions } from '../../client/index.ts'
 import { countAgreed } from '../cluster/agreement.ts'
-import { majorityOf } from '../../health/index.ts'
+import { majorityOf } from '../../ops/health/index.ts'
 import { refuse } from '../exit.ts'
 import { commandLine } from '../name.ts'
 import type { Output } from '../output.ts'

@@ -6,9 +6,9 @@
  * A record only overwrites what the receiving replica has seen. That replica must therefore have all earlier records
  * and all earlier attempts at this one, or both writes would survive the merge.
  */
-import type { Failure, Result } from '../../base/index.ts'
-import { EMPTY, failure, SkeinError } from '../../base/index.ts'
-import type { AvailableOperation, AvailableChange as WireChange } from '../../wire/index.ts'
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import type { AvailableOperation, AvailableChange as WireChange } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,
   decodeAvailableFound,
@@ -20,7 +20,7 @@ import {
   MAX_SPACE_COPIES,
   VALUE_TYPE,
   WRITE_ACTION,
-} from '../../wire/index.ts'
+} from '../../protocol/wire/index.ts'
 import type { AvailableWatches } from './available-watch.ts'
 import type { Call } from '../calls/calls.ts'
 

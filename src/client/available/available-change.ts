@@ -1,7 +1,7 @@
 /** The change events of a watch on an available space. */
-import { text } from '../../base/index.ts'
-import type { AvailableChange as WireChange } from '../../wire/index.ts'
-import { VALUE_TYPE } from '../../wire/index.ts'
+import { text } from '../../platform/base/index.ts'
+import type { AvailableChange as WireChange } from '../../protocol/wire/index.ts'
+import { VALUE_TYPE } from '../../protocol/wire/index.ts'
 import type { Codec } from '../codec.ts'
 import { decodeValue } from '../codec.ts'
 

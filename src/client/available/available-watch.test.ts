@@ -1,12 +1,16 @@
 /** Tests watches on an available space against fake servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EMPTY, utf8 } from '../../base/index.ts'
+import { EMPTY, utf8 } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
-import type { AvailableWatchRequest, AvailableWatchResponse, AvailableChange as WireChange } from '../../wire/index.ts'
-import { decodeAvailableWatch, encodeAvailableNews, VALUE_TYPE } from '../../wire/index.ts'
-import { GRPC_STATUS } from '../../http/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import type {
+  AvailableWatchRequest,
+  AvailableWatchResponse,
+  AvailableChange as WireChange,
+} from '../../protocol/wire/index.ts'
+import { decodeAvailableWatch, encodeAvailableNews, VALUE_TYPE } from '../../protocol/wire/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { AvailableChange } from './available-change.ts'
 import type { AvailableWatches } from './available-watch.ts'
 import { createAvailableWatches } from './available-watch.ts'

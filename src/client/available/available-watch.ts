@@ -6,10 +6,10 @@
  * (2) if changes may have been missed, `reset` is reported, followed by all existing values; (3) a slow consumer causes
  * backpressure beyond about `READ_AHEAD_CHANGES` or `READ_AHEAD_BYTES`.
  */
-import type { Failure } from '../../base/index.ts'
-import { EMPTY, failure, fromBase64, SkeinError, toBase64 } from '../../base/index.ts'
-import type { AvailableWatchResponse, AvailableChange as WireChange } from '../../wire/index.ts'
-import { AVAILABLE_PATHS, decodeAvailableNews, encodeAvailableWatch } from '../../wire/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import { EMPTY, failure, fromBase64, SkeinError, toBase64 } from '../../platform/base/index.ts'
+import type { AvailableWatchResponse, AvailableChange as WireChange } from '../../protocol/wire/index.ts'
+import { AVAILABLE_PATHS, decodeAvailableNews, encodeAvailableWatch } from '../../protocol/wire/index.ts'
 import type { AvailableChange } from './available-change.ts'
 import { changeOf } from './available-change.ts'
 import type { Bytes } from '../bytes.ts'

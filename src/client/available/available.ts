@@ -2,9 +2,9 @@
  * The client API of an available space: CRDT registers, counters, sets and maps. Any one reachable replica serves a
  * call, and writes are replicated asynchronously.
  */
-import type { Warn } from '../../base/index.ts'
-import { failure, refusePromise, SkeinError, text } from '../../base/index.ts'
-import type { AvailableOperation, AvailableReadRequest, AvailableReadResponse } from '../../wire/index.ts'
+import type { Warn } from '../../platform/base/index.ts'
+import { failure, refusePromise, SkeinError, text } from '../../platform/base/index.ts'
+import type { AvailableOperation, AvailableReadRequest, AvailableReadResponse } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,
   decodeAvailableDistance,
@@ -17,7 +17,7 @@ import {
   encodeDeviceTokenRequest,
   VALUE_TYPE,
   WRITE_ACTION,
-} from '../../wire/index.ts'
+} from '../../protocol/wire/index.ts'
 import { isExact } from './available-change.ts'
 import type { AvailableBackup } from './available-backup.ts'
 import { createAvailableBackup } from './available-backup.ts'

@@ -2,11 +2,11 @@
  * Proxies the push and pull calls of offline clients (devices) to any server, with the device's token instead of the
  * client's credentials. Stateless, because devices retry lost calls.
  */
-import type { Failure } from '../../base/index.ts'
-import { failure } from '../../base/index.ts'
-import type { Metadata } from '../../http/index.ts'
-import { DEVICE_PATHS } from '../../wire/index.ts'
-import type { World } from '../../world/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
+import { DEVICE_PATHS } from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import type { Calls } from '../calls/calls.ts'
 import { CLOSED } from '../calls/cancellation.ts'
 import { createFailoverStream } from '../calls/failover-stream.ts'

@@ -2,7 +2,7 @@
  * Read-your-writes for available spaces. The client sends the dots of its latest writes with each call, and a replica
  * that lacks one waits briefly for it, so the client sees its writes even after a failover.
  */
-import type { AvailableWriteResponse, Dot } from '../../wire/index.ts'
+import type { AvailableWriteResponse, Dot } from '../../protocol/wire/index.ts'
 
 /** A dot is (actor id, sequence number). The latest dot is kept for at most this many actors. */
 const MAX_RUNS = 16

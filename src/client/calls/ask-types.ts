@@ -1,5 +1,5 @@
 /** Types shared by the retry logic: a request, an attempt's result, and the dependencies. */
-import type { Metadata } from '../../http/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
 import type { Verdict } from '../errors.ts'
 import type { Balancer } from './balancer.ts'
 import type { Budget } from './budget.ts'

@@ -14,7 +14,7 @@
  * | pending, hedging on | also another server | wait |
  * | any other response | report | report; as unknown if an earlier attempt may have applied |
  *
- * Only methods that `wire/call-effects.ts` lists as `session` get a session; other writes are sent at most once.
+ * Only methods that `protocol/wire/call-effects.ts` lists as `session` get a session; other writes are sent at most once.
  *
  * Among concurrent attempts the first definitive response wins. But a rejected write says nothing about an attempt
  * still in flight (a missing lease may exist by the time that one is applied), so that attempt gets another half
@@ -23,11 +23,11 @@
  * Each retry takes a token from the retry budget. If a whole round finds only unreachable or leaderless servers, the
  * call fails fast, except for a write with an unknown outcome or a new space awaiting its first leader.
  */
-import { failure, SkeinError } from '../../base/index.ts'
-import type { Failure } from '../../base/index.ts'
-import type { Metadata } from '../../http/index.ts'
-import { alwaysWrites, CALL_EFFECTS } from '../../wire/index.ts'
-import type { World } from '../../world/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
+import { alwaysWrites, CALL_EFFECTS } from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import { askAround, ENDED, endOf } from './attempts.ts'
 import { cancelled } from './cancellation.ts'
 import { createClaim } from './claim.ts'

@@ -6,8 +6,8 @@
  * `EJECTIONS` after recovering; (3) a slow server is retried, because latency samples decay.
  * Source: Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing" (2001); Finagle's peak EWMA.
  */
-import { growingPauseMs } from '../../base/index.ts'
-import type { World } from '../../world/index.ts'
+import { growingPauseMs } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
 
 /**
  * An attempt's outcome.

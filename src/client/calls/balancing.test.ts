@@ -3,9 +3,9 @@
  */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Balancer } from './balancer.ts'
 import { createBalancer } from './balancer.ts'
 import { followerOf, longest, tell } from './balancing.testkit.ts'

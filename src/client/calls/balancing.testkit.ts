@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { SimCluster, Simulation } from '../../lab/index.ts'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Client, ClientOptions } from '../index.ts'
 import { connectClient } from '../index.ts'
 

@@ -3,7 +3,7 @@
  * overload. Retrying an attempt that never reached a server is free.
  * Source: gRFC A6, "gRPC Retry Design" (throttling); the SRE book, "Handling Overload" (retry budgets).
  */
-import type { Timer, World } from '../../world/index.ts'
+import type { Timer, World } from '../../platform/world/index.ts'
 
 export type BudgetOptions = {
   /** The bucket's size. It starts full. */

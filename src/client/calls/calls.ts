@@ -2,12 +2,12 @@
  * The RPC layer shared by a client's calls: connections, balancer, credentials and cluster identity. The API files
  * (`key-calls.ts`, `leases.ts`, `members.ts`, `maintenance.ts`) only encode, call and decode.
  */
-import type { Failure, Result } from '../../base/index.ts'
-import { EMPTY, failure, messageOf, SkeinError, DEFAULT_TIMEOUT_MS } from '../../base/index.ts'
-import type { Metadata } from '../../http/index.ts'
-import { GRPC_STATUS } from '../../http/index.ts'
-import { SPACE_METADATA } from '../../wire/index.ts'
-import type { Address, World } from '../../world/index.ts'
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { EMPTY, failure, messageOf, SkeinError, DEFAULT_TIMEOUT_MS } from '../../platform/base/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { SPACE_METADATA } from '../../protocol/wire/index.ts'
+import type { Address, World } from '../../platform/world/index.ts'
 import type { Asking } from './ask-types.ts'
 import type { Asker } from './asking.ts'
 import { createAsker } from './asking.ts'

@@ -2,8 +2,8 @@
  * Tracks one write across its attempts: whether it may have been applied, its session and sequence number, and thus
  * which servers it may be resent to.
  */
-import type { Failure } from '../../base/index.ts'
-import type { Metadata } from '../../http/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
 import type { Introduced } from './connection.ts'
 import type { Sessions, Slot } from './sessions.ts'
 

@@ -2,12 +2,12 @@
  * A lazy, shared, reconnecting connection to one server. Each new connection starts with a handshake
  * (`introduction.ts`). If that times out, the server is unreachable and all calls, being unsent, can fail over.
  */
-import type { Failure } from '../../base/index.ts'
-import { failure } from '../../base/index.ts'
-import type { GrpcStatus, Metadata } from '../../http/index.ts'
-import { GRPC_STATUS } from '../../http/index.ts'
-import { SPACE_METADATA } from '../../wire/index.ts'
-import type { Address, Timer, TlsOptions, World } from '../../world/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+import type { GrpcStatus, Metadata } from '../../protocol/http/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { SPACE_METADATA } from '../../protocol/wire/index.ts'
+import type { Address, Timer, TlsOptions, World } from '../../platform/world/index.ts'
 import type { Introduced } from './introduction.ts'
 import { isSkeins, notFound } from './introduction.ts'
 import type { Endpoint } from './dialling.ts'

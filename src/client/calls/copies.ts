@@ -2,7 +2,7 @@
  * Replica-aware routing for a space. A server without a replica must forward calls, which costs CPU time twice, so
  * first attempts and streams go to a replica or the leader. Stale information costs an extra hop, never an error.
  */
-import type { World } from '../../world/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import type { Roles, RolesParts } from './roles.ts'
 
 export interface Copies {

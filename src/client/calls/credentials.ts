@@ -5,10 +5,10 @@
  * Never: stores the password elsewhere, or puts it in an error.
  * Source: etcd 3.4 `clientv3/client.go` (getToken), `etcdserver/api/v3rpc/rpctypes`.
  */
-import type { Failure } from '../../base/index.ts'
-import { failure, SkeinError } from '../../base/index.ts'
-import type { Metadata } from '../../http/index.ts'
-import { AUTHENTICATE_PATH, decodeAuthenticateResponse, encodeAuthenticateRequest } from '../../messages/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
+import { AUTHENTICATE_PATH, decodeAuthenticateResponse, encodeAuthenticateRequest } from '../../protocol/etcd/index.ts'
 
 export type UserOptions = {
   readonly username: string

@@ -6,10 +6,10 @@
  * only on a rejection that all servers would share, never on a proxy's error; (3) a rejected token is refreshed up to
  * `MAX_NEW_TOKENS` times.
  */
-import type { Failure } from '../../base/index.ts'
-import { growingPauseMs } from '../../base/index.ts'
-import type { Metadata } from '../../http/index.ts'
-import type { Timer, World } from '../../world/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import { growingPauseMs } from '../../platform/base/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
+import type { Timer, World } from '../../platform/world/index.ts'
 import type { Ended, OpenStream, ServerConnection } from './connection.ts'
 import { endsStreams, judge } from '../errors.ts'
 

@@ -2,10 +2,10 @@
  * Tracks the cluster id and revision in response headers, to detect that the endpoints now lead to a restored or
  * recreated cluster. Watches and leases of the old one then fail instead of hanging.
  */
-import type { Failure } from '../../base/index.ts'
-import { failure } from '../../base/index.ts'
-import type { ResponseHeader } from '../../messages/index.ts'
-import type { Clock } from '../../world/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+import type { ResponseHeader } from '../../protocol/etcd/index.ts'
+import type { Clock } from '../../platform/world/index.ts'
 
 /** A cluster id (0n if unknown; some proxies drop it) and a revision that the cluster has reached. */
 export type KnownRevision = { readonly clusterId: bigint; readonly revision: number }

@@ -5,8 +5,8 @@
  * Writes are load-balanced instead if servers do not report the leader (etcd, Skein 0.1.0), or if they have no session:
  * those cannot be retried, so losing the leader would leave all their outcomes unknown.
  */
-import { SPACE_METADATA } from '../../wire/index.ts'
-import type { World } from '../../world/index.ts'
+import { SPACE_METADATA } from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import type { RolesParts } from './roles.ts'
 import { createRoles } from './roles.ts'
 import type { FirstServer } from './staying.ts'

@@ -1,5 +1,5 @@
 /** Reports each call to the `onCall` hook, for metrics and logs. */
-import { callback, SkeinError } from '../../base/index.ts'
+import { callback, SkeinError } from '../../platform/base/index.ts'
 import type { CallReport } from '../types.ts'
 import type { Call, Calls } from './calls.ts'
 

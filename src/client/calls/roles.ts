@@ -2,11 +2,11 @@
  * Polls each endpoint for its role in a space (leader, follower or no replica) while calls are being made. The result
  * may be stale.
  */
-import { EMPTY } from '../../base/index.ts'
-import { decodeDescribeResponse, DESCRIBE_PATH } from '../../wire/index.ts'
-import { GRPC_STATUS } from '../../http/index.ts'
-import type { Metadata } from '../../http/index.ts'
-import type { World } from '../../world/index.ts'
+import { EMPTY } from '../../platform/base/index.ts'
+import { decodeDescribeResponse, DESCRIBE_PATH } from '../../protocol/wire/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import type { Balancer } from './balancer.ts'
 import type { Ended, ServerConnection } from './connection.ts'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { createSimulation } from '../../lab/index.ts'
-import { RESULTS_PER_SESSION } from '../../wire/index.ts'
+import { RESULTS_PER_SESSION } from '../../protocol/wire/index.ts'
 import type { Sessions, Slot } from './sessions.ts'
 import { createSessions } from './sessions.ts'
 

@@ -6,9 +6,9 @@
  * evicted; more concurrency opens more sessions; (2) beyond `MAX_SESSIONS`, writes have no session and are never
  * resent; (3) a session that the cluster may have evicted is not reused.
  */
-import type { World } from '../../world/index.ts'
-import type { DescribeResponse } from '../../wire/index.ts'
-import { RESULTS_PER_SESSION, sessionIdAfter } from '../../wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { DescribeResponse } from '../../protocol/wire/index.ts'
+import { RESULTS_PER_SESSION, sessionIdAfter } from '../../protocol/wire/index.ts'
 
 const MAX_SESSIONS = 64
 const RANDOM_BYTES = 12

@@ -2,7 +2,7 @@
  * Detects an unresponsive (paused or partitioned) server while a response is due: sends an HTTP/2 PING, then notifies
  * the callers, and finally drops the connection.
  */
-import type { Timer, World } from '../../world/index.ts'
+import type { Timer, World } from '../../platform/world/index.ts'
 
 export interface SilenceWatch {
   /** A call or a stream was opened. */

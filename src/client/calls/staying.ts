@@ -4,7 +4,7 @@
  *
  * The server that responded last is preferred, even if slow, while it is healthy and has a replica.
  */
-import type { World } from '../../world/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import type { Balancer } from './balancer.ts'
 import type { Copies } from './copies.ts'
 

@@ -1,9 +1,9 @@
 /** One HTTP/2 connection and its open calls. Output is flushed once per turn, and respects socket backpressure. */
-import type { Failure } from '../../base/index.ts'
-import { failure } from '../../base/index.ts'
-import type { GrpcClientConnection, GrpcStatus, Metadata } from '../../http/index.ts'
-import { createGrpcClient, GRPC_STATUS } from '../../http/index.ts'
-import type { Address, Connection, ConnectionHandlers, World } from '../../world/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+import type { GrpcClientConnection, GrpcStatus, Metadata } from '../../protocol/http/index.ts'
+import { createGrpcClient, GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
 import type { SilenceWatch } from './silence.ts'
 import { createSilenceWatch } from './silence.ts'
 

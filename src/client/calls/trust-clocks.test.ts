@@ -1,9 +1,9 @@
 /** Reads by the servers' clocks go to the leader, which answers them without asking anybody. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { documentText, EMPTY } from '../../base/index.ts'
+import { documentText, EMPTY } from '../../platform/base/index.ts'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Client } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
 

@@ -1,5 +1,5 @@
 /** Specific hints for errors whose code's default hint is too general, matched by etcd's and Skein's error texts. */
-import type { FailureCode } from '../../base/index.ts'
+import type { FailureCode } from '../../platform/base/index.ts'
 
 export const FEWER_KEYS = 'Ask for fewer keys at once: `scan` reads page by page.'
 

@@ -2,7 +2,7 @@
  * Validates the range of a deletion. Elsewhere an unknown option is ignored with a warning; here a misspelt or
  * undefined bound would delete more than the caller meant, so it is an error.
  */
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Interval } from '../bytes.ts'
 
 /** Options that callers put into the range by mistake, and that do not change what is deleted. */

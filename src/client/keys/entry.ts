@@ -1,6 +1,6 @@
 /** `Entry`: a key-value pair at some revision, decoded with a view's codec. */
-import { latin1, text } from '../../base/index.ts'
-import type { KeyValue } from '../../messages/index.ts'
+import { latin1, text } from '../../platform/base/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Codec } from '../codec.ts'
 import { decodeValue } from '../codec.ts'
 

@@ -1,8 +1,8 @@
 /** Reads the change history of keys as an async iterator, with timestamps and, if auth is enabled, users. */
-import { failure, SkeinError } from '../../base/index.ts'
-import type { KeyValue } from '../../messages/index.ts'
-import type { HistoryChange, HistoryRequest, HistoryResponse } from '../../wire/index.ts'
-import { decodeHistoryResponse, encodeHistoryRequest, HISTORY_PATH } from '../../wire/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import type { HistoryChange, HistoryRequest, HistoryResponse } from '../../protocol/wire/index.ts'
+import { decodeHistoryResponse, encodeHistoryRequest, HISTORY_PATH } from '../../protocol/wire/index.ts'
 import { keysOf } from '../bytes.ts'
 import type { Call } from '../calls/calls.ts'
 import { checkTypes } from '../option-types.ts'

@@ -1,5 +1,5 @@
 /** The client's KV calls: each encodes an etcd request, sends it and decodes the response. */
-import type { ResponseHeader, TxnRequest, TxnResponse } from '../../messages/index.ts'
+import type { ResponseHeader, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import {
   decodeCompactionResponse,
   decodeDeleteRangeResponse,
@@ -14,8 +14,8 @@ import {
   encodeTxnRequest,
   RANGE_DEFAULTS,
   readsOnly,
-} from '../../messages/index.ts'
-import { DO_PATH } from '../../wire/index.ts'
+} from '../../protocol/etcd/index.ts'
+import { DO_PATH } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
 import type { Call } from '../calls/calls.ts'
 import { leaseId } from '../lease.ts'

@@ -10,7 +10,7 @@ import type {
   RangeResponse,
   TxnRequest,
   TxnResponse,
-} from '../../messages/index.ts'
+} from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import type { LeaseName } from '../lease.ts'
 import type { TtlOptions } from '../leases/ttl-leases.ts'

@@ -1,6 +1,6 @@
 /** Bulk reads and writes, split into as many transactions as the per-transaction limits require. */
-import { failure, messageOf, SkeinError } from '../../base/index.ts'
-import type { RequestOp } from '../../messages/index.ts'
+import { failure, messageOf, SkeinError } from '../../platform/base/index.ts'
+import type { RequestOp } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import type { Entry } from './entry.ts'
 import type { Operation } from './transaction.ts'

@@ -1,6 +1,6 @@
 /** Calls that a client is given at the same time. */
 import assert from 'node:assert/strict'
-import { codeOf } from '../../base/refusals.testkit.ts'
+import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import { codecs, connectClient } from '../index.ts'
 import type { Scene } from '../simulated.testkit.ts'
 import { story } from '../simulated.testkit.ts'

@@ -1,7 +1,7 @@
 /** A view's operation builders for transactions, which apply its codec and key prefix. */
-import { EMPTY } from '../../base/index.ts'
-import type { KeyValue, PutRequest } from '../../messages/index.ts'
-import { RANGE_DEFAULTS } from '../../messages/index.ts'
+import { EMPTY } from '../../platform/base/index.ts'
+import type { KeyValue, PutRequest } from '../../protocol/etcd/index.ts'
+import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import type { Bytes, Interval } from '../bytes.ts'
 import type { Codec } from '../codec.ts'
 import { encodeValue } from '../codec.ts'

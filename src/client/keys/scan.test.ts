@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { compareBytes, failure, SkeinError, text, utf8 } from '../../base/index.ts'
-import type { KeyValue } from '../../messages/index.ts'
+import { compareBytes, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { RangeCall } from './scan.ts'
 import { createScan } from './scan.ts'
 

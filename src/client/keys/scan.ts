@@ -5,8 +5,8 @@
  * about `PAGE_BYTES`, and one that exceeds the response limit is retried smaller; (3) results never mix two states: the
  * iterator throws `compacted` if the revision is compacted, and `wrong-cluster` if the cluster id changes.
  */
-import { SkeinError } from '../../base/index.ts'
-import type { KeyValue, RangeRequest, RangeResponse } from '../../messages/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
+import type { KeyValue, RangeRequest, RangeResponse } from '../../protocol/etcd/index.ts'
 import type { Interval } from '../bytes.ts'
 import { keyAfter } from '../bytes.ts'
 import { isOtherCluster, otherCluster } from '../calls/known-cluster.ts'

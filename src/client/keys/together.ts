@@ -1,5 +1,5 @@
 /** Commits several operations atomically, in a transaction without compares. */
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Operation, ResultsOf } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { CallOptions } from '../types.ts'

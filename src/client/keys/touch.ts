@@ -1,7 +1,7 @@
 /** `touch`: refreshes a key's TTL without rewriting its value. */
-import { EMPTY, equalBytes } from '../../base/index.ts'
-import type { KeyValue, RequestOp } from '../../messages/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../messages/index.ts'
+import { EMPTY, equalBytes } from '../../platform/base/index.ts'
+import type { KeyValue, RequestOp } from '../../protocol/etcd/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import type { OthersLeases } from '../leases/others-leases.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { CallOptions } from '../types.ts'

@@ -5,9 +5,9 @@
  *
  * The method is `do` rather than etcd's `then`, which would make the builder a thenable.
  */
-import { EMPTY, failure, SkeinError } from '../../base/index.ts'
-import type { Compare, RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../messages/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET } from '../../messages/index.ts'
+import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import type { Compare, RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import type { Codec } from '../codec.ts'
 import { encodeValue } from '../codec.ts'
 import type { Entry } from './entry.ts'

@@ -2,9 +2,9 @@
  * One-off lease renewals (etcd's KeepAliveOnce), for any lease. Concurrent calls for a lease share a keep-alive, but
  * only one that was sent after they began.
  */
-import type { Failure } from '../../base/index.ts'
-import { failure, SkeinError } from '../../base/index.ts'
-import type { Timer, World } from '../../world/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { Timer, World } from '../../platform/world/index.ts'
 import { cancelled } from '../calls/cancellation.ts'
 import type { KnownLease, LeaseStream } from './lease-stream.ts'
 import type { Signals } from '../calls/signals.ts'

@@ -7,11 +7,11 @@
  * message per renewal, one timer for all leases.
  * Source: etcd 3.4 `clientv3/lease.go`.
  */
-import type { Failure } from '../../base/index.ts'
-import { failure } from '../../base/index.ts'
-import type { LeaseKeepAliveResponse } from '../../messages/index.ts'
-import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveRequest } from '../../messages/index.ts'
-import type { Clock, Timer } from '../../world/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+import type { LeaseKeepAliveResponse } from '../../protocol/etcd/index.ts'
+import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveRequest } from '../../protocol/etcd/index.ts'
+import type { Clock, Timer } from '../../platform/world/index.ts'
 import type { FailoverStream, StreamServers } from '../calls/failover-stream.ts'
 import { createFailoverStream } from '../calls/failover-stream.ts'
 import { isOtherCluster, otherCluster } from '../calls/known-cluster.ts'

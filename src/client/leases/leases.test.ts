@@ -1,13 +1,13 @@
 /** The client's leases in a simulated cluster: they survive failures, and end on time if they must. */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { SkeinError, utf8 } from '../../base/index.ts'
+import { SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { SimCluster, Simulation } from '../../lab/index.ts'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Client } from '../index.ts'
 import { connectClient } from '../index.ts'
-import { PUT_DEFAULTS } from '../../messages/index.ts'
+import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 
 type Stage = { readonly simulation: Simulation; readonly cluster: SimCluster; readonly client: Client }
 

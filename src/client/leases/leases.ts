@@ -1,7 +1,7 @@
 /** The client's lease calls. Granted leases are kept alive by `lease-stream.ts`. */
-import { EMPTY, failure, SkeinError } from '../../base/index.ts'
-import type { Failure, FailureCode } from '../../base/index.ts'
-import type { LeaseTimeToLiveResponse } from '../../messages/index.ts'
+import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import type { Failure, FailureCode } from '../../platform/base/index.ts'
+import type { LeaseTimeToLiveResponse } from '../../protocol/etcd/index.ts'
 import {
   decodeLeaseGrantResponse,
   decodeLeaseLeasesResponse,
@@ -10,7 +10,7 @@ import {
   encodeLeaseGrantRequest,
   encodeLeaseRevokeRequest,
   encodeLeaseTimeToLiveRequest,
-} from '../../messages/index.ts'
+} from '../../protocol/etcd/index.ts'
 import type { Call } from '../calls/calls.ts'
 import type { StreamServers } from '../calls/failover-stream.ts'
 import { createLeaseRenewals } from './lease-renewals.ts'

@@ -3,7 +3,7 @@
  * Otherwise a key on a long-lived lease would block all waiters. Recreating the key waits for a pending deletion, which
  * would otherwise delete the new key.
  */
-import { latin1 } from '../../base/index.ts'
+import { latin1 } from '../../platform/base/index.ts'
 import type { Lease } from '../lease.ts'
 import type { Surroundings } from '../scope.ts'
 import { createScope } from '../scope.ts'

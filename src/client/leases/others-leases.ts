@@ -3,7 +3,7 @@
  * `touch` can then skip the write if another instance's lease has enough time left.
  */
 import type { Lease, LeaseCalls } from '../lease.ts'
-import type { Clock } from '../../world/index.ts'
+import type { Clock } from '../../platform/world/index.ts'
 
 export interface OthersLeases {
   /**

@@ -4,7 +4,7 @@
  * A lease serves one lock at a time. Callers pool a lease only if it has no keys and the application has never seen its
  * id.
  */
-import type { Timer } from '../../world/index.ts'
+import type { Timer } from '../../platform/world/index.ts'
 import type { Lease } from '../lease.ts'
 import type { Surroundings } from '../scope.ts'
 

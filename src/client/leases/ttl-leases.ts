@@ -2,7 +2,7 @@
  * Shared leases for keys with a TTL. Keys put within a tenth of the TTL share one lease, so such a put costs about as
  * much as a plain one. A key outlives its TTL by up to a tenth plus one second.
  */
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Lease, LeaseCalls } from '../lease.ts'
 import { checkTypes } from '../option-types.ts'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { connectClient } from '../index.ts'
 
 test('a double barrier whose parties all died between its ends holds the next ones', async () => {

@@ -2,10 +2,10 @@
  * Barriers (one key; clients wait for its deletion) and double barriers (N clients enter and leave together).
  * Source: etcd `contrib/recipes/barrier.go`, `double_barrier.go`.
  */
-import { concatBytes, EMPTY, failure, SkeinError, text, utf8 } from '../../base/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../messages/index.ts'
-import { lineInterval, placeKey } from '../../wire/index.ts'
-import type { Compare, RequestOp } from '../../messages/index.ts'
+import { concatBytes, EMPTY, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { lineInterval, placeKey } from '../../protocol/wire/index.ts'
+import type { Compare, RequestOp } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { keyAfter, prefixInterval, toBytes } from '../bytes.ts'
 import type { LeaseName } from '../lease.ts'

@@ -1,6 +1,6 @@
 /** A lock's waiter is disconnected while the revision from which it watches its predecessor is compacted. */
 import assert from 'node:assert/strict'
-import { codeOf } from '../../base/refusals.testkit.ts'
+import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { Client } from '../index.ts'
 import { type Scene, story } from '../simulated.testkit.ts'
 

@@ -2,10 +2,10 @@
  * Leader election, compatible with `etcdctl elect`. The candidate with the oldest key leads, and publishes that key's
  * value, such as its address.
  */
-import { concatBytes, failure, SkeinError, text, utf8 } from '../../base/index.ts'
-import type { KeyValue } from '../../messages/index.ts'
-import { isPlace, lineInterval } from '../../wire/index.ts'
-import { PUT_DEFAULTS, SORT_ORDER, SORT_TARGET } from '../../messages/index.ts'
+import { concatBytes, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import { isPlace, lineInterval } from '../../protocol/wire/index.ts'
+import { PUT_DEFAULTS, SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
 import type { CoordinationHost } from './line.ts'

@@ -1,5 +1,5 @@
 /** The handle of an acquired lock or leadership, and its release. */
-import { failure, SkeinError, text, DEFAULT_TTL_SECONDS } from '../../base/index.ts'
+import { failure, SkeinError, text, DEFAULT_TTL_SECONDS } from '../../platform/base/index.ts'
 import type { Comparison, Operation, ResultsOf } from '../keys/transaction.ts'
 import { checkOperations } from '../keys/transaction.ts'
 import type { CoordinationHost, Place } from './line.ts'

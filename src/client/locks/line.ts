@@ -8,10 +8,10 @@
  * is retried if the outcome is unknown.
  * Source: etcd 3.4 `clientv3/concurrency/key.go`, `mutex.go`; Kleppmann, "How to do distributed locking" (2016).
  */
-import { EMPTY, equalBytes, failure, SkeinError } from '../../base/index.ts'
-import type { KeyValue, RangeRequest, RangeResponse, RequestOp, ResponseOp } from '../../messages/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../messages/index.ts'
-import { createdAt, firstPage, isPlace, lastBefore, nextPage } from '../../wire/index.ts'
+import { EMPTY, equalBytes, failure, SkeinError } from '../../platform/base/index.ts'
+import type { KeyValue, RangeRequest, RangeResponse, RequestOp, ResponseOp } from '../../protocol/etcd/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { createdAt, firstPage, isPlace, lastBefore, nextPage } from '../../protocol/wire/index.ts'
 import type { Leaving } from '../leases/leaving.ts'
 import type { SpareLeases } from '../leases/spare-leases.ts'
 import type { Ground, Scope, Surroundings } from '../scope.ts'

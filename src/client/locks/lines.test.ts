@@ -1,6 +1,6 @@
 /** Tests the list of locks, leaders and waiting clients that `skein lock list` and the console show. */
 import assert from 'node:assert/strict'
-import { text } from '../../base/index.ts'
+import { text } from '../../platform/base/index.ts'
 import { type LockLine, lockLines } from '../index.ts'
 import { story } from '../simulated.testkit.ts'
 

@@ -2,10 +2,10 @@
  * Lists the holders and waiters of locks and elections, for operators. There is no registry: lock keys are recognised
  * by ending in their lease id.
  */
-import { EMPTY, fromLatin1, latin1, SkeinError, text } from '../../base/index.ts'
-import { RANGE_DEFAULTS } from '../../messages/index.ts'
-import type { KeyValue } from '../../messages/index.ts'
-import { isPlace } from '../../wire/index.ts'
+import { EMPTY, fromLatin1, latin1, SkeinError, text } from '../../platform/base/index.ts'
+import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import { isPlace } from '../../protocol/wire/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
 import { together } from '../keys/together.ts'

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
-import type { TxnRequest } from '../../messages/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import type { TxnRequest } from '../../protocol/etcd/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { createElection } from './election.ts'
 import type { Client } from '../index.ts'
 import { connectClient } from '../index.ts'

@@ -4,10 +4,10 @@
  * A holder can be paused past its lease's expiry, so a lock alone protects nothing. The protected resource must reject
  * fencing tokens older than one it has seen. For data in the same store, add `lock.held` to the transaction's compares.
  */
-import { concatBytes, failure, SkeinError, text, utf8, DEFAULT_TTL_SECONDS } from '../../base/index.ts'
+import { concatBytes, failure, SkeinError, text, utf8, DEFAULT_TTL_SECONDS } from '../../platform/base/index.ts'
 import { toBytes } from '../bytes.ts'
 import type { Bytes } from '../bytes.ts'
-import { placeKey } from '../../wire/index.ts'
+import { placeKey } from '../../protocol/wire/index.ts'
 import type { Lease } from '../lease.ts'
 import type { CoordinationHost, Before, Place } from './line.ts'
 import type { Held } from './held.ts'

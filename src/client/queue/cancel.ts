@@ -1,5 +1,5 @@
 /** Cancels a waiting or delayed job. */
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import type { Records } from './records.ts'

@@ -1,6 +1,6 @@
 /** Clients that choose their jobs by themselves, as with etcd, and before the upgrade of a cluster is finished. */
 import assert from 'node:assert/strict'
-import { codeOf } from '../../base/refusals.testkit.ts'
+import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { Client } from '../index.ts'
 import { codecs } from '../index.ts'
 import type { Scene } from '../simulated.testkit.ts'

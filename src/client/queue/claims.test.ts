@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { text, utf8 } from '../../base/index.ts'
+import { text, utf8 } from '../../platform/base/index.ts'
 import { claimText, markOf, readClaim } from './claims.ts'
 
 test('a claim names its worker, whatever the name is, and servers take its mark', () => {

@@ -2,9 +2,9 @@
  * Job claims. A worker claims a job by creating a key with its lease. One nested transaction tries several jobs and
  * claims the first free one, which saves a round trip under contention.
  */
-import { EMPTY, text, utf8 } from '../../base/index.ts'
-import type { Compare, RequestOp, ResponseOp, TxnRequest } from '../../messages/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../messages/index.ts'
+import { EMPTY, text, utf8 } from '../../platform/base/index.ts'
+import type { Compare, RequestOp, ResponseOp, TxnRequest } from '../../protocol/etcd/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { codecs } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease.ts'

@@ -1,7 +1,7 @@
 /** What workers cost the servers and their own process: calls, leases, timers and listeners. */
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
-import { codeOf } from '../../base/refusals.testkit.ts'
+import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { Job, Operation } from '../index.ts'
 import { codecs } from '../index.ts'
 import { type Scene, story } from '../simulated.testkit.ts'

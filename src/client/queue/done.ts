@@ -2,7 +2,7 @@
  * Retention of completed jobs. If the queue's settings ask for it, the completing transaction writes `done/ID` with a
  * TTL: one line of JSON, then the job's value.
  */
-import { concatBytes, SkeinError, text, utf8 } from '../../base/index.ts'
+import { concatBytes, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Codec } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
 import { entryOf } from '../keys/entry.ts'

@@ -2,7 +2,7 @@
  * Client-side job dispatch: picks which free jobs to claim. Competing clients partition the list among themselves, so
  * they rarely collide and jobs still start roughly in order.
  */
-import { text } from '../../base/index.ts'
+import { text } from '../../platform/base/index.ts'
 import type { Taking, Taken } from './claims.ts'
 import { claimFirst, readClaim } from './claims.ts'
 import { moveDue } from './due.ts'

@@ -2,7 +2,7 @@
  * Completes, requeues or fails a claimed job. Each is one transaction fenced by the claim, so a worker that was paused
  * past its lease cannot affect a job that another worker now has.
  */
-import { failure, messageOf, SkeinError } from '../../base/index.ts'
+import { failure, messageOf, SkeinError } from '../../platform/base/index.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease.ts'
 import { stillThere } from '../locks/line.ts'

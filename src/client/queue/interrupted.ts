@@ -4,7 +4,7 @@
  * A job may be interrupted `attempts - 1` times; further interruptions count as failures. So a single-attempt job never
  * starts twice, and a poison job that stops its machines cannot move on for ever.
  */
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Signals } from '../calls/signals.ts'
 import { giveBack } from './hold.ts'
 import { USUAL } from './records.ts'

@@ -6,9 +6,9 @@
  * atomically. `queue/records.ts` has the key layout.
  * Source: Kleppmann, "How to do distributed locking" (2016), fencing; etcd's `contrib/recipes/queue.go` has no claims.
  */
-import type { OptionNames, Warn } from '../../base/index.ts'
-import { failure, latin1, SkeinError, text, toHex } from '../../base/index.ts'
-import type { ResponseOp } from '../../messages/index.ts'
+import type { OptionNames, Warn } from '../../platform/base/index.ts'
+import { failure, latin1, SkeinError, text, toHex } from '../../platform/base/index.ts'
+import type { ResponseOp } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
 import type { Codec } from '../codec.ts'

@@ -1,6 +1,6 @@
 /** Long-polls a server until a queue may have a job. The server wakes one client per job. */
-import { SkeinError } from '../../base/index.ts'
-import { AWAIT_JOB_PATH, encodeAwaitJobRequest } from '../../wire/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
+import { AWAIT_JOB_PATH, encodeAwaitJobRequest } from '../../protocol/wire/index.ts'
 import { CLOSED } from '../calls/cancellation.ts'
 import type { StreamServers } from '../calls/failover-stream.ts'
 import { createFailoverStream } from '../calls/failover-stream.ts'

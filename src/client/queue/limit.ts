@@ -1,5 +1,5 @@
 /** Enforces a job's time limit. The worker times the attempt and fails it at the limit. */
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import { failSurely } from './failing.ts'
 import type { Hold, Session } from './session.ts'
 

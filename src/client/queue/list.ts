@@ -2,7 +2,7 @@
  * Lists the queues in a store by recognising their keys, which also works on etcd. Skips each queue section in one
  * step, and reads all other keys without their values.
  */
-import { EMPTY, latin1, text } from '../../base/index.ts'
+import { EMPTY, latin1, text } from '../../platform/base/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { keyAfter, prefixEnd, prefixInterval, toBytes } from '../bytes.ts'
 import type { StoreCalls } from '../store-calls.ts'

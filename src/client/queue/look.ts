@@ -1,8 +1,8 @@
 /** Reads a queue's free jobs in processing order, its claims, and its next delayed jobs. */
-import type { SkeinError } from '../../base/index.ts'
-import { text } from '../../base/index.ts'
-import type { KeyValue, RangeRequest } from '../../messages/index.ts'
-import { SORT_ORDER, SORT_TARGET } from '../../messages/index.ts'
+import type { SkeinError } from '../../platform/base/index.ts'
+import { text } from '../../platform/base/index.ts'
+import type { KeyValue, RangeRequest } from '../../protocol/etcd/index.ts'
+import { SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
 import { meeting } from '../shared/names.ts'
 import type { ViewRange } from '../keys/operations.ts'
 import { together } from '../keys/together.ts'

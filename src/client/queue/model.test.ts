@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
-import { SEED } from '../../base/property-seed.testkit.ts'
-import { codeOf } from '../../base/refusals.testkit.ts'
+import { SEED } from '../../platform/base/property-seed.testkit.ts'
+import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { FoundJob, Job, JobQueue, PushOptions } from '../index.ts'
 import { codecs, findJob } from '../index.ts'
 import type { Scene } from '../simulated.testkit.ts'

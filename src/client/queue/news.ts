@@ -1,5 +1,5 @@
 /** Watches a queue until a job may be free, for client-side dispatch. */
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { ViewEvent } from '../watches/view.ts'
 import { SETTINGS } from './records.ts'
 import type { Session } from './session.ts'

@@ -3,8 +3,8 @@
  * clients that do.
  */
 import assert from 'node:assert/strict'
-import { messageOf } from '../../base/index.ts'
-import { codeOf } from '../../base/refusals.testkit.ts'
+import { messageOf } from '../../platform/base/index.ts'
+import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import { connectClient } from '../index.ts'
 import { story } from '../simulated.testkit.ts'
 import { bothWays, queueOf } from './workers.testkit.ts'

@@ -3,7 +3,7 @@
  * client exists disagree only on that client's jobs.
  * Source: Thaler and Ravishankar, "A name-based mapping scheme for rendezvous" (1996).
  */
-import { crc32, utf8 } from '../../base/index.ts'
+import { crc32, utf8 } from '../../platform/base/index.ts'
 
 /** Returns a predicate for the jobs assigned to the client with lease `own`. */
 export function isOwnPart(own: bigint, others: readonly bigint[]): (id: string) => boolean {

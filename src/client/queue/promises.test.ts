@@ -1,8 +1,8 @@
 /** What the documents of queues promise about pauses, wrong clocks and refusals. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SkeinError } from '../../base/index.ts'
-import { codeOf } from '../../base/refusals.testkit.ts'
+import { SkeinError } from '../../platform/base/index.ts'
+import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { Job, Operation } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
 import { type Scene, story } from '../simulated.testkit.ts'

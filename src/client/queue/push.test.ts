@@ -1,6 +1,6 @@
 /** Many jobs that a client is given at the same time. */
 import assert from 'node:assert/strict'
-import { codeOf } from '../../base/refusals.testkit.ts'
+import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { PushOptions } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
 import { story } from '../simulated.testkit.ts'

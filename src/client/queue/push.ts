@@ -1,6 +1,6 @@
 /** Pushes jobs to a queue: immediately, delayed, or as part of a transaction. */
-import { failure, SkeinError } from '../../base/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET } from '../../messages/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import { createGatherer } from '../keys/gather.ts'
 import { merged } from '../keys/merged.ts'
 import { checkTypes } from '../option-types.ts'

@@ -17,7 +17,7 @@
  * 0.1.0 clients know only `jobs/` and `claims/`, and take the smallest unclaimed id. So a job must not be in `jobs/`
  * before it is due, and creating the claim must confer ownership in every version.
  */
-import { DEFAULT_ATTEMPTS, concatBytes, EMPTY, text, toHex, utf8 } from '../../base/index.ts'
+import { DEFAULT_ATTEMPTS, concatBytes, EMPTY, text, toHex, utf8 } from '../../platform/base/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
 import type { Codec } from '../codec.ts'

@@ -1,6 +1,6 @@
 /** Schedules of repeated jobs. All instances of an application compute the same ticks from them. */
-import { failure, SkeinError, unknownOption } from '../../base/index.ts'
-import type { World } from '../../world/index.ts'
+import { failure, SkeinError, unknownOption } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import { nextTick, parseCron } from './cron.ts'
 import { nextTickIn } from './zone.ts'
 

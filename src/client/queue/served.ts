@@ -4,8 +4,8 @@
  * etcd and clusters with an unfinished upgrade lack this. Clients then fall back to `free-jobs.ts` and probe again
  * later. Both modes write the same keys, so they can share a queue.
  */
-import { SkeinError, text } from '../../base/index.ts'
-import type { KeyValue, TakeResponse } from '../../messages/index.ts'
+import { SkeinError, text } from '../../platform/base/index.ts'
+import type { KeyValue, TakeResponse } from '../../protocol/etcd/index.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease.ts'
 import type { Operation } from '../keys/transaction.ts'

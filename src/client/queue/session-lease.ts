@@ -1,5 +1,5 @@
 /** The lease for a client's job claims. It is granted for the first job and lingers briefly after the last. */
-import { SkeinError, DEFAULT_TTL_SECONDS } from '../../base/index.ts'
+import { SkeinError, DEFAULT_TTL_SECONDS } from '../../platform/base/index.ts'
 import type { Ground } from '../scope.ts'
 import { groundOf } from '../scope.ts'
 import type { Session } from './session.ts'

@@ -2,9 +2,9 @@
  * A client's consumer state for one queue: waiting workers, claimed jobs and their shared lease. The dispatch state is
  * in `choosing.ts`.
  */
-import type { PauseLimits } from '../../base/index.ts'
-import { growingPauseMs } from '../../base/index.ts'
-import type { Timer, World } from '../../world/index.ts'
+import type { PauseLimits } from '../../platform/base/index.ts'
+import { growingPauseMs } from '../../platform/base/index.ts'
+import type { Timer, World } from '../../platform/world/index.ts'
 import type { Leaving } from '../leases/leaving.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { Ground, HoldOptions, Scope, Surroundings } from '../scope.ts'

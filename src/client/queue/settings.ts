@@ -2,7 +2,7 @@
  * Queue-wide settings, stored as JSON under `QUEUE/settings`. With server-side dispatch they arrive in `take`
  * responses; otherwise clients read them with the free jobs.
  */
-import { documentText, failure, SkeinError, utf8 } from '../../base/index.ts'
+import { documentText, failure, SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { CallOptions } from '../types.ts'
 import type { Records } from './records.ts'
 import { SETTINGS } from './records.ts'

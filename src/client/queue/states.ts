@@ -1,5 +1,5 @@
 /** Queue inspection for operators: counts by state, job listings, and the dead-letter queue. */
-import { failure, SkeinError, text } from '../../base/index.ts'
+import { failure, SkeinError, text } from '../../platform/base/index.ts'
 import type { Codec } from '../codec.ts'
 import { entryOf } from '../keys/entry.ts'
 import { together } from '../keys/together.ts'

@@ -1,5 +1,5 @@
 /** Hands jobs to a client's waiting workers. One transaction claims jobs for several of them at once. */
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { WaitOptions } from '../scope.ts'
 import { createScope, willPass } from '../scope.ts'
 import { together } from '../keys/together.ts'

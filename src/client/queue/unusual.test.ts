@@ -1,8 +1,8 @@
 /** Queues whose keys others have written, and jobs, times and settings at their limits. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { failure, messageOf, SkeinError, utf8 } from '../../base/index.ts'
-import { codeOf } from '../../base/refusals.testkit.ts'
+import { failure, messageOf, SkeinError, utf8 } from '../../platform/base/index.ts'
+import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import { codecs, findJob, waitingJobs } from '../index.ts'
 import { story } from '../simulated.testkit.ts'
 import { createServed } from './choosing.ts'

@@ -1,6 +1,6 @@
 /** How workers end jobs: only what a job did decides whether it has failed. */
 import assert from 'node:assert/strict'
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import { codecs, connectClient, type Job, type JobQueue, type WorkOptions } from '../index.ts'
 import { type Scene, story } from '../simulated.testkit.ts'
 

@@ -1,7 +1,7 @@
 /** The worker loop: claim a job, run the handler, then complete the job and claim the next in one transaction. */
-import type { OptionNames } from '../../base/index.ts'
-import { callback, failure, messageOf, SkeinError } from '../../base/index.ts'
-import type { Timer } from '../../world/index.ts'
+import type { OptionNames } from '../../platform/base/index.ts'
+import { callback, failure, messageOf, SkeinError } from '../../platform/base/index.ts'
+import type { Timer } from '../../platform/world/index.ts'
 import { tellUnknown } from '../option-names.ts'
 import { checkTypes } from '../option-types.ts'
 import type { HoldOptions } from '../scope.ts'

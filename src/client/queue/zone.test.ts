@@ -1,8 +1,8 @@
 /** Cron expressions in time zones, against a walk over every minute that asks the runtime what the clocks show. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SkeinError } from '../../base/index.ts'
-import { zone } from '../../world/node/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
+import { zone } from '../../platform/world/node/index.ts'
 import type { Schedule, TickAfter } from './schedule.ts'
 import { tickOf as tickIn } from './schedule.ts'
 

@@ -5,7 +5,7 @@
  * skipped, and only at its first occurrence if it is repeated. An hourly expression (`15 * * * *`) stays evenly spaced:
  * repeated times fire twice, and skipped times do not fire.
  */
-import type { OffsetAt } from '../../world/index.ts'
+import type { OffsetAt } from '../../platform/world/index.ts'
 import type { Cron } from './cron.ts'
 import { nextTick } from './cron.ts'
 

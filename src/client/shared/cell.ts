@@ -2,7 +2,7 @@
  * Batched compare-and-swap for contended keys (counters and rate limits). Updates that arrive during a write are folded
  * into the next one, so hundreds cost a few transactions, and none is lost or applied twice.
  */
-import { failure, latin1, SkeinError, text } from '../../base/index.ts'
+import { failure, latin1, SkeinError, text } from '../../platform/base/index.ts'
 import type { Codec } from '../codec.ts'
 import { createGatherer } from '../keys/gather.ts'
 import { isRefusal, keysIfMergeable, merged } from '../keys/merged.ts'

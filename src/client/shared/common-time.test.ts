@@ -1,8 +1,8 @@
 /** Which time counts if clocks disagree. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EMPTY } from '../../base/index.ts'
-import { encodeDescribeResponse } from '../../wire/index.ts'
+import { EMPTY } from '../../platform/base/index.ts'
+import { encodeDescribeResponse } from '../../protocol/wire/index.ts'
 import { createCommonTime } from './common-time.ts'
 import type { ServerConnection } from '../calls/connection.ts'
 

@@ -5,10 +5,10 @@
  * The client polls the servers' clocks while it needs the time, and uses the median if a majority agrees with it.
  * Otherwise, and on etcd, it uses its own clock.
  */
-import { EMPTY } from '../../base/index.ts'
-import { decodeDescribeResponse, DESCRIBE_PATH } from '../../wire/index.ts'
-import { GRPC_STATUS } from '../../http/index.ts'
-import type { World } from '../../world/index.ts'
+import { EMPTY } from '../../platform/base/index.ts'
+import { decodeDescribeResponse, DESCRIBE_PATH } from '../../protocol/wire/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import type { Ended, ServerConnection } from '../calls/connection.ts'
 
 export interface CommonTime {

@@ -1,5 +1,5 @@
 /** Distributed counters: integers that many clients can update concurrently without lost updates. */
-import { failure, refusePromise, SkeinError, text } from '../../base/index.ts'
+import { failure, refusePromise, SkeinError, text } from '../../platform/base/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
 import type { Cells, Step } from './cell.ts'

@@ -1,6 +1,6 @@
 /** Counters, rate limits, times to live, values that follow the store, and many keys at once. */
 import assert from 'node:assert/strict'
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, RateLimit } from '../index.ts'
 import { codecs } from '../index.ts'
 import { story } from '../simulated.testkit.ts'

@@ -3,7 +3,7 @@
  * `a/b` + `c`), so such values record their owner, and a limit that finds the key taken uses a fallback key while that
  * exists. Different limits thus never interfere, and older clients, which know only the primary key, share the count.
  */
-import { concatBytes, utf8 } from '../../base/index.ts'
+import { concatBytes, utf8 } from '../../platform/base/index.ts'
 import type { Codec } from '../codec.ts'
 import { codecs } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'

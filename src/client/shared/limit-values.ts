@@ -1,5 +1,5 @@
 /** The codec for rate limit state. A value records its owning limit if its key could be ambiguous. */
-import { text } from '../../base/index.ts'
+import { text } from '../../platform/base/index.ts'
 import type { Codec } from '../codec.ts'
 import { codecs } from '../codec.ts'
 import { Displaced } from './cell.ts'

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import type { Client, Codec } from '../index.ts'
 import { codecs } from '../index.ts'
-import { text } from '../../base/index.ts'
+import { text } from '../../platform/base/index.ts'
 import { story } from '../simulated.testkit.ts'
 
 const HOUR = { limit: 3, windowMs: 3_600_000 }

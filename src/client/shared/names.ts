@@ -5,7 +5,7 @@
  * A counter `logins/all` and a limit `logins` collide only for the subject "all", so those are detected from the values
  * read (`counter.ts`, `rate-limiter.ts`).
  */
-import { failure, SkeinError } from '../../base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 
 export interface Names {
   /** Registers a queue's name. Throws on a collision. */

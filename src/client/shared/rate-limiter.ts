@@ -2,7 +2,7 @@
  * A distributed rate limiter, with one small expiring key per subject. Once a client sees the limit reached, it rejects
  * calls locally for a second.
  */
-import { failure, SkeinError, text } from '../../base/index.ts'
+import { failure, SkeinError, text } from '../../platform/base/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
 import type { Cells, Change, Changed } from './cell.ts'

@@ -1,5 +1,5 @@
 /** A watch's buffer of unread events, with backpressure: the watch pauses when it is full and resumes at half. */
-import type { SkeinError } from '../../base/index.ts'
+import type { SkeinError } from '../../platform/base/index.ts'
 import type { WatchBatch } from '../types.ts'
 
 const MOST_EVENTS = 1_000

@@ -1,6 +1,6 @@
 /** Implements typed views on top of the client's raw KV and watch calls. */
-import { concatBytes, EMPTY, failure, handleRejection, isAwaitable, SkeinError } from '../../base/index.ts'
-import type { KeyValue } from '../../messages/index.ts'
+import { concatBytes, EMPTY, failure, handleRejection, isAwaitable, SkeinError } from '../../platform/base/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { prefixEnd, prefixInterval, toBytes } from '../bytes.ts'
 import { soundCodec } from '../codec.ts'

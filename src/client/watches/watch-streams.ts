@@ -8,12 +8,12 @@
  * Never: uses a watch id before the server assigns it. Responses to `create` arrive in request order.
  * Source: etcd 3.4 `clientv3/watch.go`.
  */
-import type { Failure, FailureCode } from '../../base/index.ts'
-import { failure } from '../../base/index.ts'
-import type { WatchCreateRequest, WatchResponse } from '../../messages/index.ts'
-import { createWatchDecoder, encodeWatchRequest } from '../../messages/index.ts'
-import { GRPC_STATUS } from '../../http/index.ts'
-import { encodePartMoved, moveOfReason } from '../../wire/index.ts'
+import type { Failure, FailureCode } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+import type { WatchCreateRequest, WatchResponse } from '../../protocol/etcd/index.ts'
+import { createWatchDecoder, encodeWatchRequest } from '../../protocol/etcd/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { encodePartMoved, moveOfReason } from '../../protocol/wire/index.ts'
 import type { FailoverStream, StreamServers } from '../calls/failover-stream.ts'
 import { createFailoverStream, MAX_NEW_TOKENS } from '../calls/failover-stream.ts'
 import { readRefusal } from '../calls/refusals.ts'

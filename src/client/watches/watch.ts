@@ -7,10 +7,10 @@
  * had already written or read.
  * Never: treats the header of a response with events as progress, since etcd's headers can be ahead of the events.
  */
-import type { Failure } from '../../base/index.ts'
-import { EMPTY, failure, SkeinError } from '../../base/index.ts'
-import type { WatchCreateRequest, WatchedEvent, WatchResponse } from '../../messages/index.ts'
-import { EVENT_TYPE, WATCH_FILTER } from '../../messages/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import type { WatchCreateRequest, WatchedEvent, WatchResponse } from '../../protocol/etcd/index.ts'
+import { EVENT_TYPE, WATCH_FILTER } from '../../protocol/etcd/index.ts'
 import { keysOf } from '../bytes.ts'
 import { cancelled } from '../calls/cancellation.ts'
 import type { KnownCluster } from '../calls/known-cluster.ts'

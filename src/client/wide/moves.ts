@@ -1,6 +1,6 @@
 /** Redirects: the errors with which a shard rejects a request or watch for keys that it no longer owns. */
-import { SkeinError } from '../../base/index.ts'
-import { decodePartMoved } from '../../wire/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
+import { decodePartMoved } from '../../protocol/wire/index.ts'
 import type { Part } from './part-map.ts'
 import { partOf } from './part-map.ts'
 

@@ -2,9 +2,9 @@
  * The client's cached shard map: each shard's key range and replicas. It is fetched from any server, refreshed every
  * few seconds while in use, and refetched when a shard rejects a key.
  */
-import { compareBytes, EMPTY, failure, SkeinError } from '../../base/index.ts'
-import type { PartBounds, SpaceView } from '../../wire/index.ts'
-import { decodeSpacesResponse, encodePartsRequest, SPACE_PATHS } from '../../wire/index.ts'
+import { compareBytes, EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import type { PartBounds, SpaceView } from '../../protocol/wire/index.ts'
+import { decodeSpacesResponse, encodePartsRequest, SPACE_PATHS } from '../../protocol/wire/index.ts'
 import type { Calls } from '../calls/calls.ts'
 import type { Role, Roles } from '../calls/roles.ts'
 import type { CallOptions } from '../types.ts'

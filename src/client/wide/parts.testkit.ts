@@ -2,10 +2,10 @@
  * A fake server with a sharded space that tests can split. It redirects like a real one. Keys and values are strings.
  */
 import assert from 'node:assert/strict'
-import { text, utf8 } from '../../base/index.ts'
+import { text, utf8 } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { Simulation } from '../../lab/index.ts'
-import type { KeyValue, WatchResponse } from '../../messages/index.ts'
+import type { KeyValue, WatchResponse } from '../../protocol/etcd/index.ts'
 import {
   decodePutRequest,
   decodeRangeRequest,
@@ -13,11 +13,11 @@ import {
   encodePutResponse,
   encodeRangeResponse,
   encodeWatchResponse,
-} from '../../messages/index.ts'
-import type { Call, StreamCall, StreamHandlers } from '../../port/index.ts'
-import { openPort } from '../../port/index.ts'
-import { OPTIONS } from '../../port/port.testkit.ts'
-import type { SpaceView } from '../../wire/index.ts'
+} from '../../protocol/etcd/index.ts'
+import type { Call, StreamCall, StreamHandlers } from '../../api/listener/index.ts'
+import { openPort } from '../../api/listener/index.ts'
+import { OPTIONS } from '../../api/listener/port.testkit.ts'
+import type { SpaceView } from '../../protocol/wire/index.ts'
 import {
   decodePartsRequest,
   DESCRIBE_PATH,
@@ -28,8 +28,8 @@ import {
   reasonOfMove,
   SPACE_METADATA,
   SPACE_PATHS,
-} from '../../wire/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+} from '../../protocol/wire/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Client } from '../index.ts'
 import { connectClient } from '../index.ts'
 

@@ -3,9 +3,9 @@
  * shard rejected it without effect. A write with an unknown outcome never moves to another shard, which could not
  * deduplicate it.
  */
-import { failure, SkeinError } from '../../base/index.ts'
-import type { KeyInterval } from '../../wire/index.ts'
-import { keysOfTransaction, refuseFolders } from '../../wire/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { KeyInterval } from '../../protocol/wire/index.ts'
+import { keysOfTransaction, refuseFolders } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
 import type { Calls } from '../calls/calls.ts'
 import { streamServersOf } from '../calls/calls.ts'

@@ -5,9 +5,9 @@
  * consistent at one revision of its shard. The scan as a whole is no snapshot: after a compaction or split it continues
  * at a newer revision.
  */
-import { EMPTY, SkeinError } from '../../base/index.ts'
-import type { KeyValue } from '../../messages/index.ts'
-import { within } from '../../wire/index.ts'
+import { EMPTY, SkeinError } from '../../platform/base/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import { within } from '../../protocol/wire/index.ts'
 import type { Interval } from '../bytes.ts'
 import { keyAfter } from '../bytes.ts'
 import type { ScanOptions } from '../keys/scan.ts'

@@ -2,10 +2,18 @@
  * Resume tokens for watches on a sharded space. A token lists each key range with its shard and next revision. If the
  * shard has split since, it redirects the resumed watch.
  */
-import type { Failure } from '../../base/index.ts'
-import { compareBytes, concatBytes, EMPTY, failure, fromBase64, SkeinError, toBase64 } from '../../base/index.ts'
-import type { PartBounds } from '../../wire/index.ts'
-import { covers, within } from '../../wire/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import {
+  compareBytes,
+  concatBytes,
+  EMPTY,
+  failure,
+  fromBase64,
+  SkeinError,
+  toBase64,
+} from '../../platform/base/index.ts'
+import type { PartBounds } from '../../protocol/wire/index.ts'
+import { covers, within } from '../../protocol/wire/index.ts'
 import type { Interval } from '../bytes.ts'
 import type { Part } from './part-map.ts'
 

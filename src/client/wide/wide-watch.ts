@@ -6,9 +6,9 @@
  * that shard's read-ahead.
  * Never: orders changes across shards.
  */
-import { EMPTY, failure, SkeinError } from '../../base/index.ts'
-import { within } from '../../wire/index.ts'
-import type { World } from '../../world/index.ts'
+import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import { within } from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import type { Interval } from '../bytes.ts'
 import { cancelled } from '../calls/cancellation.ts'
 import type { Watch, WatchBatch, WatchOptions } from '../types.ts'

@@ -2,8 +2,8 @@
  * The client API of a sharded space: a linearizable key-value store that is range-partitioned into shards, so it can
  * outgrow one server.
  */
-import { EMPTY, sparing } from '../../base/index.ts'
-import type { KeyValue } from '../../messages/index.ts'
+import { EMPTY, sparing } from '../../platform/base/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import type { Calls } from '../calls/calls.ts'
 import { codecs } from '../codec.ts'

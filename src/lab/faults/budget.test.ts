@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { type MemberId, memberId } from '../../base/index.ts'
+import { type MemberId, memberId } from '../../platform/base/index.ts'
 import type { Config } from '../../raft/index.ts'
 import { createBudget } from './budget.ts'
 

@@ -5,7 +5,7 @@
  * A member counts as lost until it is removed or replaced. A damaged learner counts as a voter, since it may be
  * promoted.
  */
-import type { MemberId } from '../../base/index.ts'
+import type { MemberId } from '../../platform/base/index.ts'
 import type { Config } from '../../raft/index.ts'
 
 export interface Budget {

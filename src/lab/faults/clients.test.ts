@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Connection } from '../../world/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import type { Connection } from '../../platform/world/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { createSimCluster, createSimulation, type FaultPlan, scenarioOf, startNemesis } from '../index.ts'
 
 test('a slow reader applies backpressure to its server', () => {

@@ -2,10 +2,10 @@
  * Faults of misbehaving clients, which must not affect other clients. A replayed session sequence number must get the
  * original response, and reusing one for another request must not disturb the session's owner.
  */
-import { SkeinError, text, utf8 } from '../../base/index.ts'
+import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
-import { type Command, decodeCommand } from '../../wire/index.ts'
-import { decodePutRequest, decodeTxnRequest } from '../../messages/index.ts'
+import { type Command, decodeCommand } from '../../protocol/wire/index.ts'
+import { decodePutRequest, decodeTxnRequest } from '../../protocol/etcd/index.ts'
 import { STRANGER } from '../cluster.ts'
 import type { Draws } from '../sim/draws.ts'
 import type { Simulation } from '../sim/simulation.ts'

@@ -1,5 +1,5 @@
 /** Sends membership changes to a cluster, like an operator's CLI, from a process that never fails. */
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
 import type { Setting } from './setting.ts'
 

@@ -1,7 +1,7 @@
 /** Tests each disk fault and its healing. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../base/index.ts'
+import type { Result } from '../../platform/base/index.ts'
 import type { Fault } from '../index.ts'
 import { assertWell, scene, type Scene } from './faults.testkit.ts'
 

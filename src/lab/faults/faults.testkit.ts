@@ -1,6 +1,6 @@
 /** A small cluster without clients. Tests run the faults of a plan on it, and look at what they do from outside. */
 import assert from 'node:assert/strict'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import {
   createSimCluster,
   createSimulation,

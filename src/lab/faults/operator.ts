@@ -2,7 +2,7 @@
  * A simulated operator that performs a plan's membership changes, concurrently. Rejections are tolerated, and a change
  * with unknown outcome may take effect late or never.
  */
-import { memberId } from '../../base/index.ts'
+import { memberId } from '../../platform/base/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Budget } from './budget.ts'
 import { createClusterAdmin } from './cluster-admin.ts'

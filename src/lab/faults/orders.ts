@@ -1,5 +1,5 @@
 /** Requests membership changes and records the acknowledged ones, for comparison with the final member list. */
-import { type MemberId, memberId, SkeinError } from '../../base/index.ts'
+import { type MemberId, memberId, SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { ClusterAdmin } from './cluster-admin.ts'
 import type { NewcomerChange } from './fault.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { drawPlan, FAULT_KINDS, type FaultPlan, parsePlan, scenarioOf } from '../index.ts'
 import { KINDS } from './kinds.ts'
 

@@ -2,7 +2,7 @@
  * Generates a fault plan from a seed by swarm testing (Groce et al., ISSTA 2012): each seed omits some kinds and
  * weights the rest. Each kind has its own random stream.
  */
-import { err, failure, ok, type Result } from '../../base/index.ts'
+import { err, failure, ok, type Result } from '../../platform/base/index.ts'
 import { drawsOf, type Seed } from '../sim/draws.ts'
 import { type Moment, MOMENTS } from '../moments.ts'
 import type { Aim, Fault, FaultKind, FaultPlan } from './fault.ts'

@@ -1,9 +1,9 @@
 /**
  * A simulated operator that replaces members after disk loss, on the same machine, following `skein member replace`.
  */
-import { SkeinError } from '../../base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import type { Member } from '../../messages/index.ts'
+import type { Member } from '../../protocol/etcd/index.ts'
 import { unended } from '../problems.ts'
 import type { SimServer } from '../cluster.ts'
 import { createClusterAdmin } from './cluster-admin.ts'

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Failure, utf8 } from '../../base/index.ts'
-import { MAGIC } from '../../links/recognise.ts'
-import type { Connection } from '../../world/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { type Failure, utf8 } from '../../platform/base/index.ts'
+import { MAGIC } from '../../replication/transport/recognise.ts'
+import type { Connection } from '../../platform/world/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import {
   createSimCluster,
   createSimulation,

@@ -2,8 +2,8 @@
  * Byte stream faults: truncation, bit flips and replays. Peer traffic is authenticated or checksummed, so members must
  * detect them. Client traffic without TLS is not, so only peer bytes are altered.
  */
-import { recognisePeer } from '../../links/index.ts'
-import { recogniseSums } from '../../wire/index.ts'
+import { recognisePeer } from '../../replication/transport/index.ts'
+import { recogniseSums } from '../../protocol/wire/index.ts'
 import type { Tamper } from '../sim/link.ts'
 import type { FaultParams, Target } from './fault.ts'
 import { numberFrom, TARGET } from './fields.ts'

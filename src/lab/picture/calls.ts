@@ -2,7 +2,7 @@
  * Passively decodes the gRPC calls on one connection, with a shadow server and a shadow client. The shadow client
  * repeats the calls so that stream ids match. Their output is discarded.
  */
-import { createGrpcClient, createGrpcServer, GRPC_STATUS, type GrpcLimits } from '../../http/index.ts'
+import { createGrpcClient, createGrpcServer, GRPC_STATUS, type GrpcLimits } from '../../protocol/http/index.ts'
 import { nameOf, type Said, wordsOfAnswer, wordsOfRequest } from './words.ts'
 
 /** High enough that the decoders accept everything that the real endpoints did. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { type Case, createFilm, type FaultPlan, runScenario, scenarioOf } from '../index.ts'
 
 const PLAN: FaultPlan = [

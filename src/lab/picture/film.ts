@@ -1,6 +1,6 @@
 /** Records a simulation run and builds the viewer's data from it. */
-import type { Told } from '../../health/index.ts'
-import type { Operation } from '../../histories/index.ts'
+import type { Told } from '../../ops/health/index.ts'
+import type { Operation } from '../checkers/index.ts'
 import type { Mishap, Onlooker } from '../sim/onlooker.ts'
 import type { Reproducer } from '../reproducer.ts'
 import type { ScenarioRun } from '../scenario.ts'

@@ -1,6 +1,6 @@
 /** Records each server's Raft state during a run: role, term and log indexes. */
 import type { Entry, Role } from '../../raft/index.ts'
-import type { ReplicaObserver } from '../../replica/index.ts'
+import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import { wordsOfEntry } from './words.ts'
 
 export type ServerPicture = {

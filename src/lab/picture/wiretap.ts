@@ -1,8 +1,8 @@
 /**
  * Records the messages between simulated processes by wrapping their `World.network`. The run's trace is unaffected.
  */
-import { createOnlooker } from '../../links/index.ts'
-import type { Connection, ConnectionHandlers, Network, World } from '../../world/index.ts'
+import { createOnlooker } from '../../replication/transport/index.ts'
+import type { Connection, ConnectionHandlers, Network, World } from '../../platform/world/index.ts'
 import { createCallTap } from './calls.ts'
 import { type Said, wordsOfFrame } from './words.ts'
 

@@ -1,8 +1,8 @@
 /** Short labels for a run's messages, calls and log entries. */
-import { strictText } from '../../base/index.ts'
+import { strictText } from '../../platform/base/index.ts'
 import type { RaftMessage } from '../../raft/index.ts'
 import { decodeConfigEntry, type Entry } from '../../raft/index.ts'
-import { type CommandKind, decodeCommand, decodePeerFrame, type PeerFrame } from '../../wire/index.ts'
+import { type CommandKind, decodeCommand, decodePeerFrame, type PeerFrame } from '../../protocol/wire/index.ts'
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -23,7 +23,7 @@ import {
   type RequestOp,
   type TxnRequest,
   type WatchRequest,
-} from '../../messages/index.ts'
+} from '../../protocol/etcd/index.ts'
 
 /** The subjects of messages. The page colours messages by them, and can leave some out. */
 export const TOPICS = ['log', 'vote', 'heartbeat', 'read', 'snapshot', 'call', 'other'] as const

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { checkHistory } from '../../histories/index.ts'
+import { checkHistory } from '../checkers/index.ts'
 import { type ChaosResult, drawPlan, startChaos, type TargetName } from './index.ts'
 import { readReply } from './resp.ts'
 

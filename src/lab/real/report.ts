@@ -1,5 +1,5 @@
 /** Renders a chaos run's report as self-contained HTML: latency and throughput over time, with the faults marked. */
-import type { HistoryVerdict } from '../../histories/index.ts'
+import type { HistoryVerdict } from '../checkers/index.ts'
 import { type Bucket, msOfBin, type Recorder } from './recorder.ts'
 import type { TargetName } from './targets.ts'
 

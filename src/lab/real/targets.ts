@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import type { Shape } from './plan.ts'
 import { createProcess, type RealProcess } from './process.ts'
 import { type Direction, openProxy, type Proxy } from './proxy.ts'
-import { freePorts } from '../../world/node/index.ts'
+import { freePorts } from '../../platform/world/node/index.ts'
 
 export const TARGETS = ['skein', 'etcd', 'redis-lock'] as const
 export type TargetName = (typeof TARGETS)[number]

@@ -6,10 +6,10 @@
  * Lock: clients increment a counter under a naive Redis lock (SET NX PX), and sometimes pause past its TTL. An
  * increment is recorded as a compare-and-set, which it would be under mutual exclusion.
  */
-import { SkeinError, text, utf8 } from '../../base/index.ts'
+import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET } from '../../messages/index.ts'
-import { openNodeWorld } from '../../world/node/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
+import { openNodeWorld } from '../../platform/world/node/index.ts'
 import { drawsOf } from '../index.ts'
 import { createRedis, NotSent, type Redis } from './resp.ts'
 import type { Recorder } from './recorder.ts'

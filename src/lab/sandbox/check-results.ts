@@ -1,6 +1,6 @@
 /** Interprets the return value of a user's check. Anything that is not clearly a pass is a failure. */
 import { inspect } from 'node:util'
-import { isError } from '../../base/index.ts'
+import { isError } from '../../platform/base/index.ts'
 import { type Problem, sentenceOf } from './failure.ts'
 
 /** A three-valued checker result, as from `checkLinearizable` and `checkHistory`. */

@@ -25,7 +25,7 @@ export function replaceClocks(replacer: Replacer, inside: () => Guest | undefine
   put(globalThis, 'Date', SimulatedDate)
   put(RealDate.prototype, 'constructor', SimulatedDate)
   replaceStamps(replacer)
-  // Skein captures the original timers to survive fake timers. `world/node/time` reads this override, so a sandboxed
+  // Skein captures the original timers to survive fake timers. `platform/world/node/time` reads this override, so a sandboxed
   // client uses the simulated clock.
   put(globalThis, 'skein.time', globalThis)
 

@@ -1,6 +1,6 @@
 /** The error of a failed simulation: its check, seed and reproduction command. */
 import { relative } from 'node:path'
-import { isError, messageOf, quote } from '../../base/index.ts'
+import { isError, messageOf, quote } from '../../platform/base/index.ts'
 import type { FaultThatCame } from '../index.ts'
 
 /** A run's failure. `check` is a short stable name, and `why` a human-readable message. */

@@ -3,8 +3,8 @@
  * Node.js globals; Skein's own code must use its `World`. Rejected calls are recorded, so swallowing the error still
  * fails the run.
  */
-import { asViolation } from '../../base/index.ts'
-import type { Clock, World } from '../../world/index.ts'
+import { asViolation } from '../../platform/base/index.ts'
+import type { Clock, World } from '../../platform/world/index.ts'
 
 export interface Guest {
   /** The name that the scenario gave to its process. */

@@ -12,7 +12,7 @@
 import { observe } from './observed.ts'
 import { simulate } from './simulate.ts'
 
-export * from '../../histories/index.ts'
+export * from '../checkers/index.ts'
 export * from '../index.ts'
 export { SimulationFailed } from './failure.ts'
 export { guarded } from './guard.ts'

@@ -1,6 +1,6 @@
 /** Records a scenario's reads and writes and checks them for linearizability (Herlihy and Wing, 1990). */
-import { checkLinearizable, createHistory, type Operation } from '../../histories/index.ts'
-import type { OptionNames } from '../../base/index.ts'
+import { checkLinearizable, createHistory, type Operation } from '../checkers/index.ts'
+import type { OptionNames } from '../../platform/base/index.ts'
 import { refuseUnknown } from './options.ts'
 
 /** The value of a key. 1 and '1' are different values. */

@@ -1,6 +1,6 @@
 /** Rejects unknown options, since a typo could make a test pass vacuously. */
-import type { OptionNames } from '../../base/index.ts'
-import { unknownOption } from '../../base/index.ts'
+import type { OptionNames } from '../../platform/base/index.ts'
+import { unknownOption } from '../../platform/base/index.ts'
 
 /** `whose` is the name of the function that takes the options. */
 export function refuseUnknown<Options extends object>(

@@ -1,7 +1,7 @@
 /** Runs a scenario once with one seed. Returns what happened, and what was wrong with it. */
-import { InvariantViolation } from '../../base/index.ts'
-import type { World } from '../../world/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { InvariantViolation } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import {
   createSimulation,
   type FaultCounts,

@@ -4,7 +4,7 @@
  */
 import http from 'node:http'
 import net, { type AddressInfo } from 'node:net'
-import type { Listener, World } from '../../world/index.ts'
+import type { Listener, World } from '../../platform/world/index.ts'
 import { fetchByHttp } from './fetch.ts'
 import type { Guest } from './guest.ts'
 import type { Replacer } from './replace.ts'

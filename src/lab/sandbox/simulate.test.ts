@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import {
   checkHistory,
   checkLinearizable,

@@ -7,7 +7,7 @@
 import { differenceOf, FAULT_KINDS, type FaultCounts } from '../index.ts'
 import { type Again, explained } from './explained.ts'
 import { fileOfCaller, SEED_VARIABLE, SimulationFailed } from './failure.ts'
-import type { OptionNames } from '../../base/index.ts'
+import type { OptionNames } from '../../platform/base/index.ts'
 import { refuseUnknown } from './options.ts'
 import { redirected } from './redirect.ts'
 import { type Run, type RunOptions, runSeed } from './run.ts'

@@ -5,8 +5,8 @@
 import { AsyncResource } from 'node:async_hooks'
 import type { AddressInfo } from 'node:net'
 import { Duplex } from 'node:stream'
-import type { Failure, Result } from '../../base/index.ts'
-import type { Connection, ConnectionHandlers, Timer, World } from '../../world/index.ts'
+import type { Failure, Result } from '../../platform/base/index.ts'
+import type { Connection, ConnectionHandlers, Timer, World } from '../../platform/world/index.ts'
 
 /** The connect timeout of Linux, with six SYN retries. */
 const CONNECT_MS = 127_000

@@ -1,6 +1,6 @@
 /** The simulated counterpart of Node.js's `Timeout` object. */
 import { AsyncResource } from 'node:async_hooks'
-import type { Clock, Timer } from '../../world/index.ts'
+import type { Clock, Timer } from '../../platform/world/index.ts'
 
 /** How long a macrotask takes. If it took no time, a program that polls with `setImmediate` would stop the clock. */
 export const IMMEDIATE_MS = 0.001

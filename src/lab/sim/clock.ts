@@ -2,7 +2,7 @@
  * A simulated process's clocks, with their own drift and offset. Timers follow the monotonic clock and never fire
  * early, whatever the faults.
  */
-import type { Clock } from '../../world/index.ts'
+import type { Clock } from '../../platform/world/index.ts'
 import type { SimCore, SimHost } from './host.ts'
 import type { SimEvent } from './scheduler.ts'
 

@@ -1,8 +1,8 @@
 /** Tests each fault of a simulated disk by what a process sees of it. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../base/index.ts'
-import { type DiskFile, SECTOR_BYTES } from '../../world/index.ts'
+import type { Result } from '../../platform/base/index.ts'
+import { type DiskFile, SECTOR_BYTES } from '../../platform/world/index.ts'
 import { createSimulation, type DiskEffect, type SimProcess, type Simulation } from '../index.ts'
 
 type Bench = { readonly simulation: Simulation; readonly a: SimProcess }

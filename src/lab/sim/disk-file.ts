@@ -1,7 +1,7 @@
 /** A file that a simulated process has open. */
-import type { Done } from '../../base/index.ts'
-import { concatBytes, type FailureCode, invariant, ok, type Result } from '../../base/index.ts'
-import type { DiskFile } from '../../world/index.ts'
+import type { Done } from '../../platform/base/index.ts'
+import { concatBytes, type FailureCode, invariant, ok, type Result } from '../../platform/base/index.ts'
+import type { DiskFile } from '../../platform/world/index.ts'
 import type { DiskOperation } from './disk-effects.ts'
 import { later, type LaterOptions, type Life, readWithFaults, refuse } from './disk-operation.ts'
 import { isFullFor, roomBytes } from './disk-state.ts'
@@ -37,7 +37,7 @@ export function openFile(life: Life, path: string, inode: SimInode, isDurable: b
       return ok()
     })
   }
-  /** Loops over short reads until done or EOF, as `world/node` does. */
+  /** Loops over short reads until done or EOF, as `platform/world/node` does. */
   function readShort(offset: number, length: number, parts: readonly Uint8Array[], done: Done<Uint8Array>): void {
     const given = length > 0 ? 1 + disk.draws.integer(disk.items++, length) : 0
     const item = disk.items

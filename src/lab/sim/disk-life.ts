@@ -1,6 +1,6 @@
 /** The `Disk` of one process incarnation. No operation completes after that process has crashed. */
-import { err, failure, type FailureCode, ok, type Result } from '../../base/index.ts'
-import type { Disk } from '../../world/index.ts'
+import { err, failure, type FailureCode, ok, type Result } from '../../platform/base/index.ts'
+import type { Disk } from '../../platform/world/index.ts'
 import { openFile } from './disk-file.ts'
 import { absent, later, type Life, readWithFaults, refuse } from './disk-operation.ts'
 import { type DiskState, isFullFor, normal, parentOf, type FileReplacement, setDurable, setName } from './disk-state.ts'

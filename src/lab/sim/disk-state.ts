@@ -1,5 +1,5 @@
 /** A simulated disk's state: directory entries, inodes and unsynced changes. */
-import type { FailureCode } from '../../base/index.ts'
+import type { FailureCode } from '../../platform/base/index.ts'
 import { createDiskEffects, type DiskEffects, type DiskOperation } from './disk-effects.ts'
 import { type Draws, drawsOf, type Seed } from './draws.ts'
 import type { SimCore } from './host.ts'

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { type Result, text, utf8 } from '../../base/index.ts'
-import { type DiskFile, SECTOR_BYTES } from '../../world/index.ts'
+import { type Result, text, utf8 } from '../../platform/base/index.ts'
+import { type DiskFile, SECTOR_BYTES } from '../../platform/world/index.ts'
 import { createSimulation, type SimProcess, type Simulation } from '../index.ts'
 import { SimInode } from './inode.ts'
-import { SEED } from '../../base/property-seed.testkit.ts'
+import { SEED } from '../../platform/base/property-seed.testkit.ts'
 
 type Bench = { readonly simulation: Simulation; readonly a: SimProcess }
 

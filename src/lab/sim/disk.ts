@@ -1,9 +1,9 @@
 /**
- * A simulated disk, which outlives its process. A crash preserves what `world/disk.ts` guarantees, and randomly keeps
+ * A simulated disk, which outlives its process. A crash preserves what `platform/world/disk.ts` guarantees, and randomly keeps
  * or drops the rest, including unsynced directory entries and a `replace` in progress.
  */
-import type { FailureCode } from '../../base/index.ts'
-import type { Disk } from '../../world/index.ts'
+import type { FailureCode } from '../../platform/base/index.ts'
+import type { Disk } from '../../platform/world/index.ts'
 import type { DiskEffect, DiskOperation } from './disk-effects.ts'
 import { joinDisk } from './disk-life.ts'
 import {

@@ -1,6 +1,6 @@
 /** Fake password hashing for the simulator: insecure, and costing only simulated time. */
-import { crc32, utf8 } from '../../base/index.ts'
-import type { PasswordHashes } from '../../world/index.ts'
+import { crc32, utf8 } from '../../platform/base/index.ts'
+import type { PasswordHashes } from '../../platform/world/index.ts'
 
 /** Roughly the time that bcrypt takes on a real server. */
 export const HASH_MS = 80

@@ -2,7 +2,7 @@
  * Fake certificates for the simulator: the strings `sim-cert:NAME` or `sim-cert:NAME;ALT;ALT`, which are always
  * trusted.
  */
-import type { CertificateRules, TlsIdentity } from '../../world/index.ts'
+import type { CertificateRules, TlsIdentity } from '../../platform/world/index.ts'
 
 export function identityOf(cert: string | undefined): TlsIdentity | undefined {
   if (cert?.startsWith('sim-cert:') !== true) return undefined

@@ -2,7 +2,7 @@
  * One incarnation of a simulated process. All its code runs through `enter`, each call being a turn followed by its
  * `endOfTurn` callbacks. An exception kills it and is reported as a finding.
  */
-import { asViolation, invariant, type InvariantViolation, type Writable } from '../../base/index.ts'
+import { asViolation, invariant, type InvariantViolation, type Writable } from '../../platform/base/index.ts'
 import type { Pace } from './pace.ts'
 import type { Scheduler } from './scheduler.ts'
 import type { Trace, Traced } from './trace.ts'

@@ -3,8 +3,8 @@
  * was written since the last datasync keeps any one of its versions since then, and the file any one of its sizes. So
  * writes can be torn, lost and reordered.
  */
-import { equalBytes } from '../../base/index.ts'
-import { SECTOR_BYTES } from '../../world/index.ts'
+import { equalBytes } from '../../platform/base/index.ts'
+import { SECTOR_BYTES } from '../../platform/world/index.ts'
 
 /** Makes the random choices for one crash of a file. */
 export interface CrashDraw {

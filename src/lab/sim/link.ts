@@ -3,7 +3,7 @@
  * handshakes both travel over links. While a link is blocked it keeps what it carries, and it delivers that after it
  * has healed.
  */
-import type { Writable } from '../../base/index.ts'
+import type { Writable } from '../../platform/base/index.ts'
 import { type Draws, drawsOf, type Seed } from './draws.ts'
 import type { SimCore } from './host.ts'
 import type { SimEvent } from './scheduler.ts'

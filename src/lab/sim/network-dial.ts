@@ -1,8 +1,8 @@
 /**
  * Connects a simulated process to another one. That takes a round trip, after which both have an end of the connection.
  */
-import { err, failure, ok } from '../../base/index.ts'
-import type { Address, Network } from '../../world/index.ts'
+import { err, failure, ok } from '../../platform/base/index.ts'
+import type { Address, Network } from '../../platform/world/index.ts'
 import { identityOf } from './fake-tls.ts'
 import type { SimLink } from './link.ts'
 import { isSelf, linkOf, makeEnd, type NetworkState, parse, soon, type Station } from './network-state.ts'

@@ -1,5 +1,5 @@
 /** The state of the simulated network: its processes, and the links and connections between them. */
-import type { Address, Connection, ConnectionHandlers, ListenOptions, TlsIdentity } from '../../world/index.ts'
+import type { Address, Connection, ConnectionHandlers, ListenOptions, TlsIdentity } from '../../platform/world/index.ts'
 import type { Seed } from './draws.ts'
 import type { SimCore, SimHost } from './host.ts'
 import { createSimLink, type LinkProfile, type SimLink } from './link.ts'

@@ -4,8 +4,8 @@
  *
  * TLS is only imitated. A connection fails if only one side speaks TLS, and certificates are texts (`fake-tls`).
  */
-import { err, failure, ok } from '../../base/index.ts'
-import type { Address, Network } from '../../world/index.ts'
+import { err, failure, ok } from '../../platform/base/index.ts'
+import type { Address, Network } from '../../platform/world/index.ts'
 import type { SimCore, SimHost } from './host.ts'
 import type { SimLink } from './link.ts'
 import { dial } from './network-dial.ts'

@@ -1,7 +1,7 @@
 /** Hooks that record a run for the viewer, without affecting its trace. */
-import type { Told } from '../../health/index.ts'
-import type { ReplicaObserver } from '../../replica/index.ts'
-import type { World } from '../../world/index.ts'
+import type { Told } from '../../ops/health/index.ts'
+import type { ReplicaObserver } from '../../replication/replica/index.ts'
+import type { World } from '../../platform/world/index.ts'
 
 /** A fault of a plan, or one that a scenario causes itself. */
 export type Mishap = { readonly kind: string; readonly params: object }

@@ -1,7 +1,7 @@
 /** Tests paused processes and slow processors: what their code sees, and what their peers do. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Connection, ConnectionHandlers } from '../../world/index.ts'
+import type { Connection, ConnectionHandlers } from '../../platform/world/index.ts'
 import { createSimulation, type SimProcess, type Simulation } from '../index.ts'
 
 type Pair = {

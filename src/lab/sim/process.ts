@@ -1,6 +1,6 @@
 /** A simulated process: successive incarnations on one disk, each with its own `World`. */
-import { crc32, invariant, type InvariantViolation } from '../../base/index.ts'
-import type { LogFields, LogLevel, ProbeName, World } from '../../world/index.ts'
+import { crc32, invariant, type InvariantViolation } from '../../platform/base/index.ts'
+import type { LogFields, LogLevel, ProbeName, World } from '../../platform/world/index.ts'
 import { createClockState, createSimClock, type SimClockState } from './clock.ts'
 import { createSimDisk, type DiskProfile, type SimDisk } from './disk.ts'
 import { drawsOf, type Seed } from './draws.ts'

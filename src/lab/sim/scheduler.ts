@@ -2,7 +2,7 @@
  * The simulator's event queue and only source of order: a binary heap by time, then insertion. Cancelled events are
  * removed lazily, and the heap is rebuilt once they are the majority, which bounds memory.
  */
-import type { Writable } from '../../base/index.ts'
+import type { Writable } from '../../platform/base/index.ts'
 
 export interface SimEvent {
   readonly atMs: number

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { toHex } from '../../base/index.ts'
+import { toHex } from '../../platform/base/index.ts'
 import { seal } from './seal.ts'
 
 const KEY = new Uint8Array(32).fill(1)

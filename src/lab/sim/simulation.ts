@@ -2,8 +2,8 @@
  * A whole simulated world: processes with networks, disks and clocks in one thread and one virtual time. Two
  * simulations of one seed and one scenario have equal trace hashes.
  */
-import { createSlab, invariant, InvariantViolation } from '../../base/index.ts'
-import type { Address } from '../../world/index.ts'
+import { createSlab, invariant, InvariantViolation } from '../../platform/base/index.ts'
+import type { Address } from '../../platform/world/index.ts'
 import { type Draws, drawsOf, type Seed } from './draws.ts'
 import { type DiskProfile, NVME } from './disk.ts'
 import type { SimCore } from './host.ts'

@@ -3,8 +3,8 @@
  * and lingers for a bounded time; a reset drops it. Bytes keep their order but not their boundaries, under a
  * flow-control window.
  */
-import { failure, type Failure } from '../../base/index.ts'
-import type { CertificateRules, Connection, ConnectionHandlers, TlsIdentity } from '../../world/index.ts'
+import { failure, type Failure } from '../../platform/base/index.ts'
+import type { CertificateRules, Connection, ConnectionHandlers, TlsIdentity } from '../../platform/world/index.ts'
 import type { SimCore, SimHost } from './host.ts'
 import { linkDraw, type SimLink } from './link.ts'
 import { fakeTlsProblem } from './fake-tls.ts'

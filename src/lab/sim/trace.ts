@@ -2,7 +2,7 @@
  * The trace of a run: every event in order, folded into a running 64-bit hash (two lanes of 32 bits, because bigints
  * are slow). Equal hashes are the proof that two runs were the same; a listener gets each event for recording.
  */
-import type { Writable } from '../../base/index.ts'
+import type { Writable } from '../../platform/base/index.ts'
 import type { Scheduler } from './scheduler.ts'
 
 /** The kinds of events. The numbers are part of the hash: never renumber. */

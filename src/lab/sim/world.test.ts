@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Rig, worldContract } from '../../../test/world-contract.ts'
-import { invariant, type Result } from '../../base/index.ts'
-import type { Connection, ConnectionHandlers, Listener } from '../../world/index.ts'
-import { yieldMacrotask } from '../../world/node/index.ts'
+import { type Rig, worldContract } from '../../../test/support/world-contract.ts'
+import { invariant, type Result } from '../../platform/base/index.ts'
+import type { Connection, ConnectionHandlers, Listener } from '../../platform/world/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { createSimulation, LAN, type SimProcess, type Simulation } from '../index.ts'
 
 async function makeRig(): Promise<Rig> {

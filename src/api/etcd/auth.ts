@@ -1,0 +1,138 @@
+/**
+ * etcdserverpb.Auth, all 17 RPCs, on the users and roles of the call's space. Root-only changes are authorized at apply
+ * time. Reads are linearizable. Source: etcd 3.5 `server/etcdserver/api/v3rpc/auth.go`, `apply_auth.go`.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import { err, failure, fromBase64, ok, text } from '../../platform/base/index.ts'
+import type { UnaryHandler } from '../listener/index.ts'
+import type { Looked, Requests } from '../../cluster/member/index.ts'
+import { refusalOfRoot, unknownRole, unknownUser } from '../../cluster/member/index.ts'
+import type { AuthChange } from '../../protocol/wire/index.ts'
+import type { NamesRequest, UserAddRequest } from '../../protocol/etcd/index.ts'
+import {
+  decodeAuthenticateRequest,
+  decodeGrantPermissionRequest,
+  decodeNamesRequest,
+  decodeRevokePermissionRequest,
+  decodeUserAddRequest,
+  encodeAuthenticateResponse,
+  encodeAuthStatusResponse,
+  encodeNameListResponse,
+  encodePermissionsResponse,
+} from '../../protocol/etcd/index.ts'
+import { answer, refuse, sessionOf } from './call.ts'
+
+type AuthRequest = { readonly change: AuthChange; readonly password?: string }
+
+export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
+  const { users } = requests
+  const changing =
+    <Request>(
+      decode: (bytes: Uint8Array) => Result<Request>,
+      askedBy: (request: Request) => AuthRequest,
+    ): UnaryHandler =>
+    (bytes, call) => {
+      const request = decode(bytes)
+      if (!request.ok) return refuse(call, request.error)
+      const session = sessionOf(call)
+      if (!session.ok) return refuse(call, session.error)
+      const { change, password } = askedBy(request.value)
+      return users.change({ change, password, by: call, session: session.value }, call.deadlineMs, (result) =>
+        answer(requests, call, result),
+      )
+    }
+  const named = (askedBy: (names: NamesRequest) => AuthChange): UnaryHandler =>
+    changing(decodeNamesRequest, (names) => ({ change: askedBy(names) }))
+
+  const asking =
+    (find: (view: Looked, names: NamesRequest) => Result<Uint8Array>): UnaryHandler =>
+    (bytes, call) => {
+      const request = decodeNamesRequest(bytes)
+      if (!request.ok) return refuse(call, request.error)
+      return users.look(call, call.deadlineMs, (result) => {
+        const body = result.ok ? find(result.value, request.value) : result
+        answer(requests, call, body.ok ? ok({ body: body.value, revision: requests.status().revision }) : body)
+      })
+    }
+  const askingAsRoot = (find: (view: Looked) => Uint8Array): UnaryHandler =>
+    asking((view) => {
+      const refusal = refusalOfRoot(view.auth, view.caller)
+      return refusal === undefined ? ok(find(view)) : err(refusal)
+    })
+
+  const authenticate: UnaryHandler = (bytes, call) => {
+    const request = decodeAuthenticateRequest(bytes)
+    if (!request.ok) return refuse(call, request.error)
+    const { name, password } = request.value
+    return users.login(name, password, call.deadlineMs, (result) => {
+      const body = result.ok ? ok(encodeAuthenticateResponse({ token: result.value })) : result
+      answer(requests, call, body.ok ? ok({ body: body.value, revision: requests.status().revision }) : body)
+    })
+  }
+
+  return new Map<string, UnaryHandler>(
+    Object.entries({
+      Authenticate: authenticate,
+      AuthEnable: named(() => ({ type: 'enable' })),
+      AuthDisable: named(() => ({ type: 'disable' })),
+      AuthStatus: askingAsRoot(({ auth }) =>
+        encodeAuthStatusResponse({ enabled: auth.isEnabled, authRevision: auth.revision }),
+      ),
+      UserAdd: changing(decodeNewUser, ({ name, password, options, passwordHash }) => ({
+        change: { type: 'userAdd', user: name, passwordHash },
+        ...(options?.noPassword !== true && passwordHash === '' && { password }),
+      })),
+      UserGet: asking(userGet),
+      UserList: askingAsRoot(({ auth }) => encodeNameListResponse({ names: auth.userNames() })),
+      UserDelete: named(({ first }) => ({ type: 'userDelete', user: first })),
+      UserChangePassword: changing(decodeNamesRequest, ({ first, second }) => ({
+        change: { type: 'userChangePassword', user: first },
+        password: second,
+      })),
+      UserGrantRole: named(({ first, second }) => ({ type: 'userGrantRole', user: first, role: second })),
+      UserRevokeRole: named(({ first, second }) => ({ type: 'userRevokeRole', user: first, role: second })),
+      RoleAdd: named(({ first }) => ({ type: 'roleAdd', role: first })),
+      RoleGet: asking(roleGet),
+      RoleList: askingAsRoot(({ auth }) => encodeNameListResponse({ names: auth.roleNames() })),
+      RoleDelete: named(({ first }) => ({ type: 'roleDelete', role: first })),
+      RoleGrantPermission: changing(decodeGrantPermissionRequest, ({ name, permission }) => ({
+        change: { type: 'roleGrantPermission', role: name, ...(permission && { permission }) },
+      })),
+      RoleRevokePermission: changing(decodeRevokePermissionRequest, ({ role, key, rangeEnd }) => ({
+        change: { type: 'roleRevokePermission', role, permission: { type: 0, key, rangeEnd } },
+      })),
+    }).map(([name, handler]) => [`/etcdserverpb.Auth/${name}`, handler]),
+  )
+}
+
+const BCRYPT_HASH = /^\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./\dA-Za-z]{53}$/
+
+/** Accepts a bcrypt hash instead of a password, because a backup being restored has only hashes. */
+function decodeNewUser(bytes: Uint8Array): Result<UserAddRequest & { readonly passwordHash: string }> {
+  const request = decodeUserAddRequest(bytes)
+  if (!request.ok) return request
+  const { password, hashedPassword = '', options } = request.value
+  if (hashedPassword === '' || password !== '' || options?.noPassword === true)
+    return ok({ ...request.value, passwordHash: '' })
+  const hash = fromBase64(hashedPassword)
+  const passwordHash = hash === undefined ? '' : text(hash)
+  if (BCRYPT_HASH.test(passwordHash)) return ok({ ...request.value, passwordHash })
+  return err(failure('invalid-request', 'hashedPassword must be a hash by bcrypt, in base64'))
+}
+
+/** Users may read their own record. An anonymous call has the empty name, which no user can have. */
+function userGet({ auth, caller }: Looked, { first: name }: NamesRequest): Result<Uint8Array> {
+  const refusal = refusalOfRoot(auth, caller)
+  if (refusal !== undefined && (caller?.name ?? '') !== name) return err(refusal)
+  const user = auth.user(name)
+  return user === undefined ? unknownUser(name) : ok(encodeNameListResponse({ names: user.roles }))
+}
+
+/** Users may read the roles granted to them. */
+function roleGet({ auth, caller }: Looked, { first: name }: NamesRequest): Result<Uint8Array> {
+  const refusal = refusalOfRoot(auth, caller)
+  const own = caller === undefined ? undefined : auth.user(caller.name)
+  if (refusal !== undefined && own?.roles.includes(name) !== true) return err(refusal)
+  const role = auth.role(name)
+  return role === undefined ? unknownRole(name) : ok(encodePermissionsResponse({ permissions: role.permissions }))
+}

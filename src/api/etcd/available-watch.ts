@@ -1,0 +1,133 @@
+/** skein.v1.Available/Watch: streams the changes of an available space from the local replica. */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
+import type { Watching, WatchNews, WatchSpec } from '../../replication/crdt/index.ts'
+import { MAX_CELL_BYTES, placeOfCell, prefixesOf, shownFirst, sumOf } from '../../replication/crdt/index.ts'
+import type { StreamHandler } from '../listener/index.ts'
+import type { AvailableCopy, ValueUsers } from '../../cluster/spaces/index.ts'
+import type {
+  AvailableChange,
+  AvailableWatchRequest,
+  AvailableWatchResponse,
+  Cell,
+  Dot,
+  Held,
+} from '../../protocol/wire/index.ts'
+import {
+  decodeAvailableWatch,
+  decodeVector,
+  encodeAvailableNews,
+  encodeVector,
+  VALUE_TYPE,
+} from '../../protocol/wire/index.ts'
+import { MAX_OWN, tooManyOwn } from './available.ts'
+import { toStatus } from './errors.ts'
+
+export interface AvailableWatches {
+  /** Permissions can be revoked, so `users` rechecks them before each response. */
+  handler(copy: AvailableCopy, users: Pick<ValueUsers, 'reading'>): StreamHandler
+  /** Closes all watches at shutdown. */
+  stop(): void
+}
+
+export function createAvailableWatches(): AvailableWatches {
+  const open = new Set<(why: Failure) => void>()
+  return {
+    handler: (copy, users) => (call) => {
+      let watching: Watching | undefined
+      let isAsked = false
+      let isOver = false
+      const close = (): boolean => {
+        if (isOver) return false
+        isOver = true
+        open.delete(end)
+        watching?.close()
+        return true
+      }
+      const end = (why: Failure): void => {
+        if (close()) call.finish(toStatus(why))
+      }
+      open.add(end)
+      // Resolve the token now: it may expire before the client sends its request.
+      users.reading(call)
+      return {
+        onMessage(message) {
+          if (isAsked || isOver) return
+          isAsked = true
+          const spec = specOf(message)
+          if (!spec.ok) return end(spec.error)
+          const reading = users.reading(call)
+          if (!reading.ok) return end(reading.error)
+          const refusalNow = reading.value
+          const tell = (news: WatchNews): boolean => {
+            const refusal = refusalNow()
+            if (refusal === undefined) return call.send(encodeAvailableNews(told(news)))
+            end(refusal)
+            return false
+          }
+          // Wait for the client's own earlier writes, or the watch would report them as new when they replicate here.
+          copy.waitFor(spec.value.own, call.deadlineMs, () => {
+            if (isOver) return
+            const opened = copy.watch(spec.value, { tell, end })
+            if (!opened.ok) return end(opened.error)
+            watching = opened.value
+          })
+        },
+        onHalfClose() {
+          // The client sends a single request and may half-close at once.
+        },
+        onWritable: () => watching?.resume(),
+        onCancel: () => void close(),
+      }
+    },
+    stop() {
+      for (const end of Array.from(open)) end(failure('stopping', 'this server is shutting down'))
+    },
+  }
+}
+
+function specOf(message: Uint8Array): Result<WatchSpec & { readonly own: readonly Dot[] }> {
+  const request = decodeAvailableWatch(message)
+  if (!request.ok) return request
+  const { token, existing, own = [] }: AvailableWatchRequest = request.value
+  if (own.length > MAX_OWN) return err(tooManyOwn(own))
+  const after = token.length === 0 ? undefined : decodeVector(token)
+  if (after?.ok === false) return err(failure('invalid-request', 'the token is none that a watch has given'))
+  const prefixes = prefixesOf(request.value)
+  // An oversized prefix matches nothing, yet would stay in memory while the watch is open.
+  const sizeBytes = Math.max(...prefixes.map(({ length }) => length))
+  if (sizeBytes > MAX_CELL_BYTES)
+    return err(failure('invalid-request', `the watched names have ${sizeBytes} bytes, the limit is ${MAX_CELL_BYTES}`))
+  return ok({ prefixes, after: after?.value, withExisting: existing, own })
+}
+
+function told({ cells, vector, isReset, nowMs }: WatchNews): AvailableWatchResponse {
+  return {
+    changes: cells.flatMap((cell) => changeOf(cell, nowMs) ?? []),
+    token: vector === undefined ? EMPTY : encodeVector(vector),
+    reset: isReset,
+  }
+}
+
+function changeOf({ key, held }: Cell, nowMs: number): AvailableChange | undefined {
+  const place = placeOfCell(key)
+  if (place === undefined) return undefined
+  const { type, name, map, element } = place
+  return {
+    type: VALUE_TYPE[type],
+    name,
+    map,
+    element,
+    removed: held.length === 0,
+    values: type === 'register' ? shownFirst(held).map(({ bytes, timeMs }) => ({ value: bytes, timeMs })) : [],
+    sum: type === 'counter' ? sumOf(held) : 0n,
+    leftMs: type === 'counter' ? 0 : leftOf(held, nowMs),
+    endingSum: type === 'counter' ? sumOf(held.filter(({ endsMs }) => endsMs !== undefined)) : 0n,
+  }
+}
+
+/** Remaining TTL in milliseconds, or 0 if the key has no value or a value without expiry. */
+function leftOf(held: readonly Held[], nowMs: number): number {
+  if (held.length === 0 || held.some(({ endsMs }) => endsMs === undefined)) return 0
+  return Math.max(1, Math.ceil(Math.max(...held.map(({ endsMs = 0 }) => endsMs)) - nowMs))
+}

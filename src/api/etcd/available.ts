@@ -1,0 +1,181 @@
+/** skein.v1.Available: reads and writes the CRDTs of an available space on the local replica. */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
+import type { CellType, Operation, ValueName } from '../../replication/crdt/index.ts'
+import { cellOf, elementsOf, MAX_CELL_BYTES, shownFirst, sumOf } from '../../replication/crdt/index.ts'
+import type { Call, UnaryHandler } from '../listener/index.ts'
+import { LIMITS } from '../../cluster/member/index.ts'
+import type { AvailableCopy } from '../../cluster/spaces/index.ts'
+import type { AvailableOperation, AvailableReadRequest, AvailableReadResponse, Dot } from '../../protocol/wire/index.ts'
+import {
+  AVAILABLE_PATHS,
+  decodeAvailableRead,
+  decodeAvailableWrite,
+  DESCRIBE_PATH,
+  encodeAvailableDistance,
+  encodeAvailableFound,
+  encodeAvailableWritten,
+  encodeDescribeResponse,
+  PASSED_ON_METADATA,
+  VALUE_TYPE,
+  WRITE_ACTION,
+} from '../../protocol/wire/index.ts'
+import { refuse } from './call.ts'
+
+/** Same limit as for a transaction in a strong space. */
+const MAX_OPERATIONS = 128
+/** Read-your-writes: a client sends one dot for each server incarnation that accepted its writes. */
+export const MAX_OWN = 64
+/** A few thousand years. Adding timestamps to it stays within safe integers. */
+const MAX_TTL_MS = 2 ** 47
+/** Memory budget for one page of set elements: up to 4,000, read in a few milliseconds. */
+const PAGE_BYTES = 262_144
+
+export function availableHandlers(copy: AvailableCopy, wallMs: () => number): ReadonlyMap<string, UnaryHandler> {
+  const write: UnaryHandler = (bytes, call) => {
+    const request = decodeAvailableWrite(bytes)
+    if (!request.ok) return refuse(call, request.error)
+    const operations = operationsOf(request.value.operations, bytes.length, Math.max(0, Math.floor(wallMs())))
+    if (!operations.ok) return refuse(call, operations.error)
+    const isRemoval = operations.value.every(({ type }) => type === 'remove')
+    const full = isRemoval ? undefined : copy.refusalOfSize(bytes.length)
+    if (full !== undefined) return refuse(call, full)
+    return afterOwn(copy, request.value.own, call, (lacking) =>
+      copy.write(operations.value, (result) => {
+        if (!result.ok) return refuse(call, result.error)
+        const name = result.value
+        const tell = (copies: number): void => call.respond([encodeAvailableWritten({ copies, name, lacking })])
+        return request.value.copies > 1 ? copy.confirm(request.value.copies, tell) : tell(1)
+      }),
+    )
+  }
+  const read: UnaryHandler = (bytes, call) => {
+    const request = decodeAvailableRead(bytes)
+    if (!request.ok) return refuse(call, request.error)
+    const place = placeOf(request.value)
+    if (!place.ok) return refuse(call, place.error)
+    const { bounded, staleMs, own } = request.value
+    return afterOwn(copy, own, call, (lacking) => {
+      const answer = (): void => find(copy, place.value, request.value, call, lacking)
+      if (!bounded) return answer()
+      return copy.fresh(staleMs, (fresh) => (fresh.ok ? answer() : refuse(call, fresh.error)))
+    })
+  }
+  const distance: UnaryHandler = (_bytes, call) =>
+    copy.distance((copies) => call.respond([encodeAvailableDistance({ copies })]))
+  const describe: UnaryHandler = (_bytes, call) => {
+    const { clusterId, memberId } = copy
+    // An available space has no Raft log to start a session from, so `appliedIndex` is 0.
+    const isHere = !call.metadata.has(PASSED_ON_METADATA)
+    call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex: 0, isHere })])
+  }
+  return new Map([
+    [AVAILABLE_PATHS.write, write],
+    [AVAILABLE_PATHS.read, read],
+    [AVAILABLE_PATHS.distance, distance],
+    [DESCRIBE_PATH, describe],
+  ])
+}
+
+/** Read-your-writes: waits until the replica has the client's writes, or passes on the dots still missing. */
+function afterOwn(
+  copy: AvailableCopy,
+  own: readonly Dot[] = [],
+  call: Call,
+  goOn: (lacking: readonly Dot[]) => void,
+): void {
+  if (own.length > MAX_OWN) return refuse(call, tooManyOwn(own))
+  return copy.waitFor(own, call.deadlineMs, (lacking) => (call.cancelled ? undefined : goOn(lacking)))
+}
+
+export function tooManyOwn({ length }: readonly Dot[]): Failure {
+  return failure('invalid-request', `${length} writes to wait for, the limit is ${MAX_OWN}`)
+}
+
+function find(
+  copy: AvailableCopy,
+  place: ValueName,
+  { element, after }: AvailableReadRequest,
+  call: Call,
+  lacking: readonly Dot[],
+): void {
+  const tell = (result: Result<AvailableReadResponse>): void => {
+    if (!result.ok) return refuse(call, result.error)
+    return call.respond([encodeAvailableFound(lacking.length === 0 ? result.value : { ...result.value, lacking })])
+  }
+  if (place.type !== 'set' || element.length > 0) {
+    const cell = cellOf(place, place.type === 'set' ? element : undefined)
+    if (cell.length > MAX_CELL_BYTES) return refuse(call, tooLong(cell))
+    return copy.read(cell, call, (held) => {
+      if (!held.ok) return tell(held)
+      const values = shownFirst(held.value).map(({ bytes, timeMs }) => ({ value: bytes, timeMs }))
+      const isOfSet = place.type === 'set' && values.length > 0
+      return tell(
+        ok({ values: isOfSet ? [{ value: element, timeMs: 0 }] : values, sum: sumOf(held.value), more: false }),
+      )
+    })
+  }
+  const interval = elementsOf(place, after.length === 0 ? undefined : after)
+  if (interval.start.length > MAX_CELL_BYTES + 1) return refuse(call, tooLong(interval.start))
+  const ask = { ...interval, prefixBytes: cellOf(place).length, maxBytes: PAGE_BYTES }
+  return copy.list(ask, call, (listed) => {
+    if (!listed.ok) return tell(listed)
+    const values = listed.value.names.map((value) => ({ value, timeMs: 0 }))
+    return tell(ok({ values, sum: 0n, more: listed.value.hasMore }))
+  })
+}
+
+function operationsOf(
+  asked: readonly AvailableOperation[],
+  sizeBytes: number,
+  timeMs: number,
+): Result<readonly Operation[]> {
+  if (sizeBytes > LIMITS.maxRequestBytes)
+    return err(
+      failure('request-too-large', `the request has ${sizeBytes} bytes, the limit is ${LIMITS.maxRequestBytes}`),
+    )
+  if (asked.length > MAX_OPERATIONS)
+    return err(failure('invalid-request', `${asked.length} operations in one request, the limit is ${MAX_OPERATIONS}`))
+  const operations: Operation[] = []
+  for (const one of asked) {
+    const operation = operationOf(one, timeMs)
+    if (!operation.ok) return operation
+    operations.push(operation.value)
+  }
+  return ok(operations)
+}
+
+export function operationOf(asked: AvailableOperation, timeMs: number): Result<Operation> {
+  const place = placeOf(asked)
+  if (!place.ok) return place
+  const { type } = place.value
+  const { action, value, amount, ttlMs } = asked
+  if (type === 'set' && value.length === 0)
+    return err(failure('invalid-request', 'an element of a set must not be empty'))
+  const cell = cellOf(place.value, type === 'set' ? value : undefined)
+  if (cell.length > MAX_CELL_BYTES) return err(tooLong(cell))
+  if (action === WRITE_ACTION.remove) return ok({ type: 'remove', cell })
+  if (action !== WRITE_ACTION.put) return err(failure('invalid-request', `there is no action ${action}`))
+  if (ttlMs > MAX_TTL_MS) return err(failure('invalid-request', `a time to live of ${ttlMs} ms is too long`))
+  const ends = ttlMs === 0 ? {} : { ttlMs }
+  if (type === 'counter') return ok({ type: 'add', cell, amount, ...ends })
+  return ok({ type: 'put', cell, timeMs: type === 'set' ? 0 : timeMs, bytes: type === 'set' ? EMPTY : value, ...ends })
+}
+
+const TYPES: ReadonlyMap<number, CellType> = new Map([
+  [VALUE_TYPE.register, 'register'],
+  [VALUE_TYPE.counter, 'counter'],
+  [VALUE_TYPE.set, 'set'],
+])
+
+function placeOf({ type, name, map }: Pick<AvailableOperation, 'type' | 'name' | 'map'>): Result<ValueName> {
+  const known = TYPES.get(type)
+  if (known === undefined) return err(failure('invalid-request', `there is no type ${type}`))
+  if (name.length === 0) return err(failure('invalid-request', 'the name of a value must not be empty'))
+  return ok({ type: known, name, map })
+}
+
+function tooLong(cell: Uint8Array): ReturnType<typeof failure> {
+  const what = 'the names of a value, its map and its element have'
+  return failure('request-too-large', `${what} ${cell.length} bytes together, the limit is ${MAX_CELL_BYTES}`)
+}

@@ -1,0 +1,30 @@
+/**
+ * Estimates a write's size for the storage quota. As in etcd: keys and values plus a per-pair overhead, and the
+ * costlier branch of a transaction. Unlike in etcd, nested transactions count. Source: etcd 3.4 `etcdserver/quota.go`.
+ */
+import type { PutRequest, RequestOp, TxnRequest } from '../../protocol/etcd/index.ts'
+
+const PAIR_OVERHEAD_BYTES = 256
+/** Quota cost of a lease. */
+export const LEASE_BYTES = 64
+
+export function costsNothing(): number {
+  return 0
+}
+
+export function costOfPut({ key, value }: PutRequest): number {
+  return PAIR_OVERHEAD_BYTES + key.length + value.length
+}
+
+export function costOfTxn({ success, failure }: TxnRequest): number {
+  return Math.max(costOfOps(success), costOfOps(failure))
+}
+
+function costOfOps(ops: readonly RequestOp[]): number {
+  let bytes = 0
+  for (const op of ops) {
+    if (op.type === 'put') bytes += costOfPut(op.put)
+    else if (op.type === 'txn') bytes += costOfTxn(op.txn)
+  }
+  return bytes
+}

@@ -1,0 +1,60 @@
+/**
+ * etcdserverpb.Maintenance/Downgrade: reports whether the cluster can return to the previous version. That depends only
+ * on the feature level and needs no preparation, so `enable` acts like `validate` and `cancel` never finds a downgrade
+ * in progress. Source: etcd 3.5 `server/etcdserver/v3_server.go`.
+ */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { describeLevel, err, failure, ok } from '../../platform/base/index.ts'
+import type { UnaryHandler } from '../listener/index.ts'
+import type { Requests } from '../../cluster/member/index.ts'
+import { decodeDowngradeRequest, DOWNGRADE_ACTION, encodeDowngradeResponse } from '../../protocol/etcd/index.ts'
+import { answer, refuse } from './call.ts'
+import { clusterVersion } from './version.ts'
+
+/** The etcd API version of the previous Skein release. */
+const BEFORE = '3.4'
+
+export function downgradeHandler(requests: Requests): UnaryHandler {
+  return (bytes, call) => {
+    const request = decodeDowngradeRequest(bytes)
+    if (!request.ok) return refuse(call, request.error)
+    const { action, version } = request.value
+    if (action < DOWNGRADE_ACTION.validate || action > DOWNGRADE_ACTION.cancel)
+      return refuse(call, named('ErrUnknownMethod', `there is no action ${action} for downgrades`))
+    const isCancel = action === DOWNGRADE_ACTION.cancel
+    const target = minorOf(version)
+    if (!isCancel && target === undefined)
+      return refuse(call, named('ErrWrongDowngradeVersionFormat', `${JSON.stringify(version)} is no version like 3.4`))
+    // The feature level is stored in the membership, so read the membership linearizably.
+    return requests.members(true, call.deadlineMs, (confirmed) => {
+      if (!confirmed.ok) return refuse(call, confirmed.error)
+      const judged = isCancel ? err(NO_DOWNGRADE) : judge(requests, target)
+      return answer(
+        requests,
+        call,
+        judged.ok ? ok({ body: judged.value, revision: requests.status().revision }) : judged,
+      )
+    })
+  }
+}
+
+function judge(requests: Requests, target: string | undefined): Result<Uint8Array> {
+  const now = clusterVersion(requests)
+  const { level } = requests.status()
+  if (now !== BEFORE && target === BEFORE && level === 0) return ok(encodeDowngradeResponse({ version: `${now}.0` }))
+  const why =
+    level > 0 ? `the cluster uses ${describeLevel(level)}` : `it speaks ${now}, and nothing is older than ${BEFORE}`
+  return err(named('ErrInvalidDowngradeTargetVersion', `the cluster cannot go back to ${target}: ${why}`))
+}
+
+function named(etcd: string, message: string): Failure {
+  return failure('invalid-request', message, { etcd })
+}
+
+const NO_DOWNGRADE = named('ErrNoInflightDowngrade', 'no downgrade is under way')
+
+/** Returns `3.4` for `3.4`, `3.4.1` and `3.4.0-rc.1`, and undefined for an invalid version. */
+function minorOf(version: string): string | undefined {
+  const match = /^(\d+)\.(\d+)(?:\.\d+(?:-[\dA-Za-z.-]+)?(?:\+[\dA-Za-z.-]+)?)?$/.exec(version)
+  return match === null ? undefined : `${Number(match[1])}.${Number(match[2])}`
+}

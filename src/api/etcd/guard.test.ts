@@ -1,0 +1,57 @@
+/** A call is judged by the rights of the user who has to have them, also if they are taken back while it is under way. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { failure, ok } from '../../platform/base/index.ts'
+import { SPACE_PATHS } from '../../protocol/wire/index.ts'
+import { guarded, guardedSpaces, guardedStream } from './guard.ts'
+
+const DENIED = failure('permission-denied', 'not root')
+
+test('a stream for root ends with the first message after the right was taken back, and leaves nothing open', () => {
+  let isRoot = true
+  const seen: string[] = []
+  const requests = { users: { refusal: () => (isRoot ? undefined : DENIED) } }
+  const stream = guardedStream('/etcdserverpb.Maintenance/Snapshot', { world: {}, requests } as never, () => ({
+    onMessage: () => void seen.push('message'),
+    onHalfClose: () => undefined,
+    onWritable: () => undefined,
+    onCancel: () => void seen.push('cancelled'),
+  }))({ finish: () => void seen.push('finished') } as never)
+  stream.onMessage(new Uint8Array())
+  isRoot = false
+  stream.onMessage(new Uint8Array())
+  assert.deepEqual(seen, ['message', 'cancelled', 'finished'])
+})
+
+test('a change of spaces is judged by the users that a leader has confirmed', () => {
+  let isRoot = true
+  const seen: string[] = []
+  const clusterUsers = {
+    refusal: () => (isRoot ? undefined : DENIED),
+    // This server had not heard yet that the right was taken back.
+    look(_by: unknown, _deadlineMs: number, done: (looked: unknown) => void) {
+      isRoot = false
+      done(ok({}))
+    },
+  }
+  const handlers = guardedSpaces({ clusterUsers } as never, [[SPACE_PATHS.delete, () => void seen.push('deleted')]])
+  handlers.get(SPACE_PATHS.delete)?.(new Uint8Array(), { fail: () => void seen.push('refused') } as never)
+  assert.deepEqual(seen, ['refused'])
+})
+
+test('the user root of a space changes no members, and the user root of the cluster does', () => {
+  const root = { refusal: () => undefined }
+  const stranger = { refusal: () => DENIED }
+  // The cluster has users, so it refuses somebody without a login.
+  const clusterRoot = { refusal: (need: string) => (need === 'user' ? DENIED : undefined) }
+  const outcome = (call: string, users: object, clusterUsers: object): string => {
+    let seen = 'nothing'
+    const look = (_by: unknown, _deadlineMs: number, done: (looked: unknown) => void): void => done(ok({}))
+    const requests = { users: { ...users, look }, clusterUsers: { ...clusterUsers, look } }
+    const handler = guarded(`/etcdserverpb.Cluster/Member${call}`, requests as never, () => void (seen = 'done'))
+    handler(new Uint8Array(), { fail: () => void (seen = 'refused') } as never)
+    return seen
+  }
+  for (const call of ['Add', 'Remove', 'Update', 'Promote'])
+    assert.deepEqual([outcome(call, root, stranger), outcome(call, stranger, clusterRoot)], ['refused', 'done'], call)
+})

@@ -1,0 +1,252 @@
+/**
+ * Authorization per RPC when auth is enabled. An RPC missing from the table requires root, so a new one is never open
+ * by accident.
+ *
+ * Source: etcd 3.5 `server/etcdserver/api/v3rpc`.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import type { StreamHandler, StreamHandlers, UnaryHandler } from '../listener/index.ts'
+import type { Credentials, Requests } from '../../cluster/member/index.ts'
+import type { ValueAccess, ValueUsers } from '../../cluster/spaces/index.ts'
+import type { GrpcStatus } from '../../protocol/http/index.ts'
+import { ALARM_ACTION, decodeAlarmRequest, HEALTH_CHECK_PATH } from '../../protocol/etcd/index.ts'
+import {
+  AVAILABLE_PATHS,
+  DESCRIBE_PATH,
+  DO_PATH,
+  FILES_PATHS,
+  FINISH_UPGRADE_PATH,
+  FOLLOW_PATH,
+  HISTORY_PATH,
+  PROVE_KEY_PATH,
+  SPACE_PATHS,
+} from '../../protocol/wire/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { toStatus } from './errors.ts'
+
+/**
+ * The access that an RPC requires:
+ * - `anybody`: none, not even a token.
+ * - `keys`: permission for the keys in the request.
+ * - `user`: any authenticated user.
+ * - `root`: root of the call's space.
+ * - `cluster`: root of the space `default` (RPCs on members or spaces).
+ * - `server`: root of `default` (RPCs that load shared servers), or of the call's space if `default` has no users.
+ */
+type Need = 'anybody' | 'keys' | 'user' | 'root' | 'cluster' | 'server'
+
+const NEEDS: ReadonlyMap<string, Need> = new Map<string, Need>([
+  [HEALTH_CHECK_PATH, 'anybody'],
+  [DESCRIBE_PATH, 'anybody'],
+  [PROVE_KEY_PATH, 'anybody'],
+  ...each('/etcdserverpb.KV/', 'keys', ['Range', 'Put', 'DeleteRange', 'Txn']),
+  [DO_PATH, 'keys'],
+  [HISTORY_PATH, 'keys'],
+  ['/etcdserverpb.KV/Compact', 'root'],
+  ['/etcdserverpb.Watch/Watch', 'keys'],
+  ...each('/etcdserverpb.Lease/', 'keys', ['LeaseRevoke', 'LeaseKeepAlive']),
+  // Attached keys are checked too, but a lease may have none, so these require a user.
+  ...each('/etcdserverpb.Lease/', 'user', ['LeaseGrant', 'LeaseTimeToLive', 'LeaseLeases']),
+  ['/etcdserverpb.Cluster/MemberList', 'user'],
+  ...each('/etcdserverpb.Cluster/', 'cluster', ['MemberAdd', 'MemberRemove', 'MemberUpdate', 'MemberPromote']),
+  [FINISH_UPGRADE_PATH, 'cluster'],
+  [FOLLOW_PATH, 'cluster'],
+  ['/etcdserverpb.Maintenance/Status', 'user'],
+  ['/etcdserverpb.Maintenance/Downgrade', 'cluster'],
+  ...each('/etcdserverpb.Maintenance/', 'server', ['Defragment', 'MoveLeader']),
+  // Auth RPCs are authorized in their handlers or at apply time: anyone may authenticate, and users may read their own
+  // record.
+  ...each('/etcdserverpb.Auth/', 'anybody', ['Authenticate', 'AuthEnable', 'AuthDisable', 'AuthStatus']),
+  ...each('/etcdserverpb.Auth/User', 'anybody', ['Add', 'Get', 'List', 'Delete', 'ChangePassword']),
+  ...each('/etcdserverpb.Auth/User', 'anybody', ['GrantRole', 'RevokeRole']),
+  ...each('/etcdserverpb.Auth/Role', 'anybody', ['Add', 'Get', 'List', 'Delete']),
+  ...each('/etcdserverpb.Auth/Role', 'anybody', ['GrantPermission', 'RevokePermission']),
+  [SPACE_PATHS.list, 'user'],
+  [SPACE_PATHS.parts, 'user'],
+])
+
+function each(service: string, need: Need, calls: readonly string[]): readonly (readonly [string, Need])[] {
+  return calls.map((call) => [`${service}${call}`, need])
+}
+
+function refusalOf(need: Need, { users, clusterUsers }: Requests, by: Credentials): Failure | undefined {
+  if (need === 'user' || need === 'root') return users.refusal(need, by)
+  const hasUsers = clusterUsers.refusal('user', NOBODY) !== undefined
+  return need === 'cluster' || hasUsers ? clusterUsers.refusal('root', by) : users.refusal('root', by)
+}
+
+const NOBODY: Credentials = { metadata: new Map() }
+
+/** Wraps a unary handler in its authorization check. */
+export function guarded(path: string, requests: Requests, handler: UnaryHandler): UnaryHandler {
+  const need = NEEDS.get(path) ?? 'root'
+  if (need === 'anybody' || need === 'keys') return handler
+  return (message, call) => {
+    const refusal = refusalOf(path === ALARM && isQuestion(message) ? 'user' : need, requests, call)
+    if (refusal === undefined) handler(message, call)
+    else call.fail(statusFor(path, refusal))
+  }
+}
+
+/** RPCs open to any authenticated user, because they touch only the caller's own resources. */
+const OWN: ReadonlySet<string> = new Set([
+  FILES_PATHS.createKey,
+  FILES_PATHS.deleteKey,
+  FILES_PATHS.listKeys,
+  FILES_PATHS.listBuckets,
+  // The object metadata space checks the bucket permission for these.
+  FILES_PATHS.undelete,
+  FILES_PATHS.list,
+  FILES_PATHS.measure,
+  FILES_PATHS.address,
+])
+
+/**
+ * Authorizes RPCs that change spaces. They are not checked at apply time, so a linearizable read first picks up any
+ * revoked permission.
+ */
+export function guardedSpaces(
+  requests: Requests,
+  handlers: Iterable<readonly [path: string, handler: UnaryHandler]>,
+): ReadonlyMap<string, UnaryHandler> {
+  const { clusterUsers } = requests
+  const guard =
+    (path: string, handler: UnaryHandler): UnaryHandler =>
+    (message, call) =>
+      clusterUsers.look(call, call.deadlineMs, (looked) => {
+        const refusal = looked.ok ? clusterUsers.refusal(OWN.has(path) ? 'user' : 'root', call) : looked.error
+        if (refusal === undefined) handler(message, call)
+        else call.fail(toStatus(refusal))
+      })
+  return new Map(
+    Array.from(handlers, ([path, handler]) => [
+      path,
+      path === SPACE_PATHS.list || path === SPACE_PATHS.parts ? guarded(path, requests, handler) : guard(path, handler),
+    ]),
+  )
+}
+
+export function guardedAll(
+  requests: Requests,
+  handlers: Iterable<readonly [path: string, handler: UnaryHandler]>,
+): ReadonlyMap<string, UnaryHandler> {
+  return new Map(Array.from(handlers, ([path, handler]) => [path, guarded(path, requests, handler)]))
+}
+
+/** etcd returns raw auth errors (code `unknown`) for these RPCs, and clients expect that. */
+const UNTRANSLATED = /Maintenance\/(?:Defragment|Hash|HashKV|Snapshot)$/
+
+function statusFor(path: string, refusal: Failure): GrpcStatus {
+  const status = toStatus(refusal)
+  if (!UNTRANSLATED.test(path)) return status
+  return { ...status, code: GRPC_STATUS.unknown, message: status.message.replace('etcdserver: ', 'auth: ') }
+}
+
+const ALARM = '/etcdserverpb.Maintenance/Alarm'
+
+/** Every user may list the alarms. Only changing them needs root. */
+function isQuestion(message: Uint8Array): boolean {
+  const request = decodeAlarmRequest(message)
+  return request.ok && request.value.action === ALARM_ACTION.get
+}
+
+/** Permission required by each RPC of an available space. Unlisted RPCs require write permission. */
+const VALUE_ACCESS: ReadonlyMap<string, ValueAccess | 'anybody'> = new Map<string, ValueAccess | 'anybody'>([
+  [AVAILABLE_PATHS.write, 'write'],
+  [AVAILABLE_PATHS.read, 'read'],
+  [AVAILABLE_PATHS.distance, 'any'],
+  [DESCRIBE_PATH, 'anybody'],
+])
+
+/** Wraps the handlers of an available space in their authorization checks. */
+export function guardedValues(
+  users: ValueUsers,
+  handlers: Iterable<readonly [path: string, handler: UnaryHandler]>,
+): ReadonlyMap<string, UnaryHandler> {
+  const guard =
+    (access: ValueAccess, handler: UnaryHandler): UnaryHandler =>
+    (message, call) => {
+      const refusal = users.refusal(access, call)
+      if (refusal === undefined) handler(message, call)
+      else call.fail(toStatus(refusal))
+    }
+  return new Map(
+    Array.from(handlers, ([path, handler]) => {
+      const access = VALUE_ACCESS.get(path) ?? 'write'
+      return [path, access === 'anybody' ? handler : guard(access, handler)]
+    }),
+  )
+}
+
+export function guardedStream(
+  path: string,
+  { world, requests }: { readonly world: World; readonly requests: Requests },
+  handler: StreamHandler,
+): StreamHandler {
+  const need = NEEDS.get(path) ?? 'root'
+  if (need === 'anybody' || need === 'keys') {
+    return (call) => {
+      // Resolve the token now: it may expire before the client sends its first message.
+      requests.users.callerOf(call)
+      return handler(call)
+    }
+  }
+  return (call) => {
+    const refusal = refusalOf(need, requests, call)
+    // A stream must not be finished before its handler returns.
+    if (refusal !== undefined) {
+      world.endOfTurn(() => call.finish(statusFor(path, refusal)))
+      return IGNORES
+    }
+    const handlers = handler(call)
+    return {
+      ...handlers,
+      onMessage(message) {
+        // The permission may have been revoked since the stream opened.
+        const later = refusalOf(need, requests, call)
+        if (later === undefined) return handlers.onMessage(message)
+        // Release whatever earlier messages of this stream opened.
+        handlers.onCancel()
+        return call.finish(statusFor(path, later))
+      },
+    }
+  }
+}
+
+/** Cluster, maintenance, auth and health RPCs, which are served even while the cluster mirrors an etcd. */
+const ALWAYS_ANSWERED = /^\/(?:etcdserverpb\.(?:Maintenance|Cluster|Auth)|skein\.v1\.Server|grpc\.health\.v1\.Health)\//
+
+/** During a restore these would reveal the backup's users before authentication is enabled. */
+const ABOUT_USERS = /^\/etcdserverpb\.Auth\/(?:User|Role)/
+
+/**
+ * Refuses clients while the cluster follows an etcd, because the etcd still decides what is true, and while the space is
+ * being restored.
+ */
+export function unlessFollowing(path: string, requests: Requests, handler: UnaryHandler): UnaryHandler {
+  const isAboutUsers = ABOUT_USERS.test(path)
+  if (ALWAYS_ANSWERED.test(path) && !isAboutUsers) return handler
+  return (message, call) => {
+    const refusal = requests.refusalOfClients()
+    if (refusal === undefined || (isAboutUsers && refusal.code !== 'restoring')) handler(message, call)
+    else call.fail(toStatus(refusal))
+  }
+}
+
+export function streamUnlessFollowing(
+  path: string,
+  { world, requests }: { readonly world: World; readonly requests: Requests },
+  handler: StreamHandler,
+): StreamHandler {
+  if (ALWAYS_ANSWERED.test(path)) return handler
+  return (call) => {
+    const refusal = requests.refusalOfClients()
+    if (refusal === undefined) return handler(call)
+    // A stream must not be finished before its handler returns.
+    world.endOfTurn(() => call.finish(toStatus(refusal)))
+    return IGNORES
+  }
+}
+
+const IGNORES: StreamHandlers = { onMessage() {}, onHalfClose() {}, onWritable() {}, onCancel() {} }

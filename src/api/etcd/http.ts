@@ -1,0 +1,42 @@
+/** Answers plain HTTP on the same port, as etcd does: probes, `/version` and `/metrics`. */
+import type { Metric } from '../../platform/base/index.ts'
+import { utf8 } from '../../platform/base/index.ts'
+import type { HttpAnswer } from '../listener/index.ts'
+import type { Requests } from '../../cluster/member/index.ts'
+import { exposition } from './exposition.ts'
+import { createProbes } from './probes.ts'
+import { clusterVersion, ETCD_VERSION } from './version.ts'
+
+/**
+ * Health probes need no client certificate. `/metrics` does: it exposes member names and client activity, and scrapers
+ * can present one.
+ */
+export function isProbe(path: string): boolean {
+  return /^\/(?:health|version|livez(?:\/\w+)?|readyz(?:\/\w+)?)$/.test(path)
+}
+
+export function httpAnswers(
+  requests: Requests,
+  version: string,
+  metrics: () => readonly Metric[],
+): (method: string, path: string, query: string) => HttpAnswer | undefined {
+  const probes = createProbes(requests)
+  return (method, path, query) => {
+    if (method !== 'GET' && method !== 'HEAD')
+      return json(405, { error: `${method} is not served here, only GET and HEAD, and S3 for signed requests` })
+    switch (path) {
+      case '/version':
+        return json(200, { etcdserver: ETCD_VERSION, etcdcluster: `${clusterVersion(requests)}.0`, skein: version })
+      case '/metrics': {
+        const body = utf8(exposition([...metrics(), ...probes.metrics()]))
+        return { status: 200, contentType: 'text/plain; version=0.0.4', body }
+      }
+      default:
+        return probes.answer(path, query)
+    }
+  }
+}
+
+function json(status: number, value: unknown): HttpAnswer {
+  return { status, contentType: 'application/json', body: utf8(`${JSON.stringify(value)}\n`) }
+}

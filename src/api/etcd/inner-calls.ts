@@ -1,0 +1,168 @@
+/**
+ * In-process RPCs that one service makes to another on a client's behalf. They carry the client's metadata, so they use
+ * the same space and user and pass the same authorization.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import { concatBytes } from '../../platform/base/index.ts'
+import type { Call, StreamCall, StreamHandler, UnaryHandler } from '../listener/index.ts'
+import type { GrpcStatus } from '../../protocol/http/index.ts'
+import type {
+  RangeRequest,
+  RangeResponse,
+  ResponseHeader,
+  TxnRequest,
+  TxnResponse,
+  WatchedEvent,
+} from '../../protocol/etcd/index.ts'
+import {
+  decodeRangeResponse,
+  decodeTxnResponse,
+  decodeWatchResponse,
+  encodeRangeRequest,
+  encodeTxnRequest,
+  encodeWatchRequest,
+} from '../../protocol/etcd/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { World } from '../../platform/world/index.ts'
+
+export type Handlers = {
+  readonly unary: ReadonlyMap<string, UnaryHandler>
+  readonly streaming: ReadonlyMap<string, StreamHandler>
+}
+
+/** The client's call, or a substitute with its own deadline for cleanup after the client disconnects. */
+export type Outer = Pick<StreamCall, 'metadata' | 'commonName' | 'deadlineMs' | 'cancelled'>
+
+export type InnerCalls = {
+  /** Makes a unary call: `done` gets the response, or `fail` the status. */
+  ask<T>(
+    outer: Outer,
+    method: string,
+    message: Uint8Array,
+    answered: {
+      readonly decode: (bytes: Uint8Array) => Result<T>
+      readonly done: (answer: T) => void
+      readonly fail: Fail
+    },
+  ): void
+  range(outer: Outer, request: RangeRequest, done: (answer: RangeResponse) => void, fail: Fail): void
+  txn(outer: Outer, request: TxnRequest, done: (answer: TxnResponse) => void, fail: Fail): void
+  /** Opens a stream. Responses are delivered asynchronously, so that a listener cannot cancel it in mid-send. */
+  stream(
+    outer: Outer,
+    method: string,
+    heard: { readonly onMessage: (message: Uint8Array) => void; readonly onEnd: (status: GrpcStatus) => void },
+  ): { readonly send: (message: Uint8Array) => void; readonly cancel: () => void }
+  /** Watches a key or range from a revision. Returns a cancel function. */
+  watch(
+    outer: Outer,
+    range: {
+      readonly key: Uint8Array
+      readonly rangeEnd: Uint8Array
+      readonly startRevision: number
+    },
+    heard: {
+      readonly onEvents: (events: readonly WatchedEvent[], header: ResponseHeader | undefined) => void
+      /** Called when the watch closes, with the code `outOfRange` if its revision was compacted. */
+      readonly onEnd: (status: GrpcStatus) => void
+    },
+  ): () => void
+}
+
+export type Fail = (status: GrpcStatus) => void
+
+export function createInnerCalls(world: World, handlers: Handlers): InnerCalls {
+  const ask: InnerCalls['ask'] = (outer, method, message, { decode, done, fail }) => {
+    const call: Call = {
+      metadata: outer.metadata,
+      commonName: outer.commonName,
+      deadlineMs: outer.deadlineMs,
+      get cancelled() {
+        return outer.cancelled
+      },
+      client: outer,
+      respond(parts) {
+        const answer = decode(concatBytes(parts))
+        if (answer.ok) done(answer.value)
+        else fail({ code: GRPC_STATUS.internal, message: answer.error.message })
+      },
+      fail: (status) => fail(asUnknown(status)),
+      hasRoom: () => true,
+    }
+    handlers.unary.get(method)?.(message, call)
+  }
+
+  const stream: InnerCalls['stream'] = (outer, method, { onMessage, onEnd }) => {
+    let isOver = false
+    const later = (hear: () => void): void => world.endOfTurn(() => (isOver ? undefined : hear()))
+    const call: StreamCall = {
+      metadata: outer.metadata,
+      commonName: outer.commonName,
+      deadlineMs: outer.deadlineMs,
+      get cancelled() {
+        return isOver || outer.cancelled
+      },
+      send(message) {
+        later(() => onMessage(message))
+        return true
+      },
+      sendParts: (parts) => call.send(concatBytes(parts)),
+      finish: (status) =>
+        later(() => {
+          isOver = true
+          onEnd(status)
+        }),
+      pause() {},
+      resume() {},
+    }
+    const inner = handlers.streaming.get(method)?.(call)
+    return {
+      send: (message) => inner?.onMessage(message),
+      cancel() {
+        if (isOver) return
+        isOver = true
+        inner?.onCancel()
+      },
+    }
+  }
+
+  return {
+    ask,
+    range: (outer, request, done, fail) =>
+      ask(outer, '/etcdserverpb.KV/Range', encodeRangeRequest(request), { decode: decodeRangeResponse, done, fail }),
+    txn: (outer, request, done, fail) =>
+      ask(outer, '/etcdserverpb.KV/Txn', encodeTxnRequest(request), { decode: decodeTxnResponse, done, fail }),
+    stream,
+    watch(outer, range, { onEvents, onEnd }) {
+      const open = stream(outer, '/etcdserverpb.Watch/Watch', {
+        onMessage(message) {
+          const response = decodeWatchResponse(message)
+          if (!response.ok) return
+          const { events, header, canceled, cancelReason, compactRevision } = response.value
+          if (events.length > 0) onEvents(events, header)
+          if (!canceled) return
+          open.cancel()
+          const code = compactRevision > 0 ? GRPC_STATUS.outOfRange : GRPC_STATUS.unavailable
+          onEnd({ code, message: cancelReason })
+        },
+        onEnd,
+      })
+      const create = { progressNotify: false, filters: [], prevKv: false, watchId: 0, fragment: false, ...range }
+      open.send(encodeWatchRequest({ type: 'create', create }))
+      return open.cancel
+    },
+  }
+}
+
+/** etcd's Lock and Election services keep an error's text but report the code `unknown`. */
+function asUnknown(status: GrpcStatus): GrpcStatus {
+  return status.message.startsWith('etcdserver: ') ? { ...status, code: GRPC_STATUS.unknown } : status
+}
+
+/** Deadline for cleanup after a client disconnects. */
+const AFTERWARDS_MS = 5_000
+
+/** Returns a detached call context, for undoing the work of a client that has disconnected. */
+export function afterwards(world: World, { metadata, commonName }: Pick<Outer, 'metadata' | 'commonName'>): Outer {
+  return { metadata, commonName, deadlineMs: world.clock.monotonicMs() + AFTERWARDS_MS, cancelled: false }
+}

@@ -1,0 +1,48 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ok, utf8 } from '../../platform/base/index.ts'
+import type { Call } from '../listener/index.ts'
+import type { Requests } from '../../cluster/member/index.ts'
+import { encodeTxnRequest, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { kvHandlers } from './kv.ts'
+
+test('large answers to transactions that come together leave one after the other, as the client takes them', () => {
+  const body = new Uint8Array(1_000_000)
+  const requests = {
+    term: () => 1,
+    clusterId: 1n,
+    memberId: 1n,
+    write: (_write: unknown, done: Parameters<Requests['write']>[1]) => done(ok({ body, revision: 2 })),
+  } as unknown as Requests
+  let unread = 0
+  let waiting: (() => void)[] = []
+  const call = {
+    metadata: new Map(),
+    deadlineMs: Number.POSITIVE_INFINITY,
+    respond: () => void unread++,
+    hasRoom(callback: () => void) {
+      if (unread > 0) waiting.push(callback)
+      return unread === 0
+    },
+  } as unknown as Call
+  const txn = kvHandlers(requests).get('/etcdserverpb.KV/Txn')
+  const range = { ...RANGE_DEFAULTS, key: utf8('a') }
+  const put = { ...PUT_DEFAULTS, key: utf8('a') }
+  const request = encodeTxnRequest({
+    compare: [],
+    success: [
+      { type: 'range', range },
+      { type: 'put', put },
+    ],
+    failure: [],
+  })
+  for (let i = 0; i < 100; i++) txn?.(request, call)
+  for (let i = 0; i < 100; i++) {
+    assert.equal(unread, 1, `after ${i}`)
+    unread = 0
+    const told = waiting
+    waiting = []
+    for (const tell of told) tell()
+  }
+  assert.deepEqual([unread, waiting.length], [0, 0])
+})

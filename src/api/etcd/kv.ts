@@ -1,0 +1,148 @@
+/** etcdserverpb.KV: Range, Put, DeleteRange, Txn, Compact. */
+import type { Result } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+import {
+  validateCompact,
+  validateDeleteRange,
+  validatePut,
+  validateRange,
+  validateTxn,
+} from '../../storage/mvcc/index.ts'
+import type { Call, UnaryHandler } from '../listener/index.ts'
+import type { Answer, Requests, WriteKind } from '../../cluster/member/index.ts'
+import { LIMITS } from '../../cluster/member/index.ts'
+import type { CompactionRequest, RangeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
+import {
+  decodeCompactionRequest,
+  decodeDeleteRangeRequest,
+  decodeDoRequest,
+  decodePutRequest,
+  decodeRangeRequest,
+  decodeTxnRequest,
+  isSerializable,
+  readsOnly,
+} from '../../protocol/etcd/index.ts'
+import { DO_PATH, TRUST_CLOCKS_METADATA } from '../../protocol/wire/index.ts'
+import { answer, refuse, sessionOf } from './call.ts'
+import { costOfPut, costOfTxn, costsNothing } from './cost.ts'
+
+/**
+ * Backpressure: larger write responses wait until the client has read earlier ones, unless `MAX_HELD_BYTES` are already
+ * waiting.
+ */
+const LARGE_ANSWER_BYTES = 4096
+const MAX_HELD_BYTES = 268_435_456
+
+export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
+  let heldBytes = 0
+
+  /** The write is already applied, so its response may be delayed by backpressure but never replaced by an error. */
+  const answerWrite = (call: Call, result: Result<Answer>): void => {
+    const sizeBytes = result.ok ? result.value.body.length : 0
+    const mustLeave = sizeBytes <= LARGE_ANSWER_BYTES || heldBytes + sizeBytes > MAX_HELD_BYTES
+    const again = (): void => {
+      heldBytes -= sizeBytes
+      answerWrite(call, result)
+    }
+    if (mustLeave || call.hasRoom(again)) answer(requests, call, result)
+    else heldBytes += sizeBytes
+  }
+
+  const writing =
+    <T>(
+      kind: WriteKind,
+      cost: (request: T) => number = costsNothing,
+      /** Delays the response to an applied request until `answer` is called. */
+      settle?: (request: T, answer: () => void) => void,
+    ): Use<T> =>
+    (request, bytes, call) => {
+      write(kind, bytes, call, cost(request), (result) => {
+        const tell = (): void => answerWrite(call, result)
+        if (result.ok && settle !== undefined) settle(request, tell)
+        else tell()
+      })
+    }
+
+  const write = (
+    kind: WriteKind,
+    bytes: Uint8Array,
+    call: Call,
+    costBytes: number,
+    done: (result: Result<Answer>) => void,
+  ): void => {
+    if (bytes.length > LIMITS.maxRequestBytes) {
+      return refuse(
+        call,
+        failure('request-too-large', `the request has ${bytes.length} bytes, the limit is ${LIMITS.maxRequestBytes}`),
+      )
+    }
+    const session = sessionOf(call)
+    if (!session.ok) return refuse(call, session.error)
+    requests.write({ kind, by: call, bytes, session: session.value, costBytes, deadlineMs: call.deadlineMs }, done)
+  }
+
+  /** As in etcd, a physical compaction responds only after this server has removed the old versions. */
+  const removed = ({ revision, physical }: CompactionRequest, answer: () => void): void => {
+    if (physical) requests.whenOldVersionsRemoved(revision, answer)
+    else answer()
+  }
+
+  const read = (call: Call, request: RangeRequest | TxnRequest, serializable: boolean): void =>
+    requests.read(
+      {
+        by: call,
+        request,
+        serializable,
+        trustsClocks: call.metadata.has(TRUST_CLOCKS_METADATA),
+        deadlineMs: call.deadlineMs,
+        client: call.client,
+        cancelled: () => call.cancelled,
+        hasRoom: (callback) => call.hasRoom(callback),
+      },
+      (result) => answer(requests, call, result),
+    )
+
+  const range: Use<RangeRequest> = (request, _bytes, call) => read(call, request, request.serializable)
+
+  const writeTxn = writing('txn', costOfTxn)
+  const txn: Use<TxnRequest> = (request, bytes, call) => {
+    if (readsOnly(request)) read(call, request, isSerializable(request))
+    else writeTxn(request, bytes, call)
+  }
+
+  const writeDo = writing('do', costOfTxn)
+  const doAll: Use<TxnRequest> = (request, bytes, call) => {
+    const lack = requests.lacks('commands')
+    if (lack === undefined) writeDo(request, bytes, call)
+    else refuse(call, lack)
+  }
+
+  return new Map<string, UnaryHandler>([
+    [DO_PATH, checked(decodeDoRequest, validateTxn, doAll)],
+    ['/etcdserverpb.KV/Range', checked(decodeRangeRequest, validateRange, range)],
+    ['/etcdserverpb.KV/Put', checked(decodePutRequest, validatePut, writing('put', costOfPut))],
+    ['/etcdserverpb.KV/DeleteRange', checked(decodeDeleteRangeRequest, validateDeleteRange, writing('deleteRange'))],
+    ['/etcdserverpb.KV/Txn', checked(decodeTxnRequest, validateTxn, txn)],
+    [
+      '/etcdserverpb.KV/Compact',
+      checked(decodeCompactionRequest, validateCompact, writing('compact', costsNothing, removed)),
+    ],
+  ])
+}
+
+/** Handles a validated request. `bytes` is its original encoding. */
+type Use<T> = (request: T, bytes: Uint8Array, call: Call) => void
+
+function checked<T>(
+  decode: (bytes: Uint8Array) => Result<T>,
+  validate: (request: T) => Result<void>,
+  use: Use<T>,
+): UnaryHandler {
+  return (bytes, call) => {
+    const request = decode(bytes)
+    if (!request.ok) return refuse(call, request.error)
+    const valid = validate(request.value)
+    if (!valid.ok) return refuse(call, valid.error)
+    return use(request.value, bytes, call)
+  }
+}

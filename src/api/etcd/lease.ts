@@ -1,0 +1,248 @@
+/**
+ * etcdserverpb.Lease: grant, revoke, keep-alive, time to live and list.
+ *
+ * Guarantees: (1) responses and errors match etcd 3.4, except that keys and ids are sorted; (2) a keep-alive writes no
+ * log entry, and is answered only after the leader has confirmed its leadership; (3) keep-alives on one stream do not
+ * block each other, even if one waits for a revocation; (4) the server stops reading a stream with `MAX_OPEN_BEATS`
+ * pending keep-alives. Source: etcd 3.4 `etcdserver/api/v3rpc/lease.go`, `etcdserver/v3_server.go`.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import { concatBytes, failure } from '../../platform/base/index.ts'
+import { MAX_LEASE_TTL } from '../../storage/mvcc/index.ts'
+import type { Call, StreamHandler, UnaryHandler } from '../listener/index.ts'
+import type { Requests } from '../../cluster/member/index.ts'
+import {
+  decodeLeaseGrantRequest,
+  decodeLeaseKeepAliveRequest,
+  decodeLeaseRevokeRequest,
+  decodeLeaseTimeToLiveRequest,
+  encodeLeaseGrantRequest,
+  encodeLeaseKeepAliveResponse,
+  encodeLeaseLeasesResponse,
+  encodeLeaseTimeToLiveResponse,
+} from '../../protocol/etcd/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { LEASE_BYTES } from './cost.ts'
+import type { World } from '../../platform/world/index.ts'
+import { answer, header, refuse, sessionOf } from './call.ts'
+import { toStatus } from './errors.ts'
+
+const MAX_OPEN_BEATS = 1_000
+/** Maximum length of a lease holder's name. Skein's client enforces it too. */
+const LONGEST_NAME = 100
+/** Retries after a lease id collision, which is rare with 63 random bits. */
+const MAX_DRAWS = 3
+
+export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<string, UnaryHandler> {
+  const drawId = (): bigint => {
+    for (;;) {
+      const bytes = world.random.bytes(8)
+      const drawn = BigInt.asUintN(63, new DataView(bytes.buffer, bytes.byteOffset, 8).getBigUint64(0))
+      if (drawn !== 0n) return drawn
+    }
+  }
+
+  const grant: UnaryHandler = (bytes, call) => {
+    const decoded = decodeLeaseGrantRequest(bytes)
+    if (!decoded.ok) return refuse(call, decoded.error)
+    const session = sessionOf(call)
+    if (!session.ok) return refuse(call, session.error)
+    const asked = decoded.value
+    if (asked.ttl > BigInt(MAX_LEASE_TTL)) {
+      const text = `a lease lasts at most ${MAX_LEASE_TTL} seconds, not ${asked.ttl}`
+      return refuse(call, failure('invalid-request', text, { etcd: 'ErrLeaseTTLTooLarge' }))
+    }
+    const { name = '' } = asked
+    if (name.length > LONGEST_NAME)
+      return refuse(call, failure('invalid-request', `the name of a client has at most ${LONGEST_NAME} characters`))
+    // An older server would ignore the holder's name at apply time, and its state would diverge.
+    const named = requests.keepsHolders() ? { name } : {}
+    const least = BigInt(requests.minLeaseTtl)
+    const ttl = asked.ttl < least ? least : asked.ttl
+    const attempt = (id: bigint, drawsLeft: number): void =>
+      requests.write(
+        {
+          kind: 'leaseGrant',
+          by: call,
+          bytes: encodeLeaseGrantRequest({ id, ttl, ...named }),
+          costBytes: LEASE_BYTES + name.length,
+          session: session.value,
+          deadlineMs: call.deadlineMs,
+        },
+        (result) => {
+          const isTaken = !result.ok && result.error.code === 'lease-exists' && asked.id === 0n
+          if (isTaken && drawsLeft > 0) attempt(drawId(), drawsLeft - 1)
+          else answer(requests, call, result)
+        },
+      )
+    attempt(asked.id === 0n ? drawId() : asked.id, MAX_DRAWS)
+  }
+
+  const revoke: UnaryHandler = (bytes, call) => {
+    const decoded = decodeLeaseRevokeRequest(bytes)
+    if (!decoded.ok) return refuse(call, decoded.error)
+    const session = sessionOf(call)
+    if (!session.ok) return refuse(call, session.error)
+    requests.write(
+      {
+        kind: 'leaseRevoke',
+        by: call,
+        bytes,
+        session: session.value,
+        deadlineMs: call.deadlineMs,
+      },
+      (result) => answer(requests, call, result),
+    )
+  }
+
+  const timeToLive: UnaryHandler = (bytes, call) => {
+    const decoded = decodeLeaseTimeToLiveRequest(bytes)
+    if (!decoded.ok) return refuse(call, decoded.error)
+    const { id, keys } = decoded.value
+    requests.leases.timeToLive({ ...questionOf(call), id, keys }, (result) => {
+      if (!result.ok) return refuse(call, result.error)
+      const found = result.value
+      const body =
+        found === undefined
+          ? encodeLeaseTimeToLiveResponse({ id, ttl: -1, grantedTtl: 0, keys: [] })
+          : encodeLeaseTimeToLiveResponse({
+              id,
+              ttl: Math.floor(found.remainingMs / 1_000),
+              grantedTtl: found.grantedTtl,
+              keys: found.keys,
+              ...(found.holder !== undefined && { name: found.holder }),
+            })
+      answer(requests, call, {
+        ok: true,
+        value: { body, revision: found?.revision ?? requests.status().revision },
+      })
+    })
+  }
+
+  const leases: UnaryHandler = (_bytes, call) => {
+    requests.leases.list(questionOf(call), (result) => {
+      if (!result.ok) return refuse(call, result.error)
+      const { leases: found, revision } = result.value
+      const body = encodeLeaseLeasesResponse({ leases: found.map(({ id, holder = '' }) => ({ id, name: holder })) })
+      answer(requests, call, { ok: true, value: { body, revision } })
+    })
+  }
+
+  return new Map<string, UnaryHandler>([
+    ['/etcdserverpb.Lease/LeaseGrant', grant],
+    ['/etcdserverpb.Lease/LeaseRevoke', revoke],
+    ['/etcdserverpb.Lease/LeaseTimeToLive', timeToLive],
+    ['/etcdserverpb.Lease/LeaseLeases', leases],
+  ])
+}
+
+function questionOf(call: Call): {
+  readonly by: Call
+  readonly deadlineMs: number
+  readonly cancelled: () => boolean
+} {
+  return { by: call, deadlineMs: call.deadlineMs, cancelled: () => call.cancelled }
+}
+
+export interface KeepAliveService {
+  readonly handler: StreamHandler
+  /** Closes all streams at shutdown, and rejects new ones. */
+  stop(): void
+}
+
+const STOPPING = failure('stopping', 'this server is shutting down')
+
+export function createKeepAliveService(world: World, requests: Requests): KeepAliveService {
+  const streams = new Set<(why: Failure) => void>()
+  let isStopped = false
+
+  const handler: StreamHandler = (call) => {
+    let open = 0
+    let isOver = false
+    let isHalfClosed = false
+    let isBlocked = false
+    let isPaused = false
+    const wantsLeader = call.metadata.get('hasleader') === 'true'
+
+    const close = (): boolean => {
+      if (isOver) return false
+      isOver = true
+      stopListening?.()
+      streams.delete(end)
+      return true
+    }
+    const end = (why: Failure): void => {
+      if (close()) call.finish(toStatus(why))
+    }
+    streams.add(end)
+    const stopListening = wantsLeader
+      ? requests.onLeaderless(() => end(failure('no-leader', 'this server has lost its leader')))
+      : undefined
+
+    /** Backpressure: pauses reading while the client is not reading or too many keep-alives are pending. */
+    const pace = (): void => {
+      const mustWait = isBlocked || open >= MAX_OPEN_BEATS
+      if (mustWait === isPaused) return
+      isPaused = mustWait
+      if (mustWait) call.pause()
+      else call.resume()
+    }
+    const finishWhereDone = (): void => {
+      if (isHalfClosed && open === 0 && close()) call.finish({ code: GRPC_STATUS.ok, message: '' })
+    }
+
+    const isAlone = wantsLeader && requests.status().leader === undefined
+    const refusal = isStopped ? STOPPING : isAlone ? failure('no-leader', 'this server knows no leader') : undefined
+    // A stream must not be finished before its handler returns.
+    if (refusal !== undefined) world.endOfTurn(() => end(refusal))
+
+    const beat = (id: bigint): void => {
+      // Read the revision before renewing, so that a successful keep-alive never carries a revision after the lease's
+      // revocation.
+      const head = header(requests, requests.status().revision)
+      open++
+      pace()
+      const question = {
+        by: call,
+        id,
+        deadlineMs: call.deadlineMs,
+        cancelled: () => isOver,
+      }
+      requests.leases.keepAlive(question, (result) => {
+        open--
+        if (isOver) return
+        if (!result.ok) return end(result.error)
+        const ttl = result.value?.ttl ?? 0
+        if (!call.send(concatBytes([head, encodeLeaseKeepAliveResponse({ id, ttl })]))) isBlocked = true
+        pace()
+        finishWhereDone()
+      })
+    }
+
+    return {
+      onMessage(message) {
+        if (isOver) return
+        const decoded = decodeLeaseKeepAliveRequest(message)
+        if (!decoded.ok) return end(decoded.error)
+        beat(decoded.value.id)
+      },
+      onHalfClose() {
+        isHalfClosed = true
+        finishWhereDone()
+      },
+      onWritable() {
+        isBlocked = false
+        pace()
+      },
+      onCancel: () => void close(),
+    }
+  }
+
+  return {
+    handler,
+    stop() {
+      isStopped = true
+      for (const end of Array.from(streams)) end(STOPPING)
+    },
+  }
+}

@@ -1,0 +1,182 @@
+/**
+ * The wait queue behind etcd's locks and elections. Each waiter has a leased key under a common prefix. The oldest key
+ * holds the lock, and the others wait until all older keys are deleted. Source: etcd 3.4 `clientv3/concurrency/key.go`.
+ */
+import { concatBytes, EMPTY, utf8 } from '../../platform/base/index.ts'
+import type { GrpcStatus } from '../../protocol/http/index.ts'
+import type { KeyValue, RangeRequest, ResponseHeader } from '../../protocol/etcd/index.ts'
+import {
+  decodeLeaseGrantResponse,
+  encodeLeaseGrantRequest,
+  EVENT_TYPE,
+  RANGE_DEFAULTS,
+  SORT_ORDER,
+  SORT_TARGET,
+} from '../../protocol/etcd/index.ts'
+import { firstPage, isPlace, lastBefore, nextPage } from '../../protocol/wire/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { Fail, InnerCalls, Outer } from './inner-calls.ts'
+
+/** TTL of the lease granted to a client that supplies none. */
+const LEASE_SECONDS = 60n
+
+export function keyOf(prefix: Uint8Array, lease: bigint): Uint8Array {
+  return concatBytes([prefix, utf8(lease.toString(16))])
+}
+
+export function prefixOf(name: Uint8Array): Uint8Array {
+  return concatBytes([name, utf8('/')])
+}
+
+/** The range end for `prefix`, which ends with `/`. */
+export function endOf(prefix: Uint8Array): Uint8Array {
+  const end = prefix.slice()
+  end[end.length - 1] = (end[end.length - 1] as number) + 1
+  return end
+}
+
+/** A range request for the oldest key under a prefix. */
+export function oldest(prefix: Uint8Array): RangeRequest {
+  return {
+    ...RANGE_DEFAULTS,
+    key: prefix,
+    rangeEnd: endOf(prefix),
+    limit: 1,
+    sortOrder: SORT_ORDER.ascend,
+    sortTarget: SORT_TARGET.create,
+  }
+}
+
+/** Calls back with the request's lease, or grants one if its id is 0. */
+export function withLease(
+  calls: InnerCalls,
+  outer: Outer,
+  lease: bigint,
+  done: (lease: bigint) => void,
+  fail: Fail,
+): void {
+  if (lease !== 0n) return done(lease)
+  return calls.ask(outer, '/etcdserverpb.Lease/LeaseGrant', encodeLeaseGrantRequest({ id: 0n, ttl: LEASE_SECONDS }), {
+    decode: decodeLeaseGrantResponse,
+    done: ({ id }) => done(id),
+    fail,
+  })
+}
+
+/** Reads the waiters' keys without values, skipping unrelated keys under the same prefix. */
+function readLine(
+  calls: InnerCalls,
+  outer: Outer,
+  prefix: Uint8Array,
+  done: (places: readonly KeyValue[], header: ResponseHeader | undefined) => void,
+  fail: Fail,
+): void {
+  const places: KeyValue[] = []
+  let first: ResponseHeader | undefined
+  const read = (page: RangeRequest): void =>
+    calls.range(
+      outer,
+      page,
+      ({ kvs, header }) => {
+        first ??= header
+        places.push(...kvs.filter((kv) => isPlace(prefix, kv)))
+        const next = nextPage(prefix, page, kvs)
+        if (next === undefined) done(places, first)
+        else read(next)
+      },
+      fail,
+    )
+  read(firstPage(prefix))
+}
+
+/** Reads the oldest waiter's key. Fast path: it is usually the oldest key under the prefix. */
+export function readOldest(
+  calls: InnerCalls,
+  outer: Outer,
+  prefix: Uint8Array,
+  done: (kv: KeyValue | undefined, header: ResponseHeader | undefined) => void,
+  fail: Fail,
+): void {
+  const search = (): void =>
+    readLine(
+      calls,
+      outer,
+      prefix,
+      (places, header) => {
+        const [first] = places.toSorted((a, b) => a.createRevision - b.createRevision)
+        if (first === undefined) return done(undefined, header)
+        const range = { ...RANGE_DEFAULTS, key: first.key }
+        return calls.range(
+          outer,
+          range,
+          ({ kvs: [kv], header: now }) => (kv?.createRevision === first.createRevision ? done(kv, now) : search()),
+          fail,
+        )
+      },
+      fail,
+    )
+  calls.range(
+    outer,
+    oldest(prefix),
+    ({ kvs: [kv], header }) => (kv === undefined || isPlace(prefix, kv) ? done(kv, header) : search()),
+    fail,
+  )
+}
+
+/**
+ * Waits until all waiter keys created before `revision` are deleted. Watches only the predecessor, to avoid a
+ * thundering herd. Returns a cancel function.
+ */
+export function awaitTurn(
+  calls: InnerCalls,
+  outer: Outer,
+  place: { readonly prefix: Uint8Array; readonly revision: number },
+  done: (header: ResponseHeader | undefined) => void,
+  fail: Fail,
+): () => void {
+  let stopWatch = (): void => {}
+  let isOver = false
+  const look = (): void => {
+    if (isOver) return
+    readLine(
+      calls,
+      outer,
+      place.prefix,
+      (places, header) => {
+        if (isOver) return
+        const last = lastBefore(places, place.revision)
+        if (last !== undefined) return watch(last.key, (header?.revision ?? 0) + 1)
+        isOver = true
+        done(header)
+      },
+      (status) => {
+        if (!isOver) fail(status)
+        isOver = true
+      },
+    )
+  }
+  const watch = (key: Uint8Array, startRevision: number): void => {
+    stopWatch = calls.watch(
+      outer,
+      { key, rangeEnd: EMPTY, startRevision },
+      {
+        onEvents(events) {
+          if (!events.some(({ type }) => type === EVENT_TYPE.delete)) return
+          stopWatch()
+          look()
+        },
+        onEnd(status: GrpcStatus) {
+          // The watch revision was compacted: reread to see whether the key still exists.
+          if (status.code === GRPC_STATUS.outOfRange) return look()
+          if (!isOver) fail(status)
+          isOver = true
+        },
+      },
+    )
+  }
+  look()
+  return () => {
+    isOver = true
+    stopWatch()
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * v3lockpb.Lock: Lock and Unlock. Uses the same keys as `etcdctl lock`, so both share one wait queue. Source: etcd 3.4
+ * `etcdserver/api/v3lock/lock.go`, `clientv3/concurrency/mutex.go`.
+ */
+import { EMPTY } from '../../platform/base/index.ts'
+import type { StreamHandler, UnaryHandler } from '../listener/index.ts'
+import type { ResponseHeader } from '../../protocol/etcd/index.ts'
+import {
+  decodeDeleteRangeResponse,
+  encodeDeleteRangeRequest,
+  HEADER_RESPONSE,
+  LOCK_REQUEST,
+  LOCK_RESPONSE,
+  PUT_DEFAULTS,
+  RANGE_DEFAULTS,
+  UNLOCK_REQUEST,
+} from '../../protocol/etcd/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { createdAt } from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { refuse } from './call.ts'
+import type { Fail, InnerCalls, Outer } from './inner-calls.ts'
+import { awaitTurn, keyOf, oldest, prefixOf, withLease } from './line.ts'
+import { afterwards } from './inner-calls.ts'
+import type { WaitingService } from './waiting-call.ts'
+
+export function lockStreams(
+  world: World,
+  calls: InnerCalls,
+  waiting: WaitingService,
+): ReadonlyMap<string, StreamHandler> {
+  const lock = waiting.handler(LOCK_REQUEST.decode, ({ request, call, respond, fail }) => {
+    const prefix = prefixOf(request.name)
+    let stopWaiting: (() => void) | undefined
+    let isGone = false
+    const give = (key: Uint8Array, header: ResponseHeader | undefined): void =>
+      respond(LOCK_RESPONSE.encode({ ...(header && { header }), key }))
+
+    /** The lease may have expired during the wait and deleted the key, so another client may hold the lock. */
+    const giveIfThere = (key: Uint8Array): void =>
+      calls.range(
+        call,
+        { ...RANGE_DEFAULTS, key },
+        ({ header, kvs }) => {
+          if (kvs.length > 0) give(key, header)
+          else fail({ code: GRPC_STATUS.unknown, message: 'mutex: session is expired' })
+        },
+        fail,
+      )
+
+    /** Deletes a disconnected client's key, which would otherwise acquire the lock and block the other waiters. */
+    const withdraw = (key: Uint8Array): void =>
+      remove(
+        calls,
+        afterwards(world, call),
+        key,
+        () => {},
+        () => {},
+      )
+
+    const enter = (lease: bigint): void => {
+      const key = keyOf(prefix, lease)
+      const [own, first] = [{ ...RANGE_DEFAULTS, key }, oldest(prefix)]
+      const put = { ...PUT_DEFAULTS, key, lease }
+      const txn = {
+        compare: [createdAt(key, 0)],
+        success: [{ type: 'put', put } as const, { type: 'range', range: first } as const],
+        failure: [{ type: 'range', range: own } as const, { type: 'range', range: first } as const],
+      }
+      calls.txn(
+        call,
+        txn,
+        ({ header, succeeded, responses: [mine, holder] }) => {
+          if (isGone) return withdraw(key)
+          const known = mine?.type === 'range' ? mine.range.kvs[0]?.createRevision : undefined
+          const revision = (succeeded ? header?.revision : known) ?? 0
+          const holds = holder?.type === 'range' && holder.range.kvs[0]?.createRevision === revision
+          if (holds) return give(key, header)
+          const end = awaitTurn(
+            calls,
+            call,
+            { prefix, revision },
+            () => giveIfThere(key),
+            (status) => {
+              withdraw(key)
+              fail(status)
+            },
+          )
+          stopWaiting = () => {
+            end()
+            withdraw(key)
+          }
+          return undefined
+        },
+        fail,
+      )
+    }
+    withLease(calls, call, request.lease, enter, fail)
+    return () => {
+      isGone = true
+      stopWaiting?.()
+    }
+  })
+  return new Map([['/v3lockpb.Lock/Lock', lock]])
+}
+
+export function lockHandlers(calls: InnerCalls): ReadonlyMap<string, UnaryHandler> {
+  const unlock: UnaryHandler = (bytes, call) => {
+    const request = UNLOCK_REQUEST.decode(bytes)
+    if (!request.ok) return refuse(call, request.error)
+    const done = (header: ResponseHeader | undefined): void =>
+      call.respond([HEADER_RESPONSE.encode({ ...(header && { header }) })])
+    return remove(calls, call, request.value.key, done, (status) => call.fail(status))
+  }
+  return new Map([['/v3lockpb.Lock/Unlock', unlock]])
+}
+
+function remove(
+  calls: InnerCalls,
+  outer: Outer,
+  key: Uint8Array,
+  done: (header: ResponseHeader | undefined) => void,
+  fail: Fail,
+): void {
+  calls.ask(outer, '/etcdserverpb.KV/DeleteRange', encodeDeleteRangeRequest({ key, rangeEnd: EMPTY, prevKv: false }), {
+    decode: decodeDeleteRangeResponse,
+    done: ({ header }) => done(header),
+    fail,
+  })
+}

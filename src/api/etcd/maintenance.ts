@@ -1,0 +1,157 @@
+/**
+ * etcdserverpb.Maintenance: Status, Alarm, Defragment, Hash, HashKV, MoveLeader and Downgrade. `HashKV` matches etcd's
+ * hash of the same data. `Hash` covers the keys, not the whole database file as in etcd.
+ */
+import { failure, KNOWN_LEVEL, memberId, VERSION } from '../../platform/base/index.ts'
+import type { UnaryHandler } from '../listener/index.ts'
+import type { Requests } from '../../cluster/member/index.ts'
+import type { AlarmMember, BackgroundTask } from '../../protocol/etcd/index.ts'
+import type { TaskStatus } from '../../platform/tasks/index.ts'
+import {
+  ALARM_ACTION,
+  ALARM_TYPE,
+  decodeAlarmRequest,
+  decodeHashKvRequest,
+  decodeMoveLeaderRequest,
+  DISK_FULL_TEXT,
+  encodeDefragmentResponse,
+  encodeHashKvResponse,
+  encodeHashResponse,
+  encodeMoveLeaderResponse,
+  encodeStatusResponse,
+} from '../../protocol/etcd/index.ts'
+import { answer, refuse, sessionOf } from './call.ts'
+import { downgradeHandler } from './downgrade.ts'
+import { ETCD_VERSION } from './version.ts'
+
+/** Threshold for reporting a background task as slow or failing. Most steps and transient errors are shorter. */
+const LONG_MS = 3_000
+
+/** Reports a background task only if it is slow or keeps failing. */
+function noteworthy({ name, runningMs = 0, failingMs = 0, lastFailure }: TaskStatus): readonly BackgroundTask[] {
+  if (runningMs < LONG_MS && failingMs < LONG_MS) return []
+  const problem =
+    failingMs >= LONG_MS && lastFailure !== undefined ? `${lastFailure.message} (${lastFailure.code})` : ''
+  return [
+    {
+      name: name.replaceAll('-', ' '),
+      runningMs: Math.round(runningMs),
+      failingMs: problem === '' ? 0 : Math.round(failingMs),
+      problem,
+    },
+  ]
+}
+
+export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
+  const status: UnaryHandler = (_bytes, call) => {
+    const now = requests.status()
+    const storage = requests.storage()
+    const follows = requests.following()
+    const body = encodeStatusResponse({
+      version: ETCD_VERSION,
+      dbSize: storage.sizeBytes,
+      leader: now.leader ?? 0n,
+      // The local durable log index. etcd reports its commit index here.
+      raftIndex: now.durableIndex,
+      raftTerm: now.term,
+      raftAppliedIndex: now.appliedIndex,
+      errors: [
+        ...(now.leader === undefined ? ['etcdserver: no leader'] : []),
+        ...(requests.isDiskFull() ? [DISK_FULL_TEXT] : []),
+        ...requests.alarms().map(alarmText),
+      ],
+      dbSizeInUse: storage.inUseBytes,
+      isLearner: now.isLearner,
+      level: now.level,
+      knownLevel: KNOWN_LEVEL,
+      skeinVersion: VERSION,
+      tasks: requests.tasks().flatMap(noteworthy),
+      ...(follows && { following: { ...follows.record, lastsMs: follows.lastsMs, silentMs: follows.silentMs } }),
+    })
+    answer(requests, call, { ok: true, value: { body, revision: now.revision } })
+  }
+
+  const moveLeader: UnaryHandler = (bytes, call) => {
+    const request = decodeMoveLeaderRequest(bytes)
+    if (!request.ok) return refuse(call, request.error)
+    if (request.value.targetId <= 0n) {
+      return refuse(call, failure('invalid-request', 'targetID is 0', { etcd: 'ErrBadLeaderTransferee' }))
+    }
+    requests.moveLeader(memberId(request.value.targetId), call.deadlineMs, (result) => {
+      if (!result.ok) return refuse(call, result.error)
+      answer(requests, call, {
+        ok: true,
+        value: { body: encodeMoveLeaderResponse({}), revision: requests.status().revision },
+      })
+    })
+  }
+
+  /** Listing alarms also goes through the log, so that the list includes every earlier alarm. */
+  const alarm: UnaryHandler = (bytes, call) => {
+    const request = decodeAlarmRequest(bytes)
+    if (!request.ok) return refuse(call, request.error)
+    const problem = problemOf(request.value)
+    if (problem !== undefined) return refuse(call, failure('invalid-request', problem))
+    const session = sessionOf(call)
+    if (!session.ok) return refuse(call, session.error)
+    const write = { kind: 'alarm', by: call, bytes, session: session.value } as const
+    requests.write({ ...write, deadlineMs: call.deadlineMs }, (result) => answer(requests, call, result))
+  }
+
+  const hashKv: UnaryHandler = (bytes, call) => {
+    const request = decodeHashKvRequest(bytes)
+    if (!request.ok) return refuse(call, request.error)
+    const asked = request.value.revision
+    // Older servers have only Skein's own hash, and all members must use the same algorithm.
+    const kind = requests.lacks('snapshots') === undefined ? 'etcd' : 'own'
+    requests.hashKeys(kind, Math.max(0, asked), (result) => {
+      if (!result.ok) return refuse(call, result.error)
+      const { hash, compactedRevision } = result.value
+      // As in etcd, the compacted revision itself is rejected too.
+      if (asked > 0 && asked <= compactedRevision)
+        return refuse(call, failure('compacted', `revision ${asked} is compacted`, { etcd: 'ErrCompacted' }))
+      const body = encodeHashKvResponse({ hash, compactRevision: compactedRevision })
+      return answer(requests, call, { ok: true, value: { body, revision: requests.status().revision } })
+    })
+  }
+
+  const hash: UnaryHandler = (_bytes, call) =>
+    requests.hashKeys('own', 0, (result) => {
+      if (!result.ok) return refuse(call, result.error)
+      const body = encodeHashResponse({ hash: result.value.hash })
+      return answer(requests, call, { ok: true, value: { body, revision: result.value.revision } })
+    })
+
+  const defragment: UnaryHandler = (_bytes, call) =>
+    requests.defragment((result) => {
+      if (!result.ok) return refuse(call, result.error)
+      // The answer has no header, as in etcd.
+      return call.respond([encodeDefragmentResponse({})])
+    })
+
+  return new Map([
+    ['/etcdserverpb.Maintenance/Defragment', defragment],
+    ['/etcdserverpb.Maintenance/Downgrade', downgradeHandler(requests)],
+    ['/etcdserverpb.Maintenance/Hash', hash],
+    ['/etcdserverpb.Maintenance/HashKV', hashKv],
+    ['/etcdserverpb.Maintenance/Status', status],
+    ['/etcdserverpb.Maintenance/MoveLeader', moveLeader],
+    ['/etcdserverpb.Maintenance/Alarm', alarm],
+  ])
+}
+
+function problemOf({ action, alarm }: { readonly action: number; readonly alarm: number }): string | undefined {
+  if (action < ALARM_ACTION.get || action > ALARM_ACTION.deactivate) return `there is no action ${action} for alarms`
+  if (alarm < ALARM_TYPE.none || alarm > ALARM_TYPE.corrupt) return `there is no alarm of type ${alarm}`
+  if (action !== ALARM_ACTION.get && alarm === ALARM_TYPE.none) return 'the request names no alarm'
+  return undefined
+}
+
+/** Formats an alarm like etcd's `AlarmMember.String()`, including the trailing space. */
+function alarmText(alarm: AlarmMember): string {
+  return `memberID:${alarm.memberId} alarm:${alarmName(alarm)} `
+}
+
+export function alarmName({ alarm }: AlarmMember): string {
+  return alarm === ALARM_TYPE.corrupt ? 'CORRUPT' : 'NOSPACE'
+}

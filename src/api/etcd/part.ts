@@ -1,0 +1,199 @@
+/**
+ * The etcd services of one shard of a sharded space. Leases, locks and queues are space-wide and so omitted. A shard
+ * has no users of its own: as in an available space, the catalogue grants permissions to users of `default`.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import {
+  AUTHENTICATE_PATH,
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeTxnRequest,
+  readsOnly,
+} from '../../protocol/etcd/index.ts'
+import type { Call, StreamHandler, UnaryHandler } from '../listener/index.ts'
+import type { Credentials } from '../../cluster/member/index.ts'
+import type { ValueUsers } from '../../cluster/spaces/index.ts'
+import { DESCRIBE_PATH } from '../../protocol/wire/index.ts'
+import { toStatus } from './errors.ts'
+
+export type PartServices = {
+  readonly unary: ReadonlyMap<string, UnaryHandler>
+  readonly streaming: ReadonlyMap<string, StreamHandler>
+}
+
+type Access = 'read' | 'write'
+
+const READS: readonly Access[] = ['read']
+const WRITES: readonly Access[] = ['write']
+const BOTH: readonly Access[] = ['read', 'write']
+const WATCH = '/etcdserverpb.Watch/Watch'
+
+/** Permissions required by each RPC. A write with `prevKv` needs both read and write. */
+const NEEDS: ReadonlyMap<string, (message: Uint8Array) => readonly Access[]> = new Map<
+  string,
+  (message: Uint8Array) => readonly Access[]
+>([
+  [DESCRIBE_PATH, () => []],
+  ['/etcdserverpb.KV/Range', () => READS],
+  ['/etcdserverpb.KV/Put', (message) => needOf(decodePutRequest(message))],
+  ['/etcdserverpb.KV/DeleteRange', (message) => needOf(decodeDeleteRangeRequest(message))],
+  [
+    '/etcdserverpb.KV/Txn',
+    (message) => {
+      const request = decodeTxnRequest(message)
+      return request.ok && readsOnly(request.value) ? READS : BOTH
+    },
+  ],
+])
+
+function needOf(request: ReturnType<typeof decodePutRequest | typeof decodeDeleteRangeRequest>): readonly Access[] {
+  return request.ok && request.value.prevKv ? BOTH : WRITES
+}
+
+/** Auth RPCs that a shard delegates to `default`, whose users it shares. */
+const OF_USERS: readonly string[] = [AUTHENTICATE_PATH, '/etcdserverpb.Auth/AuthStatus']
+/**
+ * Root-only RPCs. Without them a shard could never recover from a quota full of retained history or from a CORRUPT
+ * alarm.
+ */
+const OF_ROOT: readonly string[] = ['/etcdserverpb.KV/Compact', '/etcdserverpb.Maintenance/Alarm']
+
+export type PartAccess = {
+  readonly users: ValueUsers
+  /** Returns an error unless the caller is root of `default` or auth is disabled. */
+  readonly refusalOfRoot: (by: Credentials) => Failure | undefined
+  /** The unary handlers of the space `default`. */
+  readonly home: PartServices['unary']
+  /** Calls back once local users and permissions are up to date, or if no leader is reachable. */
+  readonly refresh: (deadlineMs: number, done: () => void) => void
+}
+
+export function partServices(services: PartServices, access: PartAccess): PartServices {
+  const { users, refusalOfRoot, home } = access
+  const guarded =
+    (judge: (message: Uint8Array, call: Call) => Failure | undefined, handler: UnaryHandler): UnaryHandler =>
+    (message, call) =>
+      judgeSurely(
+        access,
+        call,
+        () => judge(message, call),
+        (refusal) => {
+          if (refusal === undefined) handler(message, call)
+          else call.fail(toStatus(refusal))
+        },
+      )
+  const guard = (path: string, handler: UnaryHandler): UnaryHandler | undefined => {
+    const need = NEEDS.get(path)
+    if (need !== undefined) return guarded((message, call) => refusalOf(users, need(message), call), handler)
+    if (OF_ROOT.includes(path)) return guarded((_message, call) => refusalOfRoot(call), handler)
+    return OF_USERS.includes(path) ? home.get(path) : undefined
+  }
+  return {
+    unary: new Map(
+      Array.from(services.unary).flatMap(([path, handler]) => {
+        const own = guard(path, handler)
+        return own === undefined ? [] : [[path, own] as const]
+      }),
+    ),
+    streaming: new Map(
+      Array.from(services.streaming).flatMap(([path, handler]) =>
+        path === WATCH ? [[path, guardedWatch(access, handler)] as const] : [],
+      ),
+    ),
+  }
+}
+
+/**
+ * Authorizes a call. The permission may have just been granted through another server, so a denial is rechecked after a
+ * refresh. Permitted calls never wait.
+ */
+function judgeSurely(
+  { refresh }: Pick<PartAccess, 'refresh'>,
+  call: Pick<Call, 'deadlineMs' | 'cancelled'>,
+  judge: () => Failure | undefined,
+  done: (refusal: Failure | undefined) => void,
+): void {
+  const refusal = judge()
+  // `no-leader` already tells the client that the local permissions may be stale.
+  if (refusal === undefined || refusal.code === 'no-leader') return done(refusal)
+  return refresh(call.deadlineMs, () => {
+    if (!call.cancelled) done(judge())
+  })
+}
+
+function refusalOf(users: ValueUsers, needed: readonly Access[], call: Call): Failure | undefined {
+  for (const access of needed) {
+    const refusal = users.refusal(access, call)
+    if (refusal !== undefined) return refusal
+  }
+  return undefined
+}
+
+/** Rechecks read permission before each watch response, because it can be revoked. */
+function guardedWatch(access: PartAccess, handler: StreamHandler): StreamHandler {
+  const { users } = access
+  return (call) => {
+    // Resolve the token now: it may expire before the client sends its request.
+    users.reading(call)
+    let refusalNow: (() => Failure | undefined) | undefined
+    let isOver = false
+    /** Messages buffered while authorization is pending. */
+    let early: Uint8Array[] | undefined
+    const end = (why: Failure): void => {
+      if (isOver) return
+      isOver = true
+      handlers.onCancel()
+      call.finish(toStatus(why))
+    }
+    const mayTell = (): boolean => {
+      const refusal = refusalNow?.()
+      if (refusal !== undefined) end(refusal)
+      return !isOver
+    }
+    const handlers = handler({
+      metadata: call.metadata,
+      commonName: call.commonName,
+      deadlineMs: call.deadlineMs,
+      get cancelled() {
+        return call.cancelled
+      },
+      send: (message) => mayTell() && call.send(message),
+      sendParts: (parts) => mayTell() && call.sendParts(parts),
+      finish(status) {
+        if (isOver) return
+        isOver = true
+        call.finish(status)
+      },
+      pause: () => call.pause(),
+      resume: () => call.resume(),
+    })
+    const look = (): Failure | undefined => {
+      const reading = users.reading(call)
+      if (!reading.ok) return reading.error
+      refusalNow = reading.value
+      return undefined
+    }
+    return {
+      ...handlers,
+      onMessage(message) {
+        if (isOver) return undefined
+        if (early !== undefined) {
+          early.push(message)
+          return undefined
+        }
+        const messages = [message]
+        let isPaused = false
+        early = messages
+        judgeSurely(access, call, look, (refusal) => {
+          early = undefined
+          if (isPaused) call.resume()
+          if (refusal !== undefined) return end(refusal)
+          for (const one of messages) if (!isOver) handlers.onMessage(one)
+        })
+        isPaused = early !== undefined
+        if (isPaused) call.pause()
+        return undefined
+      },
+    }
+  }
+}

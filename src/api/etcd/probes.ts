@@ -1,0 +1,107 @@
+/**
+ * HTTP health probes as in etcd 3.5: `/health`, `/livez` (for supervisors; passes without a quorum) and `/readyz` (for
+ * load balancers). Source: etcd 3.5 `server/etcdserver/api/etcdhttp/health.go`.
+ */
+import type { Metric } from '../../platform/base/index.ts'
+import { utf8 } from '../../platform/base/index.ts'
+import type { HttpAnswer } from '../listener/index.ts'
+import type { Requests } from '../../cluster/member/index.ts'
+import { alarmName } from './maintenance.ts'
+import { ProbeResults } from './probe-results.ts'
+
+type ProbedRequests = Pick<Requests, 'alarms' | 'problem' | 'status'>
+type Check = (requests: ProbedRequests) => string | undefined
+
+const CHECKS = {
+  data_corruption: (requests) => (alarmsOf(requests).includes('CORRUPT') ? 'alarm activated: CORRUPT' : undefined),
+  // Always passes: a storage engine failure stops the server, so a responding server can read its state.
+  serializable_read: () => undefined,
+  linearizable_read: (requests) => requests.problem('data'),
+  // A permanent learner passes, because Skein's learners serve all RPCs.
+  non_learner: (requests) => requests.problem('vote'),
+} as const satisfies Readonly<Record<string, Check>>
+type CheckName = keyof typeof CHECKS
+/** `why` is the reason for a failed check, and undefined for a passed one. */
+type Checked = { readonly name: CheckName; readonly why: string | undefined }
+
+const PROBES: ReadonlyMap<string, readonly CheckName[]> = new Map([
+  ['livez', ['serializable_read']],
+  ['readyz', ['data_corruption', 'serializable_read', 'linearizable_read', 'non_learner']],
+])
+
+export type Probes = {
+  /** Returns undefined if the path is not a probe. */
+  readonly answer: (path: string, query: string) => HttpAnswer | undefined
+  readonly metrics: () => readonly Metric[]
+}
+
+export function createProbes(requests: ProbedRequests): Probes {
+  const results = new ProbeResults()
+  const check = (probe: string, names: readonly CheckName[]): readonly Checked[] =>
+    names.map((name) => {
+      const why = CHECKS[name](requests)
+      results.count(probe, name, why === undefined)
+      return { name, why }
+    })
+  return {
+    metrics: () => results.metrics(),
+    answer(path, query) {
+      const parameters = new URLSearchParams(query)
+      if (path === '/health') {
+        const answer = health(requests, parameters)
+        results.countHealth(answer.status === 200)
+        return answer
+      }
+      const isVerbose = parameters.has('verbose')
+      for (const [probe, names] of PROBES) {
+        if (path === `/${probe}`) {
+          const left = parameters.getAll('exclude')
+          const checked = check(
+            probe,
+            names.filter((name) => !left.includes(name)),
+          )
+          // Without a query, `/readyz` keeps the short body of older versions, which scripts may compare.
+          return tell(requests, checked, isVerbose, probe === 'readyz' && query === '')
+        }
+        const only = names.filter((name) => path === `/${probe}/${name}`)
+        if (only.length > 0) return tell(requests, check(probe, only), isVerbose, false)
+      }
+      return undefined
+    },
+  }
+}
+
+/** `exclude=ALARM` ignores an alarm. `serializable=true` checks only this server, so it passes without a leader. */
+function health(requests: ProbedRequests, parameters: URLSearchParams): HttpAnswer {
+  const overlooked = parameters.getAll('exclude')
+  const alarm = alarmsOf(requests).find((one) => !overlooked.includes(one))
+  const isAlone = parameters.get('serializable') === 'true'
+  const reason = alarm === undefined ? (isAlone ? '' : whyUnready(requests)) : `ALARM ${alarm}`
+  return {
+    status: reason === '' ? 200 : 503,
+    contentType: 'application/json',
+    body: utf8(`${JSON.stringify({ health: String(reason === ''), reason })}\n`),
+  }
+}
+
+function whyUnready(requests: ProbedRequests): string {
+  if (requests.status().leader === undefined) return 'RAFT NO LEADER'
+  const problem = requests.problem()
+  return problem === undefined ? '' : `RANGE ERROR:${problem}`
+}
+
+function tell(requests: ProbedRequests, checked: readonly Checked[], isVerbose: boolean, isOld: boolean): HttpAnswer {
+  const lines = checked.map(({ name, why }) => (why === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${why}\n`))
+  const failed = checked.filter(({ why }) => why !== undefined)
+  if (failed.length === 0) return text(200, `${isVerbose ? lines.join('') : ''}ok\n`)
+  const isOnlyUnready = failed.every(({ name }) => name === 'linearizable_read' || name === 'non_learner')
+  return text(503, isOld && isOnlyUnready ? `${requests.problem()}\n` : lines.join(''))
+}
+
+function alarmsOf(requests: ProbedRequests): readonly string[] {
+  return requests.alarms().map(alarmName)
+}
+
+function text(status: number, body: string): HttpAnswer {
+  return { status, contentType: 'text/plain; charset=utf-8', body: utf8(body) }
+}

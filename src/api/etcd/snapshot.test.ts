@@ -1,0 +1,34 @@
+/** Tests which clients get a snapshot in etcd's format, and which in Skein's. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { failure } from '../../platform/base/index.ts'
+import { createSnapshotService } from './snapshot.ts'
+
+const OLDER = failure('unimplemented', 'not every server knows it')
+
+/** Returns the format in which the server makes the snapshot, or the reason for a refusal. */
+function formatFor(metadata: Readonly<Record<string, string>>, { isUpgraded = true } = {}): string {
+  let answer = ''
+  const requests = {
+    storage: () => ({ inUseBytes: 1 }),
+    lacks: () => (isUpgraded ? undefined : OLDER),
+    backup: (format: string) => (answer = format),
+  }
+  const { handler } = createSnapshotService({} as never, requests as never, new Set())
+  const call = { metadata: new Map(Object.entries(metadata)), finish: ({ message = '' }) => (answer = message) }
+  handler(call as never).onMessage(new Uint8Array())
+  return answer
+}
+
+test("etcd's clients get etcd's format, and Skein's get what they ask for", () => {
+  const etcdctl = { 'user-agent': 'grpc-go/1.26.0' }
+  assert.equal(formatFor(etcdctl), 'etcd')
+  assert.equal(formatFor({}), 'skein', 'clients of the first releases, which take no other')
+  assert.equal(formatFor({ 'skein-backup': 'skein', 'user-agent': 'a proxy' }), 'skein')
+  assert.equal(formatFor({ 'skein-backup': 'etcd' }), 'etcd')
+})
+
+test('until the upgrade is finished all get the format of Skein, as from the older servers', () => {
+  assert.equal(formatFor({ 'user-agent': 'grpc-go/1.26.0' }, { isUpgraded: false }), 'skein')
+  assert.match(formatFor({ 'skein-backup': 'etcd' }, { isUpgraded: false }), /not every server knows it/)
+})

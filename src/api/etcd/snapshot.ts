@@ -1,0 +1,145 @@
+/**
+ * etcdserverpb.Maintenance/Snapshot: streams a backup in Skein's format (protocol/wire/backup-file.ts) or etcd's, at the
+ * client's pace. A stalled stream times out, because an open snapshot keeps the engine from reusing pages.
+ * `remaining_bytes` is an estimate, but is 0 exactly in the last message. Source: etcd 3.4
+ * `etcdserver/api/v3rpc/maintenance.go`.
+ */
+import { type Failure, failure, workSlice } from '../../platform/base/index.ts'
+import type { StreamHandler } from '../listener/index.ts'
+import type { Backup, Requests } from '../../cluster/member/index.ts'
+import { encodeSnapshotResponse } from '../../protocol/etcd/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { BackupFormat } from '../../protocol/wire/index.ts'
+import { FORMAT_METADATA } from '../../protocol/wire/index.ts'
+import type { Timer, World } from '../../platform/world/index.ts'
+import { toStatus } from './errors.ts'
+
+/** Time slice for sending a backup. */
+const SLICE = { maxMs: 4, maxSteps: 8 } as const
+const PATIENCE_MS = 30_000
+/**
+ * Each backup holds one of the engine's four snapshots, shared by all spaces. The rest are kept for lagging followers.
+ */
+const MAX_BACKUPS = 2
+const STOPPING = failure('stopping', 'this server is shutting down')
+const TOO_MANY = failure(
+  'too-many-requests',
+  `${MAX_BACKUPS} backups are being taken from this server, of all spaces together, and it makes no more at once`,
+)
+
+/** The backups in progress on a server, across all spaces. */
+export type OpenBackups = Set<() => void>
+
+export interface SnapshotService {
+  readonly handler: StreamHandler
+  /** Closes all streams at shutdown, before the engine closes. */
+  stop(): void
+}
+
+/**
+ * Picks the format from the metadata, as the request has no fields. gRPC libraries always send `user-agent`; Skein's
+ * clients never do, and the earliest ones name no format and accept only Skein's.
+ */
+function formatFor(metadata: Metadata): BackupFormat {
+  const wanted = metadata.get(FORMAT_METADATA)
+  if (wanted === 'etcd' || wanted === 'skein') return wanted
+  return metadata.has('user-agent') ? 'etcd' : 'skein'
+}
+
+export function createSnapshotService(world: World, requests: Requests, all: OpenBackups): SnapshotService {
+  const open = new Set<() => void>()
+  let isStopped = false
+  const handler: StreamHandler = (call) => {
+    let isAsked = false
+    let backup: Backup | undefined
+    let estimateBytes = requests.storage().inUseBytes
+    let isOver = false
+    let isBlocked = false
+    let isScheduled = false
+    let patience: Timer | undefined
+
+    const close = (): void => {
+      isOver = true
+      patience?.cancel()
+      backup?.close()
+      backup = undefined
+      open.delete(giveUp)
+      all.delete(giveUp)
+    }
+    const refuse = (why: Failure): void => {
+      close()
+      call.finish(toStatus(why))
+    }
+    const giveUp = (): void => refuse(STOPPING)
+    const wait = (): void => {
+      patience?.cancel()
+      patience = world.clock.setTimer(PATIENCE_MS, () => {
+        if (!isOver) refuse(failure('timed-out', `nothing of the backup was taken for ${PATIENCE_MS} ms`))
+      })
+    }
+    const pump = (): void => {
+      if (isScheduled || isOver) return
+      isScheduled = true
+      world.endOfTurn(() => {
+        isScheduled = false
+        if (!isOver && !isBlocked) sendSome()
+      })
+    }
+    const sendSome = (): void => {
+      wait()
+      if (!workSlice(() => world.clock.monotonicMs(), SLICE, sendPart)) pump()
+    }
+    /** Returns true if the stream is blocked by flow control or the backup is complete. */
+    const sendPart = (): boolean => {
+      const part = backup?.next()
+      // A backup in etcd's format yields empty chunks during its sizing pass.
+      if (part?.bytes.length === 0) return false
+      if (part === undefined) {
+        close()
+        call.finish({ code: GRPC_STATUS.ok, message: '' })
+        return true
+      }
+      estimateBytes = Math.max(1, estimateBytes - part.bytes.length)
+      const remainingBytes = part.isLast ? 0 : estimateBytes
+      isBlocked = !call.send(encodeSnapshotResponse({ remainingBytes, blob: part.bytes }))
+      return isBlocked
+    }
+
+    return {
+      onMessage() {
+        if (isAsked || isOver) return
+        if (isStopped) return giveUp()
+        if (all.size >= MAX_BACKUPS) return refuse(TOO_MANY)
+        const format = formatFor(call.metadata)
+        const lacks = format === 'skein' ? undefined : requests.lacks('snapshots')
+        if (lacks !== undefined && call.metadata.has(FORMAT_METADATA)) return refuse(lacks)
+        isAsked = true
+        open.add(giveUp)
+        all.add(giveUp)
+        requests.backup(lacks === undefined ? format : 'skein', (opened) => {
+          // The client may have disconnected while the server finished a long write.
+          if (isOver) return opened.ok ? opened.value.close() : undefined
+          if (!opened.ok) return refuse(opened.error)
+          backup = opened.value
+          return pump()
+        })
+      },
+      onHalfClose() {
+        // The client sends a single request and may half-close at once.
+      },
+      onWritable() {
+        isBlocked = false
+        pump()
+      },
+      onCancel: close,
+    }
+  }
+  return {
+    handler,
+    stop() {
+      isStopped = true
+      for (const giveUp of Array.from(open)) giveUp()
+    },
+  }
+}

@@ -1,0 +1,137 @@
+/**
+ * skein.v1.Spaces: creates, moves, lists and deletes spaces. Any server accepts these calls and answers for the whole
+ * cluster.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import type { Call, UnaryHandler } from '../listener/index.ts'
+import type { ClientSession, SpaceUserView, SpaceView } from '../../protocol/wire/index.ts'
+import type { Spaces } from '../../cluster/spaces/index.ts'
+import {
+  decodeAllowRequest,
+  decodeCreateSpaceRequest,
+  decodeCreateWideRequest,
+  decodeCutSpaceRequest,
+  decodeDeleteSpaceRequest,
+  decodeLeadSpaceRequest,
+  decodeListSpacesRequest,
+  decodePartsRequest,
+  decodeDrainRequest,
+  decodeMoveSpaceRequest,
+  decodeSpaceUsersRequest,
+  encodeSpacesResponse,
+  encodeSpaceUsersResponse,
+  SPACE_PATHS,
+} from '../../protocol/wire/index.ts'
+import { refuse, sessionOf } from './call.ts'
+
+/** Decodes a mutating request and the client's session. */
+function withRequest<Request>(
+  decode: (bytes: Uint8Array) => Result<Request>,
+  run: (request: Request, session: ClientSession | undefined, call: Call) => void,
+): UnaryHandler {
+  return (bytes, call) => {
+    const request = decode(bytes)
+    if (!request.ok) return refuse(call, request.error)
+    const session = sessionOf(call)
+    if (!session.ok) return refuse(call, session.error)
+    return run(request.value, session.value, call)
+  }
+}
+
+export function spaceHandlers(spaces: Spaces): ReadonlyMap<string, UnaryHandler> {
+  const tell =
+    (call: Call) =>
+    (result: Result<SpaceView>): void => {
+      if (result.ok) call.respond([encodeSpacesResponse({ spaces: [result.value], drained: [] })])
+      else refuse(call, result.error)
+    }
+  const tellAll =
+    (call: Call) =>
+    (result: Result<readonly SpaceView[]>): void => {
+      if (result.ok) call.respond([encodeSpacesResponse({ spaces: result.value, drained: spaces.drained() })])
+      else refuse(call, result.error)
+    }
+  const tellUsers =
+    (call: Call) =>
+    (result: Result<readonly SpaceUserView[]>): void => {
+      if (result.ok) call.respond([encodeSpaceUsersResponse({ users: result.value })])
+      else refuse(call, result.error)
+    }
+  const list: UnaryHandler = (bytes, call) => {
+    const request = decodeListSpacesRequest(bytes)
+    if (!request.ok) return refuse(call, request.error)
+    return spaces.list(request.value, call, call.deadlineMs, tellAll(call))
+  }
+
+  const parts: UnaryHandler = (bytes, call) => {
+    const request = decodePartsRequest(bytes)
+    if (!request.ok) return refuse(call, request.error)
+    return spaces.parts(request.value, call, call.deadlineMs, tellAll(call))
+  }
+
+  const users: UnaryHandler = (bytes, call) => {
+    const request = decodeSpaceUsersRequest(bytes)
+    if (!request.ok) return refuse(call, request.error)
+    return spaces.users(request.value, call.deadlineMs, tellUsers(call))
+  }
+
+  const create = (how: Pick<Parameters<Spaces['create']>[0], 'kind' | 'isReserved'>): UnaryHandler =>
+    withRequest(decodeCreateSpaceRequest, (ask, session, call) =>
+      spaces.create({ ...ask, ...how }, session, call.deadlineMs, tell(call)),
+    )
+
+  return new Map([
+    [SPACE_PATHS.create, create({})],
+    [SPACE_PATHS.createAvailable, create({ kind: 'available' })],
+    [SPACE_PATHS.reserve, create({ isReserved: true })],
+    [
+      SPACE_PATHS.resize,
+      withRequest(decodeCreateSpaceRequest, (ask, session, call) =>
+        spaces.resize(ask, session, call.deadlineMs, tell(call)),
+      ),
+    ],
+    [
+      SPACE_PATHS.move,
+      withRequest(decodeMoveSpaceRequest, (ask, session, call) =>
+        spaces.move(ask, session, call.deadlineMs, tell(call)),
+      ),
+    ],
+    [
+      SPACE_PATHS.lead,
+      withRequest(decodeLeadSpaceRequest, (ask, session, call) =>
+        spaces.lead(ask, session, call.deadlineMs, tell(call)),
+      ),
+    ],
+    [
+      SPACE_PATHS.drain,
+      withRequest(decodeDrainRequest, (ask, session, call) =>
+        spaces.drain(ask, session, call.deadlineMs, tellAll(call)),
+      ),
+    ],
+    [
+      SPACE_PATHS.delete,
+      withRequest(decodeDeleteSpaceRequest, ({ name }, session, call) =>
+        spaces.delete(name, session, call.deadlineMs, tell(call)),
+      ),
+    ],
+    [
+      SPACE_PATHS.allow,
+      withRequest(decodeAllowRequest, (ask, session, call) =>
+        spaces.allow(ask, session, call.deadlineMs, tellUsers(call)),
+      ),
+    ],
+    [
+      SPACE_PATHS.createWide,
+      withRequest(decodeCreateWideRequest, (ask, session, call) =>
+        spaces.createWide(ask, session, call.deadlineMs, tellAll(call)),
+      ),
+    ],
+    [
+      SPACE_PATHS.cut,
+      withRequest(decodeCutSpaceRequest, (ask, session, call) => spaces.cut(ask, session, call.deadlineMs, tell(call))),
+    ],
+    [SPACE_PATHS.parts, parts],
+    [SPACE_PATHS.users, users],
+    [SPACE_PATHS.list, list],
+  ])
+}

@@ -1,0 +1,85 @@
+/**
+ * Blocking unary RPCs (lock, campaign, job polling). They are served as streams, because only stream handlers are
+ * notified of cancellation.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+import type { StreamCall, StreamHandler } from '../listener/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { GrpcStatus } from '../../protocol/http/index.ts'
+import { toStatus } from './errors.ts'
+
+/** Limit on concurrently blocked calls. */
+const MAX_WAITING = 65_536
+
+export type WaitingCall<T> = {
+  readonly request: T
+  readonly call: StreamCall
+  respond(message: Uint8Array): void
+  fail(status: GrpcStatus): void
+}
+
+export type WaitingService = {
+  /** `begin` handles the request and returns a cleanup function, called if the client cancels before the response. */
+  handler<T>(decode: (bytes: Uint8Array) => Result<T>, begin: (waiting: WaitingCall<T>) => () => void): StreamHandler
+  /** Fails all blocked calls at shutdown. */
+  stop(): void
+}
+
+export function createWaitingService(): WaitingService {
+  const open = new Set<() => void>()
+  const handler: WaitingService['handler'] = (decode, begin) => (call) => {
+    let leave: (() => void) | undefined
+    let isBegun = false
+    let isOver = false
+
+    const close = (): boolean => {
+      if (isOver) return false
+      isOver = true
+      open.delete(stop)
+      return true
+    }
+    const fail = (status: GrpcStatus): void => {
+      if (close()) call.finish(status)
+    }
+    const stop = (): void => {
+      leave?.()
+      fail(toStatus(failure('stopping', 'this server is shutting down')))
+    }
+    return {
+      onMessage(message) {
+        if (isBegun || isOver) return
+        isBegun = true
+        const request = decode(message)
+        if (!request.ok) return fail(toStatus(request.error))
+        if (open.size >= MAX_WAITING)
+          return fail(toStatus(failure('too-many-requests', `${MAX_WAITING} calls wait for locks, elections and jobs`)))
+        open.add(stop)
+        leave = begin({
+          request: request.value,
+          call,
+          respond(answer) {
+            if (!close()) return
+            call.send(answer)
+            call.finish({ code: GRPC_STATUS.ok, message: '' })
+          },
+          fail,
+        })
+        return undefined
+      },
+      onHalfClose() {
+        if (!isBegun) fail({ code: GRPC_STATUS.internal, message: 'the call ended without its message' })
+      },
+      onWritable() {},
+      onCancel() {
+        if (close()) leave?.()
+      },
+    }
+  }
+  return {
+    handler,
+    stop: () => {
+      for (const end of Array.from(open)) end()
+    },
+  }
+}

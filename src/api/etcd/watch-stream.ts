@@ -1,0 +1,282 @@
+/** The state of one watch stream: its watches and unsent events. `watch.ts` lists the guarantees. */
+import type { Failure } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+import type { WatchCreateRequest } from '../../protocol/etcd/index.ts'
+import { decodeWatchRequest, encodeWatchHead, WATCH_FILTER } from '../../protocol/etcd/index.ts'
+import type { WatchEvent, WatchStream } from '../../storage/mvcc/index.ts'
+import { MAX_RESPONSE_BYTES } from '../../storage/mvcc/index.ts'
+import type { StreamCall, StreamHandlers } from '../listener/index.ts'
+import type { Requests } from '../../cluster/member/index.ts'
+import { asGoPrints, toStatus } from './errors.ts'
+import type { Part } from './watch-parts.ts'
+import { FRAGMENT_BYTES, isWithin, partsOf } from './watch-parts.ts'
+
+/** The watch id of responses that apply to the whole stream. */
+const NO_WATCH = -1
+/** etcd 3.5's cancel reason for a negative start revision. */
+const COMPACTED = toStatus(failure('compacted', '')).message
+/** The smallest key, as in etcd. */
+const FIRST_KEY = new Uint8Array(1)
+
+export type Headers = (revision: number) => Uint8Array
+export type Bodies = (events: readonly WatchEvent[], prevKv: boolean) => Uint8Array
+
+export type OpenWatches = {
+  readonly call: StreamCall
+  readonly requests: Requests
+  readonly headers: Headers
+  readonly bodies: Bodies
+  readonly watches: Map<number, Watch>
+  /** The store's event source for this stream's watches. */
+  readonly source: WatchStream
+  /** Unsubscribes from leader loss. Undefined unless the client set `hasleader`. */
+  readonly stopListening: (() => void) | undefined
+  readonly onOver: () => void
+  /** Flow control: the client is not reading, so the server stops reading too. */
+  isBlocked: boolean
+  unsent: Unsent | undefined
+  isOver: boolean
+}
+
+type Watch = {
+  readonly key: Uint8Array
+  readonly rangeEnd: Uint8Array
+  readonly prevKv: boolean
+  readonly fragment: boolean
+  readonly progressNotify: boolean
+  /** Pre-encoded prefix of this watch's event responses. */
+  readonly head: Uint8Array
+  /** No events since the last progress round, so the next round notifies this watch. */
+  isDue: boolean
+}
+
+/** Events of one watch that are being sent in fragments. */
+type Unsent = {
+  readonly watchId: number
+  readonly head: Uint8Array
+  readonly revision: number
+  readonly next: () => Part
+  /** The client cancelled the watch. Confirmed after the last fragment, so that it can resume from that revision. */
+  isCancelled: boolean
+}
+
+/** Opens a watch stream with no watches yet. */
+export function openWatches(
+  requests: Requests,
+  headers: Headers,
+  bodies: Bodies,
+  call: StreamCall,
+  onOver: () => void,
+): OpenWatches {
+  const open: OpenWatches = {
+    call,
+    requests,
+    headers,
+    bodies,
+    watches: new Map(),
+    source: requests.watch(call, {
+      onEvents(watchId, events, revision) {
+        const watch = open.watches.get(watchId)
+        if (watch !== undefined) sendEvents(open, watchId, watch, events, revision)
+        return !open.isBlocked
+      },
+      onRest() {
+        sendRest(open)
+        if (!open.isBlocked) call.resume()
+        return !open.isBlocked
+      },
+      onCompaction: () => tellPositions(open),
+      onCompacted(watchId, compactRevision) {
+        open.watches.delete(watchId)
+        // As in etcd, a compaction cancel has no header revision and no reason.
+        tell(open, 0, { watchId, canceled: true, compactRevision })
+      },
+      onSynced: (revision) => tell(open, revision, { watchId: NO_WATCH }),
+      onMoved(watchId, cancelReason) {
+        open.watches.delete(watchId)
+        tell(open, revisionOf(open), { watchId, canceled: true, cancelReason })
+      },
+      onRights: (refusal) => endForbidden(open, refusal),
+    }),
+    stopListening: wantsLeader(call)
+      ? requests.onLeaderless(() => endWatches(open, failure('no-leader', 'this server has lost its leader')))
+      : undefined,
+    onOver,
+    isBlocked: false,
+    unsent: undefined,
+    isOver: false,
+  }
+  return open
+}
+
+export function wantsLeader(call: StreamCall): boolean {
+  return call.metadata.get('hasleader') === 'true'
+}
+
+export function handlersOf(open: OpenWatches): StreamHandlers {
+  return {
+    onMessage(message) {
+      if (open.isOver) return
+      const decoded = decodeWatchRequest(message)
+      if (!decoded.ok) return endWatches(open, decoded.error)
+      const request = decoded.value
+      switch (request.type) {
+        case 'create':
+          return create(open, request.create)
+        case 'cancel':
+          return cancel(open, request.cancel.watchId)
+        case 'progress':
+          return open.source.whenSynced()
+        case 'none':
+          return
+        default:
+          request satisfies never
+      }
+    },
+    onHalfClose() {
+      // Watches stay open after the client half-closes.
+    },
+    onWritable() {
+      if (!open.isBlocked) return
+      open.isBlocked = false
+      if (open.unsent === undefined) open.call.resume()
+      open.source.resume(open.unsent !== undefined)
+    },
+    onCancel: () => close(open),
+  }
+}
+
+function close(open: OpenWatches): void {
+  if (open.isOver) return
+  open.isOver = true
+  open.unsent = undefined
+  open.stopListening?.()
+  open.source.close()
+  open.onOver()
+}
+
+export function endWatches(open: OpenWatches, why: Failure): void {
+  if (open.isOver) return
+  close(open)
+  open.call.finish(toStatus(why))
+}
+
+/** Sends progress notifications to idle watches. */
+export function notifyProgress(open: OpenWatches): void {
+  for (const [watchId, watch] of open.watches) {
+    if (!watch.progressNotify) continue
+    if (watch.isDue) tellPosition(open, watchId)
+    watch.isDue = true
+  }
+}
+
+/** Sends a progress notification to every watch with `progressNotify`. */
+export function tellPositions(open: OpenWatches): void {
+  for (const [watchId, { progressNotify }] of open.watches) if (progressNotify) tellPosition(open, watchId)
+}
+
+function tellPosition(open: OpenWatches, watchId: number): void {
+  if (open.source.isSynced(watchId) && !open.isBlocked) tell(open, revisionOf(open), { watchId })
+}
+
+function revisionOf({ requests }: OpenWatches): number {
+  return requests.status().revision
+}
+
+function create(open: OpenWatches, request: WatchCreateRequest): void {
+  const { startRevision, rangeEnd, filters, prevKv, fragment, progressNotify } = request
+  const revision = revisionOf(open)
+  const refuse = (cancelReason: string): void =>
+    tell(open, revision, { watchId: NO_WATCH, created: true, canceled: true, cancelReason })
+  if (startRevision < 0) return refuse(COMPACTED)
+  const key = request.key.length === 0 ? FIRST_KEY : request.key
+  const created = open.source.create({
+    key,
+    rangeEnd,
+    startRevision,
+    watchId: request.watchId,
+    noPut: filters.includes(WATCH_FILTER.noPut),
+    noDelete: filters.includes(WATCH_FILTER.noDelete),
+  })
+  // This shard is not serving yet. The client retries on a new stream.
+  if (!created.ok && created.error.code === 'transfer-in-progress') return endWatches(open, created.error)
+  if (!created.ok) return refuse(reasonOf(created.error))
+  const watchId = created.value
+  const head = encodeWatchHead({ watchId })
+  open.watches.set(watchId, { key, rangeEnd, prevKv, fragment, progressNotify, head, isDue: progressNotify })
+  return tell(open, revision, { watchId, created: true })
+}
+
+function cancel(open: OpenWatches, watchId: number): void {
+  if (open.unsent?.watchId === watchId) {
+    open.unsent.isCancelled = true
+    return
+  }
+  // As in etcd, cancelling an unknown watch gets no response.
+  if (!open.source.cancel(watchId)) return
+  open.watches.delete(watchId)
+  tell(open, revisionOf(open), { watchId, canceled: true })
+}
+
+/** Cancels watches whose read permission was revoked. */
+function endForbidden(open: OpenWatches, refusal: (watch: Watch) => Failure | undefined): void {
+  for (const [watchId, watch] of Array.from(open.watches)) {
+    const why = refusal(watch)
+    if (why === undefined) continue
+    open.watches.delete(watchId)
+    if (open.unsent?.watchId === watchId) open.unsent = undefined
+    open.source.cancel(watchId)
+    tell(open, revisionOf(open), { watchId, canceled: true, cancelReason: reasonOf(why) })
+  }
+}
+
+/** Auth errors are formatted as Go prints a gRPC error, because etcd sends them that way. */
+function reasonOf(why: Failure): string {
+  const { code, message } = why
+  if (code === 'permission-denied' || code === 'authentication-failed') return asGoPrints(toStatus(why))
+  return code === 'invalid-request' ? message : `skein: ${message}`
+}
+
+function tell(open: OpenWatches, revision: number, head: Parameters<typeof encodeWatchHead>[0]): void {
+  send(open, revision, encodeWatchHead(head))
+}
+
+function send(open: OpenWatches, revision: number, head: Uint8Array, events?: Uint8Array): void {
+  const header = open.headers(revision)
+  if (open.call.sendParts(events === undefined ? [header, head] : [header, head, events]) || open.isBlocked) return
+  open.isBlocked = true
+  open.call.pause()
+}
+
+function sendEvents(
+  open: OpenWatches,
+  watchId: number,
+  watch: Watch,
+  events: readonly WatchEvent[],
+  revision: number,
+): void {
+  const { prevKv, fragment, head } = watch
+  watch.isDue = false
+  const emptyBytes = open.headers(revision).length + head.length
+  const mostBytes = (fragment ? FRAGMENT_BYTES - 1 : MAX_RESPONSE_BYTES) - emptyBytes
+  if (isWithin(events, prevKv, mostBytes)) return send(open, revision, head, open.bodies(events, prevKv))
+  if (fragment) {
+    open.unsent = { watchId, head, revision, next: partsOf(events, prevKv, emptyBytes), isCancelled: false }
+    return sendRest(open)
+  }
+  open.watches.delete(watchId)
+  open.source.cancel(watchId)
+  const cancelReason = `skein: the events of revision ${revision} have more than ${MAX_RESPONSE_BYTES} bytes, which is the most for a response: watch with fragments`
+  return tell(open, revision, { watchId, canceled: true, cancelReason })
+}
+
+/** Sends pending fragments until flow control blocks the stream. */
+function sendRest(open: OpenWatches): void {
+  while (open.unsent !== undefined && !open.isBlocked) {
+    const { watchId, head, revision, next, isCancelled } = open.unsent
+    const { bytes, isLast } = next()
+    if (isLast) open.unsent = undefined
+    send(open, revision, isLast ? head : encodeWatchHead({ watchId, fragment: true }), bytes)
+    if (isLast && isCancelled) cancel(open, watchId)
+  }
+}

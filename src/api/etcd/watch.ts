@@ -1,0 +1,108 @@
+/**
+ * etcdserverpb.Watch: multiplexes watches on one stream, served from the locally applied state.
+ *
+ * Guarantees: (1) a watch delivers every event in its range from its start revision, once and in order, with one
+ * revision's events in one response unless the client allows fragments; (2) responses to `create`, `cancel` and
+ * `progress` match etcd 3.5, except that a requested progress notification waits until all watches of the stream have
+ * caught up; (3) for a slow client the server stops reading, buffers one batch of events (values stay in the store) and
+ * later catches up from history; (4) a stream with the metadata `hasleader` closes when the leader is lost; (5) watches
+ * with `progressNotify` are notified after each compaction and before shutdown, so idle ones can resume on another
+ * server. Limit: a watch whose unfragmented response would exceed `MAX_RESPONSE_BYTES` is cancelled. Source: etcd 3.4
+ * `etcdserver/api/v3rpc/watch.go`, `interceptor.go`.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import { concatBytes, failure } from '../../platform/base/index.ts'
+import type { WatchEvent } from '../../storage/mvcc/index.ts'
+import type { StreamCall, StreamHandler } from '../listener/index.ts'
+import type { Requests } from '../../cluster/member/index.ts'
+import type { Timer, World } from '../../platform/world/index.ts'
+import { header } from './call.ts'
+import type { Bodies, Headers, OpenWatches } from './watch-stream.ts'
+import { endWatches, handlersOf, notifyProgress, openWatches, tellPositions, wantsLeader } from './watch-stream.ts'
+
+/** The default of etcd's `--experimental-watch-progress-notify-interval`, plus up to 10 % jitter. */
+const PROGRESS_INTERVAL_MS = 600_000
+const PROGRESS_JITTER = 0.1
+
+const STOPPING = failure('stopping', 'this server is shutting down')
+
+export interface WatchService {
+  readonly handler: StreamHandler
+  /** Closes all streams at shutdown, and rejects new ones. */
+  stop(): void
+}
+
+export type WatchOptions = { readonly progressIntervalMs?: number }
+
+export function createWatchService(world: World, requests: Requests, options: WatchOptions = {}): WatchService {
+  const streams = new Set<OpenWatches>()
+  const headers = createHeaders(world, requests)
+  const bodies = createBodies(world)
+  let isStopped = false
+  let timer: Timer | undefined
+
+  const schedule = (): void => {
+    if (isStopped) return
+    const intervalMs = options.progressIntervalMs ?? PROGRESS_INTERVAL_MS
+    timer ??= world.clock.setTimer(intervalMs * (1 + world.random.fraction() * PROGRESS_JITTER), () => {
+      timer = undefined
+      for (const stream of streams) notifyProgress(stream)
+      if (streams.size > 0) schedule()
+    })
+  }
+
+  return {
+    handler(call) {
+      const refusal = isStopped ? STOPPING : refusalOf(call, requests)
+      const stream = openWatches(requests, headers, bodies, call, () => streams.delete(stream))
+      streams.add(stream)
+      // A stream must not be finished before its handler returns.
+      if (refusal !== undefined) world.endOfTurn(() => endWatches(stream, refusal))
+      schedule()
+      return handlersOf(stream)
+    },
+    stop() {
+      isStopped = true
+      timer?.cancel()
+      for (const stream of Array.from(streams)) {
+        tellPositions(stream)
+        endWatches(stream, STOPPING)
+      }
+    },
+  }
+}
+
+function refusalOf(call: StreamCall, requests: Requests): Failure | undefined {
+  const isAlone = wantsLeader(call) && requests.status().leader === undefined
+  return isAlone ? failure('no-leader', 'this server knows no leader') : undefined
+}
+
+/** Caches the encoded response header per revision until the end of the turn. */
+function createHeaders(world: World, requests: Requests): Headers {
+  let known: { readonly revision: number; readonly bytes: Uint8Array } | undefined
+  return (revision) => {
+    if (known?.revision === revision) return known.bytes
+    if (known === undefined) world.endOfTurn(() => (known = undefined))
+    known = { revision, bytes: header(requests, revision) }
+    return known.bytes
+  }
+}
+
+/** Caches the encoded events until the end of the turn, for watches that deliver the same ones. */
+function createBodies(world: World): Bodies {
+  let known:
+    | { readonly events: readonly WatchEvent[]; readonly prevKv: boolean; readonly bytes: Uint8Array }
+    | undefined
+  return (events, prevKv) => {
+    if (known !== undefined && known.prevKv === prevKv && isSame(known.events, events)) return known.bytes
+    if (known === undefined) world.endOfTurn(() => (known = undefined))
+    known = { events, prevKv, bytes: concatBytes(events.map((event) => event.encoded(prevKv))) }
+    return known.bytes
+  }
+}
+
+function isSame(some: readonly WatchEvent[], others: readonly WatchEvent[]): boolean {
+  if (some.length !== others.length) return false
+  for (let i = 0; i < some.length; i++) if (some[i] !== others[i]) return false
+  return true
+}

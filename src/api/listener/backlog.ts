@@ -1,0 +1,64 @@
+/**
+ * Bounds unread response bytes across all connections. A per-connection limit alone would let thousands of connections
+ * exhaust memory.
+ *
+ * Guarantees: (1) above `maxBytes`, clients are disconnected, longest stalled first, so slow readers go last; (2) there
+ * is no cost while clients keep reading.
+ */
+import type { Clock } from '../../platform/world/index.ts'
+
+export interface Holder {
+  /** Closes the connection, freeing its buffered output. */
+  giveUp(reason: string): void
+}
+
+type Held = { bytes: number; takenMs: number }
+
+/** A client with less than this is not disconnected, because that would free nothing. */
+const SMALL_BYTES = 65_536
+
+export class Backlog {
+  readonly #clock: Pick<Clock, 'monotonicMs'>
+  readonly #maxBytes: number
+  readonly #holders: Map<Holder, Held> = new Map()
+  #totalBytes = 0
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>, maxBytes: number) {
+    this.#clock = clock
+    this.#maxBytes = maxBytes
+  }
+
+  get totalBytes(): number {
+    return this.#totalBytes
+  }
+
+  /** Reports a connection's unread bytes; call after each of its turns. May close this or other connections. */
+  holds(holder: Holder, bytes: number): void {
+    const held = this.#holders.get(holder)
+    if (bytes < SMALL_BYTES) {
+      if (held !== undefined) this.#forget(holder, held)
+      return
+    }
+    if (held === undefined) this.#holders.set(holder, { bytes, takenMs: this.#clock.monotonicMs() })
+    else {
+      if (bytes < held.bytes) held.takenMs = this.#clock.monotonicMs()
+      this.#totalBytes -= held.bytes
+      held.bytes = bytes
+    }
+    this.#totalBytes += bytes
+    while (this.#totalBytes > this.#maxBytes) this.#endOldest()
+  }
+
+  #forget(holder: Holder, held: Held): void {
+    this.#holders.delete(holder)
+    this.#totalBytes -= held.bytes
+  }
+
+  #endOldest(): void {
+    let oldest: readonly [Holder, Held] | undefined
+    for (const one of this.#holders) if (oldest === undefined || one[1].takenMs < oldest[1].takenMs) oldest = one
+    if (oldest === undefined) return
+    this.#forget(...oldest)
+    oldest[0].giveUp(`it does not read its answers, and all clients together leave ${this.#maxBytes} bytes unread`)
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * Counts client writes and reads for the server's metrics history. A forwarded call is counted by the server that the
+ * client is connected to.
+ */
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { AVAILABLE_PATHS, DEVICE_PATHS, DO_PATH } from '../../protocol/wire/index.ts'
+
+export type WorkKind = 'writes' | 'reads'
+
+const KINDS: ReadonlyMap<string, WorkKind> = new Map([
+  ...['Put', 'DeleteRange', 'Txn'].map((method) => [`/etcdserverpb.KV/${method}`, 'writes'] as const),
+  ...[DO_PATH, AVAILABLE_PATHS.write, DEVICE_PATHS.push].map((path) => [path, 'writes'] as const),
+  ...['/etcdserverpb.KV/Range', AVAILABLE_PATHS.read].map((path) => [path, 'reads'] as const),
+])
+
+/** Latency above which a call counts as slow. */
+const SLOW_MS = 128
+/** gRPC codes that indicate a server fault rather than a client error. */
+const FAULTS: ReadonlySet<number> = new Set([
+  GRPC_STATUS.unknown,
+  GRPC_STATUS.deadlineExceeded,
+  GRPC_STATUS.resourceExhausted,
+  GRPC_STATUS.internal,
+  GRPC_STATUS.unavailable,
+  GRPC_STATUS.dataLoss,
+])
+
+/** Statistics of the calls completed since the last `take`. */
+export type WorkDone = {
+  /** The calls that succeeded. */
+  readonly done: number
+  readonly failed: number
+  readonly slow: number
+  /** Total latency of all calls, including failed ones. */
+  readonly ms: number
+  readonly longestMs: number
+}
+
+const [DONE, FAILED, SLOW, MS, LONGEST] = [0, 1, 2, 3, 4] as const
+
+/** Allocation-free call statistics. */
+export class ClientWork {
+  /** A typed array, because V8 allocates on each update of a float field. */
+  readonly #cells = new Float64Array(5)
+
+  ended(code: number, tookMs: number): void {
+    if (code === GRPC_STATUS.ok) this.#add(DONE, 1)
+    else if (FAULTS.has(code)) this.#add(FAILED, 1)
+    if (tookMs > SLOW_MS) this.#add(SLOW, 1)
+    this.#add(MS, tookMs)
+    if (tookMs > (this.#cells[LONGEST] as number)) this.#cells[LONGEST] = tookMs
+  }
+
+  take(): WorkDone {
+    const [done = 0, failed = 0, slow = 0, ms = 0, longestMs = 0] = this.#cells
+    this.#cells.fill(0)
+    return { done, failed, slow, ms, longestMs }
+  }
+
+  #add(cell: number, more: number): void {
+    this.#cells[cell] = (this.#cells[cell] as number) + more
+  }
+}
+
+export type ClientWorks = Readonly<Record<WorkKind, ClientWork>>
+
+/** Returns the statistics for a method, or undefined if it is neither a write nor a read. */
+export function workOf(path: string, works: ClientWorks): ClientWork | undefined {
+  const kind = KINDS.get(path)
+  return kind && works[kind]
+}

@@ -1,0 +1,74 @@
+/** Serves the web console and accepts its WebSocket. */
+import { utf8 } from '../../platform/base/index.ts'
+import type { HttpReply, HttpRequest } from '../../protocol/http/index.ts'
+import { acceptSocket } from '../../protocol/http/index.ts'
+import { isOwnHost, isOwnOrigin } from './host-rule.ts'
+import type { SessionContext } from './session.ts'
+
+const SOCKET_PATH = '/console/ws'
+
+const FOREIGN_HOST: HttpReply = {
+  status: 421,
+  contentType: 'text/plain; charset=utf-8',
+  body: utf8(
+    'This server does not know the host name in this request. If the name is yours, start the server with --http-host and the name.\n',
+  ),
+}
+
+export function refuseHost(
+  { remoteAddress }: SessionContext['connection'],
+  tellRefusal: SessionContext['tellRefusal'],
+): HttpReply {
+  // Omit the host name from the log message: it may differ on every request.
+  tellRefusal(remoteAddress, 'it asks for a host name that is neither of this cluster nor in --http-host')
+  return FOREIGN_HOST
+}
+
+const LONGEST_ORIGIN = 100
+
+/** The log message for a rejected origin. */
+export function foreignPage({ fields }: HttpRequest): string {
+  const origin = fields.get('origin')?.slice(0, LONGEST_ORIGIN) ?? 'no origin'
+  return `it shows a page of ${origin}, which is neither of this cluster nor in --cors`
+}
+
+function refused(why: string): HttpReply {
+  return { status: 403, contentType: 'text/plain; charset=utf-8', body: utf8(`${why}\n`) }
+}
+
+/** The connection context needed to answer a plain HTTP request. */
+export type HttpContext = Pick<
+  SessionContext,
+  'world' | 'compressed' | 'services' | 'demandsCertificates' | 'checksHost' | 'connection' | 'tellRefusal'
+>
+
+/** Returns undefined if the request is not for the console. */
+export function answerConsole(
+  { services, demandsCertificates, connection, tellRefusal }: HttpContext,
+  version: 1 | 2,
+  request: HttpRequest,
+): HttpReply | undefined {
+  const { console: page, hosts = () => [], cors = [] } = services
+  const [path = ''] = request.path.split('?', 1)
+  if (page === undefined || !/^\/(?:console(?:\/.*)?)?$/.test(path)) return undefined
+  const answer = path === SOCKET_PATH ? acceptSocket(request) : page.answer(request.method, path, request.fields)
+  if (answer === undefined) return undefined
+  if (!isOwnHost(request.fields.get('host'), hosts)) return refuseHost(connection, tellRefusal)
+  if (answer.status !== 101) return answer
+  if (version === 2) return refused('WebSockets are spoken over HTTP/1.1 here.')
+  const why = page.refusal()
+  if (why !== undefined) return refused(why)
+  // Browsers send the user's client certificate with any page's requests. So with mTLS, ignore the CORS list and
+  // require an HTTPS origin.
+  const known = {
+    addresses: page.addresses(),
+    names: page.names,
+    listed: demandsCertificates ? [] : cors,
+    needsTls: demandsCertificates,
+  }
+  if (isOwnOrigin(request.fields.get('origin'), request.fields.get('host'), known)) return answer
+  tellRefusal(connection.remoteAddress, foreignPage(request))
+  return refused(
+    'Pages of this origin may not connect to this server: start it with --cors and the origin to allow them.',
+  )
+}

@@ -1,0 +1,108 @@
+/** Writes JSON gateway responses. A stream is sent as newline-delimited JSON. */
+import { concatBytes, utf8 } from '../../platform/base/index.ts'
+import type { GrpcStatus } from '../../protocol/http/index.ts'
+import { GRPC_STATUS, httpReason, httpStatusOf } from '../../protocol/http/index.ts'
+import { jsonString } from '../../protocol/etcd/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { CallOutput } from './open-call.ts'
+import type { GatewayRoute, HttpOutput } from './types.ts'
+
+const JSON_TYPE = 'application/json'
+const LINE_END = utf8('\n')
+/** A larger answer is written in parts of this size, one a turn. */
+const PART_CHARACTERS = 262_144
+
+export interface GatewayAnswer extends CallOutput {
+  /** The response is complete or the request was cancelled. */
+  isOver: boolean
+  fail(status: GrpcStatus): void
+  /** Continues a large response after backpressure. Returns false if none was waiting. */
+  writeMore(): boolean
+}
+
+export function createGatewayAnswer(
+  world: Pick<World, 'endOfTurn'>,
+  route: GatewayRoute,
+  out: HttpOutput,
+): GatewayAnswer {
+  let hasBegun = false
+  let next: (() => void) | undefined
+  /** The buffered response of a unary call whose handler is implemented as a stream. */
+  let only: readonly Uint8Array[] | undefined
+
+  const reply = (status: number, json: string): void => {
+    answer.isOver = true
+    out.reply({ status, contentType: JSON_TYPE, body: utf8(json) })
+  }
+  const begin = (status: number): void => {
+    if (!hasBegun) out.begin({ status, contentType: JSON_TYPE })
+    hasBegun = true
+  }
+  const end = (): void => {
+    answer.isOver = true
+    out.end()
+  }
+  /** Writes a large answer, as fast as the client reads it. */
+  const writeOn = (json: ReturnType<GatewayRoute['toJson']>, part: string): void => {
+    const goOn = (): void => {
+      next = undefined
+      if (answer.isOver) return
+      const following = json.next(PART_CHARACTERS)
+      if (following.ok && following.value !== undefined) writeOn(json, following.value)
+      else end()
+    }
+    if (out.write(utf8(part))) world.endOfTurn(goOn)
+    else next = goOn
+  }
+  const endStream = ({ code, message }: GrpcStatus): void => {
+    const http = httpStatusOf(code)
+    begin(http)
+    if (code !== GRPC_STATUS.ok) {
+      const why = `"message":${jsonString(message)},"http_status":"${httpReason(http)}"`
+      out.write(utf8(`{"error":{"grpc_code":${code},"http_code":${http},${why}}}`))
+    }
+    end()
+  }
+
+  const answer: GatewayAnswer = {
+    isOver: false,
+    fail({ code, message }) {
+      const text = jsonString(message)
+      reply(httpStatusOf(code), `{"error":${text},"message":${text},"code":${code}}`)
+    },
+    writeMore() {
+      const goOn = next
+      goOn?.()
+      return goOn !== undefined
+    },
+    respond(_id, parts) {
+      const json = route.toJson(concatBytes(parts))
+      const first = json.next(PART_CHARACTERS)
+      const second = first.ok ? json.next(PART_CHARACTERS) : first
+      if (!first.ok || !second.ok)
+        return answer.fail({ code: GRPC_STATUS.internal, message: 'the answer cannot be written as JSON' })
+      if (second.value === undefined) return reply(200, first.value ?? '')
+      begin(200)
+      out.write(utf8(first.value ?? ''))
+      return writeOn(json, second.value)
+    },
+    finish(_id, status) {
+      if (route.answersMany) endStream(status)
+      else if (status.code === GRPC_STATUS.ok && only !== undefined) answer.respond(0, only)
+      else answer.fail(status)
+    },
+    sendParts(_id, parts) {
+      if (!route.answersMany) {
+        only = parts
+        return true
+      }
+      const json = route.toJson(concatBytes(parts)).next(Number.POSITIVE_INFINITY)
+      if (!json.ok) return true
+      begin(200)
+      return out.write(concatBytes([utf8(`{"result":${json.value}}`), LINE_END]))
+    },
+    pause: () => out.pause(),
+    resume: () => out.resume(),
+  }
+  return answer
+}

@@ -1,0 +1,131 @@
+/**
+ * Translates a JSON gateway request into a gRPC call, so that the same checks, metrics and limits apply.
+ * Source: grpc-gateway 1.11 `runtime/handler.go`, `runtime/errors.go`, as used by etcd 3.4.
+ */
+import type { HttpExchange, HttpRequest, Metadata } from '../../protocol/http/index.ts'
+import { GRPC_STATUS, parseTimeout } from '../../protocol/http/index.ts'
+import { JsonDocuments } from '../../protocol/etcd/index.ts'
+import { createDeadlines } from './deadlines.ts'
+import { createGatewayAnswer } from './gateway-answer.ts'
+import type { CallHost, OpenCall } from './open-call.ts'
+import { OpenStream, OpenUnary } from './open-call.ts'
+import type { SessionContext } from './session.ts'
+import type { GatewayRoute, HttpOutput } from './types.ts'
+
+/** Size allowance of JSON over protobuf: base64 adds a third, plus field names and whitespace. */
+const JSON_SIZE = 2
+
+export function openGatewayCall(
+  { world, limits, services, methods, counters }: Omit<SessionContext, 'connection'>,
+  route: GatewayRoute,
+  request: HttpRequest,
+  out: HttpOutput,
+): HttpExchange {
+  const arrivedMs = world.clock.monotonicMs()
+  const method = methods.get(route.path)
+  const documents = new JsonDocuments()
+  const calls = new Map<number, OpenCall>()
+  const deadlines = createDeadlines(world.clock, calls)
+  let call: OpenCall | undefined
+  const answer = createGatewayAnswer(world, route, out)
+  /**
+   * True if no further message is accepted: the call takes only one and has it, or the client has sent a malformed
+   * message.
+   */
+  let isDeaf = false
+
+  const host: CallHost = {
+    machine: answer,
+    nowMs: () => world.clock.monotonicMs(),
+    // As in etcd, a client certificate does not authenticate gateway requests; they need a token.
+    commonName: undefined,
+    tracing: world.tracing,
+    mark() {},
+    onOver() {
+      calls.clear()
+      deadlines.stop()
+      counters.openCalls--
+    },
+    hasRoom: (callback) => out.hasRoom(callback),
+  }
+
+  /** Returns undefined if the call was answered at once. */
+  const open = (): OpenCall | undefined => {
+    if (call !== undefined || answer.isOver) return call
+    if (services.refusal !== undefined || method === undefined) {
+      answer.fail(services.refusal?.() ?? { code: GRPC_STATUS.unimplemented, message: `unknown method ${route.path}` })
+      return undefined
+    }
+    const timeout = request.fields.get('grpc-timeout')
+    const timeoutMs = timeout === undefined ? undefined : parseTimeout(timeout)
+    const deadlineMs = timeoutMs === undefined ? Number.POSITIVE_INFINITY : arrivedMs + timeoutMs
+    const asked = { id: 0, path: route.path, metadata: metadataOf(request.fields, route.metadata), timeoutMs }
+    method.counters.started++
+    counters.calls++
+    counters.openCalls++
+    if (method.type === 'unary') call = new OpenUnary(host, asked, deadlineMs, arrivedMs, method)
+    else {
+      const stream = new OpenStream(host, asked, deadlineMs, method.counters)
+      call = stream
+      stream.begin(method.handler)
+    }
+    calls.set(0, call)
+    deadlines.watch(deadlineMs)
+    return call
+  }
+
+  const refuse = (why: string): void => {
+    isDeaf = true
+    // A malformed message in mid-stream only half-closes the call.
+    if (call !== undefined) call.onHalfClose()
+    else answer.fail({ code: route.takesMany ? GRPC_STATUS.unknown : GRPC_STATUS.invalidArgument, message: why })
+  }
+
+  const give = (json: string): boolean => {
+    const message = route.toMessage(json)
+    if (!message.ok) refuse(message.error.message)
+    else if (message.value.length > limits.maxMessageBytes) {
+      const sizes = `${message.value.length} vs. ${limits.maxMessageBytes}`
+      answer.fail({ code: GRPC_STATUS.resourceExhausted, message: `grpc: received message larger than max (${sizes})` })
+    } else open()?.onMessage(message.value)
+    isDeaf ||= !route.takesMany
+    return !isDeaf && !answer.isOver
+  }
+
+  return {
+    isOpenEnded: route.takesMany,
+    onBody(bytes) {
+      if (isDeaf || answer.isOver) return
+      documents.push(bytes, give)
+      if (documents.heldBytes <= limits.maxMessageBytes * JSON_SIZE) return
+      answer.fail({
+        code: GRPC_STATUS.resourceExhausted,
+        message: `the body is larger than ${documents.heldBytes} bytes`,
+      })
+    },
+    onBodyEnd() {
+      if (answer.isOver) return
+      const rest = isDeaf ? undefined : documents.end()
+      if (rest !== undefined) give(rest)
+      else if (!isDeaf && !route.takesMany) give('null')
+      if (!answer.isOver && !(isDeaf && route.takesMany)) open()?.onHalfClose()
+    },
+    onWritable() {
+      if (!answer.writeMore()) call?.onWritable()
+    },
+    onCancel() {
+      answer.isOver = true
+      call?.onCancel()
+    },
+  }
+}
+
+/** The header `authorization` holds the token of `authenticate`, and `grpc-metadata-NAME` any other metadata. */
+function metadataOf(fields: HttpRequest['fields'], said: Metadata = new Map()): Metadata {
+  const metadata = new Map(said)
+  const token = fields.get('authorization')
+  if (token !== undefined) metadata.set('authorization', token).set('token', token)
+  for (const [name, value] of fields)
+    if (name.startsWith('grpc-metadata-')) metadata.set(name.slice('grpc-metadata-'.length), value)
+  return metadata
+}

@@ -1,0 +1,237 @@
+/**
+ * A client's gRPC connection: joins the protocol state machine to the socket, dispatches calls and enforces deadlines.
+ * A client that stops reading gets backpressure and is eventually disconnected.
+ */
+import type { GrpcCall, GrpcServerConnection, GrpcServerHandlers } from '../../protocol/http/index.ts'
+import { createGrpcServer, GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { ConnectionHandlers } from '../../platform/world/index.ts'
+import type { Holder } from './backlog.ts'
+import type { Deadlines } from './deadlines.ts'
+import { createDeadlines } from './deadlines.ts'
+import type { Flushable } from './flusher.ts'
+import type { HttpOutput } from './types.ts'
+import { answerHttp, takeRequest } from './http-answer.ts'
+import { KeepAlive } from './keep-alive.ts'
+import type { CallHost, OpenCall } from './open-call.ts'
+import { OpenStream, OpenUnary } from './open-call.ts'
+import { Room, ROOM_BYTES } from './room.ts'
+import type { PortSession, SessionContext } from './session.ts'
+
+export class GrpcSession implements CallHost, Flushable, Holder, PortSession {
+  readonly handlers: ConnectionHandlers
+  readonly machine: GrpcServerConnection
+  readonly commonName: CallHost['commonName']
+  readonly tracing: CallHost['tracing']
+  readonly hasRoom: CallHost['hasRoom']
+  private readonly context: SessionContext
+  private readonly calls = new Map<number, OpenCall>()
+  private readonly deadlines: Deadlines
+  private readonly keepAlive: KeepAlive
+  private readonly room: Room
+  /** The socket applies backpressure, so nothing is written or read until it drains. */
+  private isHeld = false
+  private isEnded = false
+  /** Arrival time of the bytes being handled, from which call deadlines are measured. */
+  private arrivedMs = 0
+
+  constructor(context: SessionContext) {
+    this.context = context
+    this.commonName = context.commonName
+    this.tracing = context.world.tracing
+    this.machine = createGrpcServer(context.limits, this.receiving())
+    // Count only complete responses: an unread stream must not block other calls.
+    this.room = new Room(
+      () => this.isEnded || this.machine.queuedAnswerBytes + context.connection.bufferedBytes() <= ROOM_BYTES,
+    )
+    this.hasRoom = this.room.has
+    this.deadlines = createDeadlines(context.world.clock, this.calls)
+    this.keepAlive = new KeepAlive(context.world.clock, context.times, {
+      ask: (answered) => {
+        this.machine.ping(answered)
+        this.mark()
+      },
+      giveUp: (why) => this.giveUp(why),
+    })
+    this.handlers = {
+      onData: (bytes) => this.receive(bytes),
+      onDrain: () => this.release(),
+      onClose: () => this.finish(),
+    }
+    this.keepAlive.heard()
+    this.mark()
+  }
+
+  flush(): void {
+    if (this.isEnded) return
+    this.writeOut()
+    const { machine, context } = this
+    const { world, connection, limits, backlog } = context
+    if (machine.failed !== undefined) {
+      const reason = machine.failed.message
+      world.diagnostics.log('info', 'client-ended', { client: connection.remoteAddress, reason })
+      this.close()
+    } else if (connection.bufferedBytes() > limits.maxOutputBytes) this.giveUp('it does not read its answers')
+    else if (machine.isDrained && !this.isHeld) this.close()
+    else {
+      backlog.holds(this, machine.queuedBytes + connection.bufferedBytes())
+      this.room.tell()
+    }
+  }
+
+  giveUp(reason: string): void {
+    const { world, connection } = this.context
+    world.diagnostics.log('info', 'client-ended', { client: connection.remoteAddress, reason })
+    this.end()
+  }
+
+  drain(): void {
+    this.machine.drain()
+    this.mark()
+  }
+
+  end(): void {
+    this.context.connection.reset()
+    this.finish()
+  }
+
+  mark(): void {
+    this.context.flusher.mark(this)
+  }
+
+  nowMs(): number {
+    return this.context.world.clock.monotonicMs()
+  }
+
+  onOver(id: number): void {
+    this.calls.delete(id)
+    this.context.counters.openCalls--
+  }
+
+  private receiving(): GrpcServerHandlers {
+    return {
+      onCall: (call) => this.begin(call),
+      onMessage: (id, message) => this.calls.get(id)?.onMessage(message),
+      onHalfClose: (id) => this.calls.get(id)?.onHalfClose(),
+      onCancel: (id) => this.calls.get(id)?.onCancel(),
+      onWritable: (id) => this.calls.get(id)?.onWritable(),
+      onHttp: (request) => this.machine.respondHttp(request.id, answerHttp(this.context, 2, request)),
+      takeHttp: (request) => {
+        const isWaiting = request.fields.get('expect')?.toLowerCase() === '100-continue'
+        const output = this.outputOf(request.id, isWaiting)
+        const exchange = this.context.services.inner?.(request, output) ?? takeRequest(this.context, request, output)
+        if (exchange !== undefined && exchange.asksForBody !== true) output.askForBody()
+        return exchange
+      },
+    }
+  }
+
+  /** Begins a call, or answers it at once if it cannot begin. */
+  private begin(call: GrpcCall): void {
+    const { machine, arrivedMs } = this
+    const { services, methods, counters } = this.context
+    if (services.refusal !== undefined) return machine.finish(call.id, services.refusal())
+    const method = methods.get(call.path)
+    if (method === undefined) {
+      return machine.finish(call.id, { code: GRPC_STATUS.unimplemented, message: `unknown method ${call.path}` })
+    }
+    method.counters.started++
+    if (call.timeoutMs === 0) {
+      method.counters.ended(GRPC_STATUS.deadlineExceeded)
+      const message = 'the deadline had passed on arrival'
+      return machine.finish(call.id, { code: GRPC_STATUS.deadlineExceeded, message })
+    }
+    const deadlineMs = call.timeoutMs === undefined ? Number.POSITIVE_INFINITY : arrivedMs + call.timeoutMs
+    counters.calls++
+    counters.openCalls++
+    if (method.type === 'unary') this.calls.set(call.id, new OpenUnary(this, call, deadlineMs, arrivedMs, method))
+    else {
+      const open = new OpenStream(this, call, deadlineMs, method.counters)
+      this.calls.set(call.id, open)
+      open.begin(method.handler)
+    }
+    return this.deadlines.watch(deadlineMs)
+  }
+
+  /** Creates the output for a plain HTTP request. `isWaiting` means that the client expects `100 Continue`. */
+  private outputOf(id: number, isWaiting: boolean): HttpOutput {
+    const { machine } = this
+    return {
+      reply: (reply) => {
+        machine.respondHttp(id, reply)
+        this.mark()
+      },
+      askForBody: () => {
+        if (isWaiting) machine.continueHttp(id)
+        this.mark()
+      },
+      begin: (head) => machine.beginHttp(id, head),
+      write: (bytes) => {
+        this.mark()
+        return machine.writeHttp(id, bytes)
+      },
+      end: () => {
+        machine.endHttp(id)
+        this.mark()
+      },
+      abort: () => {
+        machine.abortHttp(id)
+        this.mark()
+      },
+      pause: () => machine.pause(id),
+      resume: () => {
+        machine.resume(id)
+        this.mark()
+      },
+      hasRoom: this.hasRoom,
+    }
+  }
+
+  private receive(bytes: Uint8Array): void {
+    if (this.isEnded) return
+    this.context.counters.receivedBytes += bytes.length
+    this.keepAlive.heard()
+    this.arrivedMs = this.nowMs()
+    this.machine.receive(bytes, this.arrivedMs)
+    this.mark()
+  }
+
+  /** Writes all pending output, and pauses the connection if the socket is full. */
+  private writeOut(): void {
+    const { machine, context } = this
+    if (this.isHeld) return
+    for (let output = machine.takeOutput(); output !== undefined; output = machine.takeOutput()) {
+      context.counters.sentBytes += output.length
+      if (context.connection.write(output) || this.isHeld) continue
+      this.isHeld = true
+      machine.hold()
+      context.connection.pause()
+      this.keepAlive.blocked()
+    }
+  }
+
+  /** Resumes reading and writing once the socket has drained. */
+  private release(): void {
+    if (!this.isHeld || this.isEnded) return
+    this.isHeld = false
+    this.keepAlive.unblocked()
+    this.machine.release()
+    this.context.connection.resume()
+    this.mark()
+  }
+
+  private close(): void {
+    this.context.connection.close()
+    this.finish()
+  }
+
+  private finish(): void {
+    if (this.isEnded) return
+    this.isEnded = true
+    this.keepAlive.stop()
+    this.deadlines.stop()
+    this.machine.closed()
+    this.context.backlog.holds(this, 0)
+    this.room.tell()
+    this.context.onEnd()
+  }
+}

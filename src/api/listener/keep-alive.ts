@@ -1,0 +1,70 @@
+/**
+ * Detects dead clients. An idle client gets a PING, and is disconnected if it fails to answer or to read in time. The
+ * timer is not reset on every received byte.
+ */
+import type { Clock, Timer } from '../../platform/world/index.ts'
+
+export class KeepAlive {
+  private readonly clock: Clock
+  private readonly times: { readonly keepAliveMs: number; readonly patienceMs: number }
+  private readonly owner: { ask(answered: () => void): void; giveUp(why: string): void }
+  private timer: Timer | undefined
+  private blockedTimer: Timer | undefined
+  private lastHeardMs = 0
+  private isAsked = false
+  private isStopped = false
+
+  constructor(
+    clock: Clock,
+    times: { readonly keepAliveMs: number; readonly patienceMs: number },
+    owner: { ask(answered: () => void): void; giveUp(why: string): void },
+  ) {
+    this.clock = clock
+    this.times = times
+    this.owner = owner
+  }
+
+  /** Records that data arrived from the client. */
+  heard(): void {
+    this.lastHeardMs = this.clock.monotonicMs()
+    if (this.timer === undefined && !this.isStopped) this.arm(this.times.keepAliveMs)
+  }
+
+  /** Records that the socket is full, so reading is paused. */
+  blocked(): void {
+    this.blockedTimer = this.clock.setTimer(this.times.patienceMs, () => this.owner.giveUp('it does not read'))
+  }
+
+  unblocked(): void {
+    this.blockedTimer?.cancel()
+    this.blockedTimer = undefined
+    // Reading was paused, so the client's silence does not count.
+    this.heard()
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.timer?.cancel()
+    this.blockedTimer?.cancel()
+  }
+
+  private arm(delayMs: number): void {
+    this.timer = this.clock.setTimer(delayMs, () => this.check())
+  }
+
+  private check(): void {
+    if (this.isStopped) return
+    const silentMs = this.clock.monotonicMs() - this.lastHeardMs
+    if (this.blockedTimer !== undefined || silentMs < this.times.keepAliveMs) {
+      this.isAsked = false
+      this.arm(Math.max(1, this.times.keepAliveMs - silentMs))
+    } else if (this.isAsked) this.owner.giveUp('it does not answer')
+    else {
+      this.isAsked = true
+      this.arm(this.times.patienceMs)
+      this.owner.ask(() => {
+        this.isAsked = false
+      })
+    }
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * Tunnels a `Connection` through a WebSocket, so that browsers get the same session, limits, deadlines and permissions
+ * as any other client.
+ */
+import { concatBytes } from '../../platform/base/index.ts'
+import { CLOSE, closeFrame, messageHeader, pongFrame, SocketReader } from '../../protocol/http/index.ts'
+import type { Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
+
+/**
+ * Messages up to this size are copied behind their header, because a separate packet for the header would cost more.
+ */
+const SMALL_BYTES = 16_384
+
+/** Passes the tunnelled connection to `open`, and returns the handlers for `outer`, which it takes over. */
+export function insideSocket(
+  { diagnostics }: Pick<World, 'diagnostics'>,
+  outer: Connection,
+  open: (inner: Connection) => ConnectionHandlers,
+): ConnectionHandlers {
+  let hasEnded = false
+  let isFull = false
+  /** The payload of a PING whose PONG waits for the socket to drain. */
+  let asked: Uint8Array | undefined
+
+  const write = (bytes: Uint8Array): boolean => {
+    isFull = !outer.write(bytes)
+    return !isFull
+  }
+
+  const end = (code: number, why?: string): void => {
+    if (hasEnded) return
+    hasEnded = true
+    outer.write(closeFrame(code, why))
+    outer.close()
+  }
+
+  const answer = (): void => {
+    if (asked === undefined || isFull || hasEnded) return
+    const question = asked
+    asked = undefined
+    write(pongFrame(question))
+  }
+
+  const inner: Connection = {
+    localAddress: outer.localAddress,
+    remoteAddress: outer.remoteAddress,
+    tlsIdentity: outer.tlsIdentity,
+    certificateProblem: (rules) => outer.certificateProblem(rules),
+    write(bytes) {
+      if (hasEnded) return true
+      const header = messageHeader(bytes.length)
+      if (bytes.length <= SMALL_BYTES) return write(concatBytes([header, bytes]))
+      outer.write(header, true)
+      return write(bytes)
+    },
+    bufferedBytes: () => outer.bufferedBytes(),
+    pause: () => outer.pause(),
+    resume: () => outer.resume(),
+    close: () => end(CLOSE.goingAway),
+    reset() {
+      hasEnded = true
+      outer.reset()
+    },
+  }
+  const handlers = open(inner)
+  const reader = new SocketReader({
+    onBytes(bytes) {
+      if (!hasEnded) handlers.onData(bytes)
+    },
+    onPing: (bytes) => void (asked = bytes),
+    onEnd(problem) {
+      if (problem !== undefined)
+        diagnostics.log('info', 'client-ended', { client: outer.remoteAddress, reason: `WebSocket: ${problem.why}` })
+      end(problem?.code ?? CLOSE.normal, problem?.why)
+    },
+  })
+  return {
+    onData(bytes) {
+      if (hasEnded) return
+      reader.receive(bytes)
+      answer()
+    },
+    onDrain() {
+      isFull = false
+      answer()
+      if (!hasEnded) handlers.onDrain()
+    },
+    onClose(reason) {
+      hasEnded = true
+      handlers.onClose(reason)
+    },
+  }
+}

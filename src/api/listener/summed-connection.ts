@@ -1,0 +1,72 @@
+/**
+ * Checksummed connections between servers' client ports, used without TLS. They carry HTTP/2, and every byte is
+ * verified before delivery.
+ */
+import { concatBytes, ok } from '../../platform/base/index.ts'
+import { createSummer, createSumReader, SUMS_BEGINNING } from '../../protocol/wire/index.ts'
+import type { Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
+
+type Doors = Pick<World, 'checksum' | 'diagnostics'>
+
+/**
+ * Passes the checksummed connection to `open`, and returns the handlers for `outer`, which it takes over. `beginning`
+ * is sent first.
+ */
+export function insideSums(
+  { checksum, diagnostics }: Doors,
+  outer: Connection,
+  open: (inner: Connection) => ConnectionHandlers | undefined,
+  beginning?: Uint8Array,
+): ConnectionHandlers | undefined {
+  const recordsOf = createSummer(checksum)
+  let first = beginning
+  let isBroken = false
+  const inner: Connection = {
+    localAddress: outer.localAddress,
+    remoteAddress: outer.remoteAddress,
+    tlsIdentity: outer.tlsIdentity,
+    certificateProblem: (rules) => outer.certificateProblem(rules),
+    write(bytes) {
+      const parts = recordsOf(bytes)
+      let hasRoom = true
+      for (const [i, part] of parts.entries()) {
+        hasRoom = outer.write(first === undefined ? part : concatBytes([first, part]), i < parts.length - 1)
+        first = undefined
+      }
+      return hasRoom
+    },
+    bufferedBytes: () => outer.bufferedBytes(),
+    pause: () => outer.pause(),
+    resume: () => outer.resume(),
+    close: () => outer.close(),
+    reset: () => outer.reset(),
+  }
+  const handlers = open(inner)
+  if (handlers === undefined) return undefined
+  const read = createSumReader(checksum, (bytes) => handlers.onData(bytes))
+  return {
+    onData(bytes) {
+      if (isBroken || read(bytes)) return
+      isBroken = true
+      diagnostics.log('warn', 'bytes-changed', { server: outer.remoteAddress })
+      outer.reset()
+    },
+    onDrain: () => handlers.onDrain(),
+    onClose: (reason) => handlers.onClose(reason),
+  }
+}
+
+/** Returns a World whose outgoing connections carry checksums, for dialling other servers' client ports. */
+export function withSums(world: World): World {
+  const { network } = world
+  return {
+    ...world,
+    network: {
+      ...network,
+      dial: (address, options, opened) =>
+        network.dial(address, options, (result) =>
+          result.ok ? insideSums(world, result.value, (inner) => opened(ok(inner)), SUMS_BEGINNING) : opened(result),
+        ),
+    },
+  }
+}

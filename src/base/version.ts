@@ -1,2 +1,0 @@
-/** The version of this package; test/releases.test.ts compares it with package.json. */
-export const VERSION = '0.5.0'

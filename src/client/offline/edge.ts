@@ -1,0 +1,263 @@
+/** The offline client's public API: registers, counters and sets with synchronous reads, and the status of writes. */
+import type { Warn } from '../../platform/base/index.ts'
+import {
+  describeLoss,
+  failure,
+  fromBase64,
+  isWholeText,
+  jsonLossIn,
+  refusePromise,
+  SkeinError,
+  text,
+  toBase64,
+  utf8,
+} from '../../platform/base/index.ts'
+import type { SharedDevice } from './device.ts'
+import { keyOf, partsOf, setKey } from './keys.ts'
+import type { CellKey, RefusedWrite, Store } from './types.ts'
+
+/** Converts values to and from strings. `JSON` is a valid codec. */
+export type TextCodec<T> = { stringify(value: T): string; parse(text: string): T }
+
+/** A write is visible locally at once. These promises report its durability. */
+export interface EdgeWrite {
+  /** Resolves when the write is in local storage. Rejects if that storage has failed or is full. */
+  readonly kept: Promise<void>
+  /** Resolves when a server has the write on disk. Rejects if the write was rejected. */
+  readonly sent: Promise<void>
+}
+
+export interface EdgeRegister<T> {
+  /** The value, or undefined if unset. Of concurrent values, the latest. */
+  readonly value: T | undefined
+  /** All concurrent values, latest first. The next `put` replaces them. */
+  readonly values: readonly T[]
+  put(value: T): EdgeWrite
+  delete(): EdgeWrite
+}
+
+export interface EdgeCounter {
+  readonly value: number
+  add(by?: number): EdgeWrite
+  delete(): EdgeWrite
+}
+
+export interface EdgeSet {
+  readonly values: readonly string[]
+  has(element: string): boolean
+  add(element: string): EdgeWrite
+  delete(element: string): EdgeWrite
+}
+
+/** A rejected write. The application should show it to the user, retry it if appropriate, and call `dismiss`. */
+export type EdgeRefusal = {
+  readonly type: 'register' | 'counter' | 'set'
+  readonly name: string
+  /** The value, set element or increment. Undefined for a delete. */
+  readonly value: string | undefined
+  readonly why: string
+  dismiss(): void
+}
+
+export type EdgeState = {
+  readonly online: boolean
+  /** Why the client is offline, if it is. */
+  readonly trouble?: string
+  /** The number of writes that no server has accepted yet. */
+  readonly unsent: number
+  readonly refused: readonly EdgeRefusal[]
+  /** The durability of local storage. With `memory`, unsent writes are lost when the program exits. */
+  readonly storage: Store['kept']
+}
+
+export interface Edge {
+  register(name: string): EdgeRegister<string>
+  /**
+   * A register with a codec. With `JSON`, give the type argument, or `value` is `any`.
+   *
+   * ```ts
+   * const plan = notes.register<Plan>('user/ann/plan', JSON)
+   * ```
+   */
+  register<T>(name: string, codec: TextCodec<T>): EdgeRegister<T>
+  counter(name: string): EdgeCounter
+  set(name: string): EdgeSet
+  readonly state: EdgeState
+  /** Calls back after each change of a value or of `state`. Returns a function that unsubscribes. */
+  subscribe(changed: () => void): () => void
+  /** Reconnects now. This happens automatically when the browser reports that the network is back. */
+  connect(): void
+  /** Deletes all local data and closes the client. Rejects while writes are unsent, unless `force` is true. */
+  forget(options?: { readonly force?: boolean }): Promise<void>
+  /** Disconnects, and resolves once the storage is released. Unsent writes remain stored. */
+  close(): Promise<void>
+}
+
+const TEXT: TextCodec<string> = { stringify: (value) => value, parse: (value) => value }
+const decoded = (value: string): string => text(fromBase64(value) ?? new Uint8Array(0))
+
+/** UTF-8 turns lone surrogates into U+FFFD, so distinct names would collide. */
+function refuseHalf(name: string): void {
+  if (isWholeText(name)) return
+  const why = `the name ${JSON.stringify(name)} has half a character, as after a cut in the middle of an emoji`
+  throw new SkeinError(failure('invalid-request', why))
+}
+
+/** Encodes a value. Rejects promises and warns of lossy JSON, before the write is applied. */
+function textOf<T>(codec: TextCodec<T>, value: T, warn: Warn | undefined): string {
+  refusePromise('the value', value)
+  const written: unknown = codec.stringify(value)
+  if (typeof written !== 'string')
+    throw new SkeinError(failure('invalid-request', `the codec gives ${typeof written} for the value, and not a text`))
+  const loss = codec.stringify === JSON.stringify || written === '{}' ? jsonLossIn(value) : undefined
+  if (loss === undefined) return written
+  refusePromise(`the field ${loss.field} of the value`, loss.found)
+  warn?.('value-incomplete', describeLoss(loss))
+  return written
+}
+
+export function createEdge(
+  device: SharedDevice,
+  store: Pick<Store, 'kept'>,
+  listeners: Set<() => void>,
+  warn?: Warn,
+): Edge {
+  let isClosed = false
+  const close = async (isForgotten: boolean): Promise<void> => {
+    isClosed = true
+    return new Promise((resolve) => {
+      device.close(resolve, isForgotten)
+    })
+  }
+  const write = (
+    cell: CellKey,
+    kind: 'put' | 'remove' | 'add',
+    what: { value?: string; amount?: bigint },
+    names: readonly string[] = [],
+  ): EdgeWrite => {
+    if (kind !== 'remove') for (const name of names) refuseHalf(name)
+    // A write after close would be visible, but never stored or sent.
+    if (isClosed) throw new SkeinError(failure('invalid-request', 'this device was closed'))
+    let isKept: boolean | undefined
+    const waiting: (() => void)[] = []
+    const id = device.write({ cell, kind, ...what }, (isStored) => {
+      isKept = isStored
+      for (const settle of waiting) settle()
+    })
+    return {
+      // The promises are lazy, so an ignored failure is not an unhandled rejection.
+      get kept() {
+        return new Promise<void>((resolve, reject) => {
+          const settle = (): void => {
+            if (isKept === true) resolve()
+            else reject(new SkeinError(failure('disk-failed', 'the storage of this device takes no more')))
+          }
+          if (isKept === undefined) waiting.push(settle)
+          else settle()
+        })
+      },
+      get sent() {
+        return new Promise<void>((resolve, reject) => {
+          const look = (): void => {
+            const outcome = device.outcomeOf(id)
+            if (outcome === undefined) return
+            listeners.delete(look)
+            if (outcome === true) resolve()
+            else reject(new SkeinError(failure('permission-denied', outcome.why)))
+          }
+          listeners.add(look)
+          look()
+        })
+      },
+    }
+  }
+  const named = (name: string): string => {
+    if (typeof name === 'string' && name !== '') return name
+    const why = name === '' ? 'must not be empty' : `is a text, not ${typeof name}`
+    throw new SkeinError(failure('invalid-request', `the name of a value ${why}`))
+  }
+
+  return {
+    register: <T>(name: string, codec: TextCodec<T> = TEXT as unknown as TextCodec<T>) => {
+      const cell = keyOf('REGISTER', named(name))
+      const read = ({ value }: { readonly value: string }): T => codec.parse(decoded(value))
+      return {
+        get value() {
+          const [latest] = device.shown(cell).values
+          return latest && read(latest)
+        },
+        get values() {
+          return device.shown(cell).values.map(read)
+        },
+        put: (value: T) => write(cell, 'put', { value: toBase64(utf8(textOf(codec, value, warn))) }, [name]),
+        delete: () => write(cell, 'remove', {}),
+      }
+    },
+    counter(name) {
+      const cell = keyOf('COUNTER', named(name))
+      return {
+        get value() {
+          return Number(device.shown(cell).sum)
+        },
+        add(by = 1) {
+          refusePromise('the number', by)
+          if (Number.isSafeInteger(by)) return write(cell, 'add', { amount: BigInt(by) }, [name])
+          throw new SkeinError(
+            failure('invalid-request', `a counter counts whole numbers below 2^53, not ${String(by)}`),
+          )
+        },
+        delete: () => write(cell, 'remove', {}),
+      }
+    },
+    set(name) {
+      const cellAt = (element: string): CellKey => keyOf('SET', named(name), named(element))
+      const has = (cell: CellKey): boolean => device.shown(cell).values.length > 0
+      return {
+        get values() {
+          return device
+            .cellsOf(setKey(named(name)))
+            .filter(has)
+            .map((cell) => decoded(partsOf(cell).element))
+            .toSorted()
+        },
+        has: (element) => has(cellAt(element)),
+        add: (element) => write(cellAt(element), 'put', {}, [name, element]),
+        delete: (element) => write(cellAt(element), 'remove', {}),
+      }
+    },
+    get state() {
+      const { state, trouble, unsent } = device
+      return {
+        online: state.isOnline,
+        ...(trouble !== undefined && { trouble }),
+        unsent,
+        refused: Array.from(state.refused.values(), (one) => refusalOf(device, one)),
+        storage: state.hasFailed ? 'memory' : store.kept,
+      }
+    },
+    subscribe(changed) {
+      listeners.add(changed)
+      return () => void listeners.delete(changed)
+    },
+    connect: () => device.connect(),
+    async forget({ force = false } = {}) {
+      const { unsent } = device
+      if (unsent > 0 && !force)
+        throw new SkeinError(failure('invalid-request', `${unsent} writes are not sent yet, and would be lost`))
+      return close(true)
+    },
+    close: async () => close(false),
+  }
+}
+
+function refusalOf(device: SharedDevice, { id, write, why }: RefusedWrite): EdgeRefusal {
+  const { type, name, element } = partsOf(write.cell)
+  const value = type === 'COUNTER' ? write.amount : decoded(type === 'SET' ? element : write.value)
+  return {
+    type: type.toLowerCase() as EdgeRefusal['type'],
+    name: decoded(name),
+    value: write.kind === 'remove' ? undefined : value,
+    why,
+    dismiss: () => device.dismiss(id),
+  }
+}

@@ -1,0 +1,210 @@
+/**
+ * Push and pull over HTTP with JSON, which works in every browser and proxy. Streams are newline-delimited. 64-bit
+ * integers are strings, and zero or empty fields are omitted.
+ */
+import { toBase64, utf8 } from '../../platform/base/index.ts'
+import { joined, partsOf } from './keys.ts'
+import { nameOf } from './mirror.ts'
+import type { CellNews, PullNews, PushAnswer, PushRequest, Remote, WriteName } from './types.ts'
+
+/** Sends a request and reports each line of the response. Returns a function that aborts it. */
+export type AskForLines = (
+  request: {
+    readonly url: string
+    readonly token: string
+    readonly body: string
+  },
+  heard: {
+    readonly onLine: (line: string) => void
+    /** `status` is undefined if the response was incomplete. */
+    readonly onEnd: (status: number | undefined, why: string) => void
+  },
+) => () => void
+
+export type HttpRemoteOptions = {
+  /** The space's URL, such as `https://example.org/skein/notes`. */
+  readonly url: string
+  readonly person: string
+  readonly ask: AskForLines
+  /** Supplies a server-signed token. `isRefused`: the previous token was rejected. */
+  readonly token: (isRefused: boolean, done: (token: string | undefined, why?: string) => void) => void
+}
+
+const UNAUTHENTICATED = 401
+const OK = 200
+
+export function createHttpRemote({ url, person, ask, token }: HttpRemoteOptions): Remote {
+  let isRefused = false
+
+  const open = (
+    call: 'push' | 'pull',
+    body: object,
+    onLine: (line: string) => void,
+    onEnd: (why: string) => void,
+  ): (() => void) => {
+    let cancel: (() => void) | undefined
+    let isOver = false
+    token(isRefused, (fresh, why = '') => {
+      if (isOver) return undefined
+      if (fresh === undefined) return onEnd(`the application gave no token${why === '' ? '' : `: ${why}`}`)
+      isRefused = false
+      cancel = ask(
+        {
+          url: `${url.replace(/\/$/, '')}/${call}`,
+          token: fresh,
+          body: JSON.stringify({ person, ...body }),
+        },
+        {
+          onLine,
+          onEnd(status, why) {
+            if (status === UNAUTHENTICATED) isRefused = true
+            onEnd(status === undefined || status === OK ? why : `${status}: ${why}`)
+          },
+        },
+      )
+      return undefined
+    })
+    return () => {
+      isOver = true
+      cancel?.()
+    }
+  }
+
+  return {
+    pull({ keep, seen }, heard, ended) {
+      let isOver = false
+      const end = (why: string): void => {
+        if (isOver) return
+        isOver = true
+        stop()
+        ended(why)
+      }
+      const hear = (line: string): void => {
+        const said: PullLine | undefined = parse(line)
+        if (said?.result !== undefined) heard(newsOf(said.result))
+        else {
+          // Refresh the token: it may have expired, or grant less than a new one would.
+          isRefused = true
+          end(said?.error?.message ?? 'the answer is not from a server of Skein')
+        }
+      }
+      const stop = open('pull', { prefixes: keep.map((prefix) => toBase64(utf8(prefix))), seen }, hear, end)
+      return () => {
+        isOver = true
+        stop()
+      }
+    },
+    push(request, done) {
+      let answer: PushAnswer | undefined
+      const hear = (line: string): void => {
+        answer = answerOf(parse(line))
+      }
+      return open('push', bodyOf(request), hear, (why) => done(answer ?? { type: 'failed', why }))
+    },
+  }
+}
+
+function parse(text: string): object | undefined {
+  try {
+    const value: unknown = JSON.parse(text)
+    return typeof value === 'object' && value !== null ? value : undefined
+  } catch {
+    return undefined
+  }
+}
+
+type NameJson = { readonly run?: string; readonly number?: string }
+type CellJson = {
+  readonly type?: string
+  readonly name?: string
+  readonly map?: string
+  readonly element?: string
+  readonly values?: readonly (NameJson & {
+    readonly value?: string
+    readonly time_ms?: string
+    readonly sum?: string
+  })[]
+}
+type PullJson = {
+  readonly life?: string
+  readonly server?: string
+  readonly door?: string
+  readonly cells?: readonly CellJson[]
+  readonly seen?: readonly NameJson[]
+  readonly reset?: boolean
+  readonly whole?: boolean
+}
+type PullLine = { readonly result?: PullJson; readonly error?: { readonly message?: string } }
+type PushJson = {
+  readonly outcome?: string
+  readonly results?: readonly (NameJson & { readonly refusal?: string })[]
+  readonly known?: string
+  readonly whole?: boolean
+  readonly lacking?: readonly NameJson[]
+  readonly alone?: boolean
+  /** Set only in error responses. */
+  readonly code?: number
+}
+
+const writeName = ({ run = '0', number = '0' }: NameJson): WriteName => ({ run, number: Number(number) })
+
+function newsOf({ life = '0', server = '0', door = '0', cells = [], seen = [], ...flags }: PullJson): PullNews {
+  const { reset = false, whole = false } = flags
+  return { life, server, door, cells: cells.map(cellOf), seen: seen.map(writeName), reset, whole }
+}
+
+function cellOf({ type = 'REGISTER', name = '', map = '', element = '', values = [] }: CellJson): CellNews {
+  return {
+    cell: joined({ type, name, map, element }),
+    values: values.map((one) => ({
+      name: nameOf(writeName(one)),
+      value: one.value ?? '',
+      timeMs: Number(one.time_ms ?? 0),
+      sum: BigInt(one.sum ?? 0),
+    })),
+  }
+}
+
+function bodyOf({ life, server, door, attempt, device, number, writes }: PushRequest): object {
+  return {
+    life,
+    server,
+    door,
+    attempt,
+    device,
+    number,
+    writes: writes.map(({ cell, kind, value, amount, timeMs, seen, own }) => {
+      const { type, name, map, element } = partsOf(cell)
+      const action = kind === 'remove' ? 'REMOVE' : 'PUT'
+      return { type, name, map, action, value: element === '' ? value : element, amount, time_ms: timeMs, seen, own }
+    }),
+  }
+}
+
+function answerOf(said: PushJson | undefined): PushAnswer | undefined {
+  if (said === undefined || said.code !== undefined) return undefined
+  switch (said.outcome ?? 'TAKEN') {
+    case 'TAKEN':
+      return {
+        type: 'taken',
+        results: (said.results ?? []).map(({ refusal, ...name }) => ({
+          name: name.run === undefined ? undefined : nameOf(writeName(name)),
+          refusal,
+        })),
+        isAlone: said.alone ?? false,
+      }
+    case 'BEHIND':
+      return {
+        type: 'behind',
+        known: Number(said.known ?? 0),
+        isWhole: said.whole ?? false,
+        lacking: (said.lacking ?? []).map((name) => nameOf(writeName(name))),
+      }
+    case 'COPIED':
+      return { type: 'copied' }
+    case 'OTHER_LIFE':
+      return { type: 'other-life' }
+    default:
+      return undefined
+  }
+}

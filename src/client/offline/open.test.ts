@@ -1,0 +1,239 @@
+/** Tests the offline client's public API against a scripted HTTP server. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
+import { toBase64, utf8 } from '../../platform/base/index.ts'
+import { createMachines } from '../../replication/crdt/machine.testkit.ts'
+import { drawsOf } from '../../replication/crdt/random.testkit.ts'
+import { createTestStore } from './device.testkit.ts'
+import type { AskForLines, DeviceOptions, Edge } from './index.ts'
+import { checkDevice, openOn } from './index.ts'
+import type { Platform } from './open.ts'
+
+type Call = Parameters<AskForLines>[0] & Parameters<AskForLines>[1] & { isEnded: boolean }
+type Opened = {
+  readonly edge: Edge
+  readonly calls: readonly Call[]
+  readonly warnings: readonly string[]
+  /** Sends a complete update with these registers. */
+  readonly tell: (registers?: Record<string, readonly string[]>) => void
+  /** Responds to the last push. */
+  readonly answer: (said: object) => Promise<void>
+}
+
+const OPTIONS: DeviceOptions = { url: 'http://127.0.0.1/skein/notes', person: 'ann', keep: ['a'], token: () => 't' }
+const INVALID = { code: 'invalid-request' }
+
+async function open(more: Partial<Platform> = {}, options: Partial<DeviceOptions> = {}): Promise<Opened> {
+  const machines = createMachines(0, 0, drawsOf(1), () => undefined)
+  const calls: Call[] = []
+  const warnings: string[] = []
+  const ask: AskForLines = (request, heard) => {
+    const call = { ...request, ...heard, isEnded: false }
+    calls.push(call)
+    return () => void (call.isEnded = true)
+  }
+  const warn = (code: string): void => void warnings.push(code)
+  const platform = { clock: machines.clock(() => true), random: machines.random, store: createTestStore(), ask, warn }
+  const edge = await openOn({ ...platform, ...more }, { ...OPTIONS, ...options })
+  await turn()
+  const last = (name: string): Call | undefined => calls.findLast(({ url }) => url.endsWith(name))
+  const tell: Opened['tell'] = (registers = {}) => {
+    const cells = Object.entries(registers).map(([name, texts]) => ({
+      name: toBase64(utf8(name)),
+      values: texts.map((text, i) => ({ run: '4', number: String(i + 1), value: toBase64(utf8(text)) })),
+    }))
+    last('pull')?.onLine(
+      JSON.stringify({ result: { life: '1', cells, seen: [{ run: '4', number: '9' }], whole: true } }),
+    )
+  }
+  const answer = async (said: object): Promise<void> => {
+    const call = last('push')
+    call?.onLine(JSON.stringify(said))
+    call?.onEnd(200, '')
+    await turn()
+  }
+  return { edge, calls, warnings, tell, answer }
+}
+
+test('options of the wrong type are rejected', () => {
+  checkDevice(OPTIONS)
+  for (const wrong of [{ url: undefined }, { person: 7 }, { keep: [] }, { keep: 'a' }, { keep: ['a', 1] }])
+    assert.throws(() => checkDevice({ ...OPTIONS, ...wrong } as unknown as DeviceOptions), INVALID)
+})
+
+test('another user’s store, or an unreadable one, is rejected, left unchanged and closed', async () => {
+  const store = createTestStore()
+  await open({ store })
+  const before = new Map(store.records)
+  let closed = 0
+  store.close = () => void closed++
+  await assert.rejects(open({ store }, { person: 'bob' }), { code: 'permission-denied', message: /somebody else/ })
+  store.load = (done) => done(undefined)
+  await assert.rejects(open({ store }), { code: 'data-corrupt', message: /cannot be read/ })
+  assert.deepEqual([closed, store.records], [2, before])
+})
+
+test('changing the subscribed prefixes drops the cache and pulls everything', async () => {
+  for (const keep of [['b', 'a'], ['a'], ['a', 'c'], ['a', 'b', 'c']]) {
+    const store = createTestStore()
+    const first = await open({ store }, { keep: ['a', 'b'] })
+    first.tell({ b: ['old'] })
+    first.edge.register('a').put('own')
+    const isSame = keep.join() === 'b,a'
+    for (let start = 0; start < 2; start++) {
+      const { edge, calls } = await open({ store }, { keep })
+      const { prefixes, seen } = JSON.parse(calls[0]?.body ?? '') as Record<string, readonly unknown[]>
+      assert.deepEqual([prefixes?.length, seen?.length], [keep.length, isSame ? 1 : 0])
+      assert.deepEqual([edge.register('a').value, edge.register('b').value], ['own', isSame ? 'old' : undefined])
+    }
+  }
+})
+
+test('the token is cached until it is rejected', async () => {
+  let tokens = 0
+  const { edge, calls, tell } = await open({}, { token: async () => `t${++tokens}` })
+  tell()
+  edge.counter('a').add()
+  calls[0]?.onEnd(401, 'it has ended')
+  assert.deepEqual([edge.state.online, edge.state.trouble], [false, '401: it has ended'])
+  edge.connect()
+  await turn()
+  assert.deepEqual(
+    calls.map(({ token }) => token),
+    ['t1', 't1', 't2'],
+  )
+  for (const [token, told] of [
+    [undefined, 'undefined'],
+    [null, 'null'],
+    [{ token: 't' }, 'another object'],
+  ] as const) {
+    const wrong = await open({}, { token: () => token as unknown as string })
+    assert.match(wrong.edge.state.trouble ?? '', new RegExp(`returned ${told}, not a text`))
+  }
+})
+
+test('only a tab that cannot share a stream polls', async () => {
+  for (const more of [{}, { isBrief: true }]) {
+    const { edge, calls, tell, answer } = await open(more)
+    tell()
+    edge.counter('a').add()
+    await answer({ results: [{ run: '5', number: '1' }] })
+    assert.deepEqual([calls[0]?.isEnded, edge.state.unsent], ['isBrief' in more, 0])
+  }
+})
+
+test('subscribers are notified of updates and of persistent storage, until they unsubscribe', async () => {
+  let keep = (): void => undefined
+  const store = Object.assign(createTestStore(), { kept: 'may-be-deleted' })
+  const { edge, tell } = await open({ store, keptLater: new Promise<void>((resolve) => void (keep = resolve)) })
+  const heard: unknown[] = []
+  const leave = edge.subscribe(() => heard.push(edge.state))
+  tell({ a: ['newer', 'older'] })
+  assert.deepEqual([edge.register('a').value, edge.register('a').values], ['newer', ['newer', 'older']])
+  Object.assign(store, { kept: 'kept' })
+  keep()
+  await turn()
+  leave()
+  store.health = 'full'
+  edge.register('a').delete()
+  const state = { online: true, unsent: 0, refused: [] }
+  assert.deepEqual(heard, [
+    { ...state, storage: 'may-be-deleted' },
+    { ...state, storage: 'kept' },
+  ])
+  assert.deepEqual([edge.state.storage, edge.register('a').values], ['memory', []])
+})
+
+test('`sent` resolves on acceptance, and a rejected write is listed until dismissed', async () => {
+  const store = createTestStore()
+  const { edge, tell, answer } = await open({ store })
+  const writes = [
+    edge.register('a1').put('taken'),
+    edge.register('a2').put('text'),
+    edge.counter('a3').add(-4),
+    edge.set('a4').add('north'),
+    edge.register('a5').delete(),
+    edge.counter('a6').add(),
+    edge.counter('a7').delete(),
+  ]
+  const outcomes: unknown[] = []
+  for (const { sent } of writes)
+    void sent.then(
+      () => outcomes.push('sent'),
+      (error: Error) => outcomes.push(error.message),
+    )
+  tell()
+  await turn()
+  assert.deepEqual([outcomes, edge.state.unsent], [[], 7])
+  const no = { refusal: 'not yours' }
+  await answer({ results: [{ run: '5', number: '1' }, no, no, no, no, {}, {}] })
+  assert.match(outcomes.join(), /^sent(,[^,]*not yours[^,]*){4},.*the counter was deleted meanwhile.*,sent$/s)
+  await assert.rejects(async () => writes[1]?.sent, { code: 'permission-denied' })
+  const listed = ({ state }: Edge): readonly string[] =>
+    state.refused.map((one) => `${one.type} ${one.name} ${one.value}`)
+  const all = ['register a2 text', 'counter a3 -4', 'set a4 north', 'register a5 undefined', 'counter a6 1']
+  assert.deepEqual([listed(edge), edge.register('a2').value, edge.counter('a3').value], [all, undefined, 0])
+  let heard = 0
+  edge.subscribe(() => heard++)
+  const [first] = edge.state.refused
+  for (let i = 0; i < 2; i++) first?.dismiss()
+  assert.deepEqual([heard, listed(edge), listed((await open({ store })).edge)], [1, all.slice(1), all.slice(1)])
+})
+
+test('a counter shows what was added since it was deleted, and sets do not share elements', async () => {
+  const { edge } = await open()
+  const counter = edge.counter('a')
+  const after = [() => counter.add(), () => counter.add(5), () => counter.delete(), () => counter.add(-2)]
+  assert.deepEqual(
+    after.map((act) => act() && counter.value),
+    [1, 6, 0, -2],
+  )
+  edge.set('ab').add('x')
+  assert.deepEqual([edge.set('a').values, edge.set('ab').values], [[], ['x']])
+})
+
+test('names and numbers that would not round-trip are rejected before writing', async () => {
+  const { edge, warnings } = await open()
+  const half = '😀'.slice(0, 1)
+  const wrong: readonly (readonly [act: () => unknown, message: RegExp])[] = [
+    [() => edge.register(''), /must not be empty/],
+    [() => edge.counter(7 as unknown as string), /is a text, not number/],
+    [() => edge.set('a').add(''), /must not be empty/],
+    [() => edge.register(half).put('a'), /half a character/],
+    [() => edge.counter(half).add(), /half a character/],
+    [() => edge.set('a').add(half), /half a character/],
+    [() => edge.counter('a').add(0.5), /whole numbers/],
+    [() => edge.counter('a').add(Promise.resolve(1) as unknown as number), /is a promise/],
+  ]
+  for (const [act, message] of wrong) assert.throws(act, { ...INVALID, message })
+  assert.equal(edge.state.unsent, 0)
+  edge.set('a').delete(half)
+  const own = { stringify: (value: unknown) => JSON.stringify(value), parse: (text: string) => text }
+  edge.register<unknown>('a', { ...own, stringify: () => 'its own way' }).put(new Map([['a', 1]]))
+  edge.register<unknown>('a', JSON).put({ plain: true })
+  assert.deepEqual(warnings, [])
+  edge.register<unknown>('a', own).put(new Map([['a', 1]]))
+  assert.deepEqual(warnings, ['value-incomplete'])
+})
+
+test('close keeps unsent writes, forget needs force to drop them, and both block new writes', async () => {
+  for (const end of ['close', 'forget', 'force']) {
+    const store = createTestStore()
+    const { edge, calls, tell, answer } = await open({ store })
+    edge.register('a').put('unsent')
+    await assert.rejects(edge.forget(), { ...INVALID, message: /1 writes are not sent yet/ })
+    if (end === 'forget') {
+      tell()
+      await answer({ results: [{ run: '5', number: '1' }] })
+    }
+    let isClosed = false
+    store.close = (done) => {
+      isClosed = true
+      done()
+    }
+    await (end === 'close' ? edge.close() : edge.forget(end === 'force' ? { force: true } : undefined))
+    assert.throws(() => edge.register('a').put('late'), { ...INVALID, message: /was closed/ })
+    assert.deepEqual([isClosed, calls[0]?.isEnded, store.records.size > 0], [true, true, end === 'close'])
+  }
+})

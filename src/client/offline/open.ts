@@ -1,0 +1,91 @@
+/** Opens an offline client on a given platform and returns its public API. */
+import type { Warn } from '../../platform/base/index.ts'
+import { callback, failure, messageOf, SkeinError, sparing } from '../../platform/base/index.ts'
+import { askBriefly } from './briefly.ts'
+import type { SharedDevice } from './device.ts'
+import { openDevice } from './device.ts'
+import type { Edge } from './edge.ts'
+import { createEdge } from './edge.ts'
+import type { AskForLines } from './http-remote.ts'
+import { createHttpRemote } from './http-remote.ts'
+import type { Sharing } from './sharing.ts'
+import { openTabs } from './tabs.ts'
+import type { Surroundings } from './types.ts'
+
+export type DeviceOptions = {
+  /** The space's URL: `http://HOST:PORT/skein/SPACE` on any server, or an application route that proxies to it. */
+  readonly url: string
+  /** The user's id. Local data belongs to one user, and is never sent as another. */
+  readonly person: string
+  /** Name prefixes of the values to sync. */
+  readonly keep: readonly string[]
+  /** Returns a token made by the space's `deviceToken`. Called again when the token expires. */
+  readonly token: () => string | Promise<string>
+}
+
+export type Platform = Pick<Surroundings, 'clock' | 'random' | 'store' | 'watchNetwork'> & {
+  readonly ask: AskForLines
+  /** Poll instead of streaming, because tabs cannot share one connection. */
+  readonly isBrief?: boolean
+  /** Resolves when the store's `kept` has changed. */
+  readonly keptLater?: Promise<unknown>
+  /** Set if other tabs may use the same store. */
+  readonly sharing?: Sharing
+  /** Reports API misuse where no call can throw. */
+  readonly warn: Warn
+}
+
+/** Throws `invalid-request`. Call it before opening the storage, which would otherwise leak. */
+export function checkDevice({ url, person, keep }: DeviceOptions): void {
+  const areTexts = [url, person, ...(Array.isArray(keep) ? keep : [undefined])].every((one) => typeof one === 'string')
+  if (areTexts && keep.length > 0) return
+  const why =
+    'a device needs the texts url and person, and in keep the list of what it is to have, such as ["user/ann/"]'
+  throw new SkeinError(failure('invalid-request', why))
+}
+
+export async function openOn(platform: Platform, { url, person, keep, token }: DeviceOptions): Promise<Edge> {
+  const { clock, random, ask, store, sharing, watchNetwork, isBrief = false, keptLater } = platform
+  const calls = createHttpRemote({ url, person, ask, token: remembered(token) })
+  const remote = isBrief ? askBriefly(calls, clock) : calls
+  const listeners = new Set<() => void>()
+  const changed = (): void => {
+    for (const listener of Array.from(listeners)) tell(listener)
+  }
+  const tell = callback(platform.warn, 'a subscriber of this device', (listener: () => void) => listener())
+  void keptLater?.then(changed)
+  return new Promise((resolve, reject) => {
+    const opened = (device: SharedDevice | 'other-person' | 'unreadable'): void => {
+      if (typeof device !== 'string') return resolve(createEdge(device, store, listeners, sparing(platform.warn)))
+      store.close(() => undefined)
+      const isOther = device === 'other-person'
+      const why = isOther ? 'what somebody else has written is kept here' : 'what is kept here cannot be read'
+      return reject(new SkeinError(failure(isOther ? 'permission-denied' : 'data-corrupt', why)))
+    }
+    const options = { person, keep, changed }
+    const surroundings = { clock, random, remote, watchNetwork }
+    if (sharing === undefined) openDevice({ ...surroundings, store }, options, opened)
+    else openTabs({ ...surroundings, sharing }, options, opened)
+  })
+}
+
+/** Describes a token of the wrong type: untyped callers may return a whole HTTP response. */
+const nameOf = (value: unknown): string =>
+  value === undefined || value === null ? String(value) : `another ${typeof value}`
+
+function remembered(ask: DeviceOptions['token']): Parameters<typeof createHttpRemote>[0]['token'] {
+  let last: string | undefined
+  return (isRefused, done) => {
+    if (last !== undefined && !isRefused) return done(last)
+    const answered = async (): Promise<string> => ask()
+    answered().then(
+      (token: unknown) => {
+        if (typeof token !== 'string') return done(undefined, `its function returned ${nameOf(token)}, not a text`)
+        last = token
+        return done(token)
+      },
+      (error: unknown) => done(undefined, messageOf(error)),
+    )
+    return undefined
+  }
+}

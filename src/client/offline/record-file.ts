@@ -1,0 +1,202 @@
+/**
+ * A file-backed store, read whole at startup. Each commit appends one checksummed line, so it is atomic. The file is
+ * compacted when most lines are obsolete.
+ */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { ok, text, utf8 } from '../../platform/base/index.ts'
+import type { DirectoryLock, DiskFile, World } from '../../platform/world/index.ts'
+import type { Store } from './types.ts'
+
+const FILE = 'records'
+const LARGEST_FILE = 536_870_912
+/** Compact once the file has this many bytes and is four times the size of the live data. */
+const SMALLEST_REWRITE = 262_144
+const WASTE = 4
+
+type Changes = ReadonlyMap<string, string | undefined>
+type Place = Pick<World, 'disk' | 'checksum'> & { readonly directory: string }
+type Step = (done: () => void) => void
+
+type RecordFile = Place & {
+  readonly path: string
+  /** The records known to be durable. */
+  readonly records: Map<string, string>
+  /** Undefined before the first commit, and while the contents are uncertain, which forces a rewrite. */
+  file: DiskFile | undefined
+  isUncertain: boolean
+  /** The offset of the next line. */
+  endBytes: number
+}
+
+/** Fails with `data-in-use` if another process has locked the directory, or with a disk error. */
+export function openRecordFile(place: Place, done: (opened: Result<Store>) => void): void {
+  const { disk, directory } = place
+  disk.makeDirectory(directory, (made) => {
+    if (!made.ok) return done(made)
+    return disk.lock(directory, (locked) => done(locked.ok ? ok(storeIn(place, locked.value)) : locked))
+  })
+}
+
+function storeIn(place: Place, lock: DirectoryLock): Store {
+  const path = `${place.directory}/${FILE}`
+  const state: RecordFile = { ...place, path, records: new Map(), file: undefined, isUncertain: false, endBytes: 0 }
+  /** Operations run one at a time. */
+  const steps: Step[] = []
+  const run = (): void =>
+    steps[0]?.(() => {
+      steps.shift()
+      run()
+    })
+  const inTurn = (step: Step): void => {
+    steps.push(step)
+    if (steps.length === 1) run()
+  }
+  return {
+    kept: 'kept',
+    load: (done) =>
+      inTurn((next) =>
+        load(state, (isReadable) => {
+          done(isReadable ? new Map(state.records) : undefined)
+          next()
+        }),
+      ),
+    commit(changes, done) {
+      const copy = new Map(changes)
+      inTurn((next) =>
+        commit(state, copy, (isStored) => {
+          done(isStored)
+          next()
+        }),
+      )
+    },
+    clear: (done) =>
+      inTurn((next) =>
+        leave(state, () =>
+          state.disk.remove(path, () =>
+            state.disk.syncDirectory(state.directory, () => {
+              state.records.clear()
+              state.endBytes = 0
+              done()
+              next()
+            }),
+          ),
+        ),
+      ),
+    close: (done) =>
+      inTurn((next) =>
+        leave(state, () => {
+          lock.release()
+          done()
+          next()
+        }),
+      ),
+  }
+}
+
+function leave(state: RecordFile, done: () => void): void {
+  const { file } = state
+  state.file = undefined
+  if (file === undefined) done()
+  else file.close(done)
+}
+
+function load(state: RecordFile, done: (isReadable: boolean) => void): void {
+  state.disk.readWhole(state.path, LARGEST_FILE, (read) => {
+    if (!read.ok) return done(read.error.code === 'not-found')
+    for (let start = 0; start < read.value.length;) {
+      const end = read.value.indexOf(10, start) + 1
+      const changes = end === 0 ? undefined : changesIn(state, read.value.subarray(start, end - 1))
+      // A torn write. Nothing after it was acknowledged.
+      if (changes === undefined) break
+      apply(state.records, changes)
+      start = end
+      state.endBytes = end
+    }
+    state.isUncertain = state.endBytes < read.value.length
+    return done(true)
+  })
+}
+
+function commit(state: RecordFile, changes: Changes, done: (isStored: boolean | undefined) => void): void {
+  const stored = (): void => {
+    apply(state.records, changes)
+    done(true)
+  }
+  const isWasteful = state.endBytes > SMALLEST_REWRITE && sizeOf(state.records) < state.endBytes / WASTE
+  const ended = (error: Failure | undefined): void => (error === undefined ? stored() : fail(state, error, done))
+  const addLine = (): void => append(state, lineOf(state, changes), ended)
+  if (state.isUncertain) return rewrite(state, changes, ended)
+  if (!isWasteful) return addLine()
+  // The disk may lack space for a second file, but still fit one line.
+  return rewrite(state, changes, (error) => (error?.code === 'disk-full' ? addLine() : ended(error)))
+}
+
+/** On a full disk the partial line is truncated. After any other error the file's contents are unknown. */
+function fail(state: RecordFile, { code }: Failure, done: (isStored: boolean | undefined) => void): void {
+  const { file, endBytes } = state
+  if (code !== 'disk-full') {
+    state.isUncertain = true
+    return done(undefined)
+  }
+  if (state.isUncertain || file === undefined) return done(false)
+  return file.truncate(endBytes, (cut) => {
+    if (!cut.ok) return fail(state, cut.error, done)
+    return file.datasync((synced) => (synced.ok ? done(false) : fail(state, synced.error, done)))
+  })
+}
+
+function append(state: RecordFile, line: Uint8Array, done: (error: Failure | undefined) => void): void {
+  const write = (file: DiskFile): void =>
+    file.write(state.endBytes, [line], (written) => {
+      if (written.ok) state.endBytes += line.length
+      done(written.ok ? undefined : written.error)
+    })
+  if (state.file !== undefined) return write(state.file)
+  return state.disk.open(state.path, { create: true, durable: true }, (opened) => {
+    if (!opened.ok) return done(opened.error)
+    state.file = opened.value
+    return state.disk.syncDirectory(state.directory, (synced) => {
+      if (synced.ok) write(opened.value)
+      else done(synced.error)
+    })
+  })
+}
+
+function rewrite(state: RecordFile, changes: Changes, done: (error: Failure | undefined) => void): void {
+  const records = new Map(state.records)
+  apply(records, changes)
+  const line = lineOf(state, records)
+  state.disk.replace(state.path, [line], (replaced) => {
+    if (!replaced.ok) return done(replaced.error)
+    state.isUncertain = false
+    state.endBytes = line.length
+    return leave(state, () => done(undefined))
+  })
+}
+
+function apply(records: Map<string, string>, changes: Changes): void {
+  for (const [name, value] of changes) {
+    if (value === undefined) records.delete(name)
+    else records.set(name, value)
+  }
+}
+
+function sizeOf(records: ReadonlyMap<string, string>): number {
+  let size = 0
+  for (const [name, value] of records) size += name.length + value.length
+  return size
+}
+
+/** Line format: hex checksum, a space, and the changes as JSON, where `null` deletes a record. */
+function lineOf({ checksum }: Place, changes: Changes): Uint8Array {
+  const json = JSON.stringify(Array.from(changes, ([name, value]) => [name, value ?? null]))
+  return utf8(`${checksum(utf8(json)).toString(16)} ${json}\n`)
+}
+
+function changesIn({ checksum }: Place, line: Uint8Array): Changes | undefined {
+  const blank = line.indexOf(32)
+  const json = line.subarray(blank + 1)
+  if (blank < 1 || checksum(json).toString(16) !== text(line.subarray(0, blank))) return undefined
+  const pairs = JSON.parse(text(json)) as readonly [string, string | null][]
+  return new Map(pairs.map(([name, value]) => [name, value ?? undefined]))
+}

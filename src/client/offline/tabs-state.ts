@@ -1,0 +1,61 @@
+/** A tab's state in the leader election among tabs that share a store. */
+import { toHex } from '../../platform/base/index.ts'
+import type { Timer } from '../../platform/world/index.ts'
+import type { Follower, Status } from './follower.ts'
+import type { Lead } from './lead.ts'
+import type { DeviceSettings } from './state.ts'
+import type { TabsOptions } from './sharing.ts'
+import type { Changed, WaitingWrite } from './tab-messages.ts'
+
+export type Tabs = {
+  readonly context: TabsOptions
+  readonly options: DeviceSettings
+  /** This tab's random id. */
+  readonly tab: string
+  /** This tab's writes that are not yet confirmed as stored. They survive leader changes. */
+  readonly waiting: Map<number, WaitingWrite>
+  /** Maps this tab's sequence numbers to stored write ids. */
+  readonly ids: Map<number, number>
+  lastNumber: number
+  /** Set once this tab holds the lock. Reads use `follower` until the leader's client is open. */
+  lead: Lead | undefined
+  follower: Follower | undefined
+  /** The leader tab's last reported status. */
+  readonly status: Status
+  heardMs: number
+  term: number
+  /** Changes received while the store is being read, to be replayed afterwards. */
+  missed: Changed[] | undefined
+  timer: Timer | undefined
+  /** The browser froze this tab, so it must not request the lock. */
+  isAsleep: boolean
+  /** Close callbacks, called once all of this tab's writes are stored. */
+  closing: (() => void)[]
+  isClosed: boolean
+  cancelLock: () => void
+  unwatch: () => void
+}
+
+export function newTabs(context: TabsOptions, options: DeviceSettings): Tabs {
+  const { clock, random } = context
+  return {
+    context,
+    options,
+    tab: toHex(random.bytes(8)),
+    waiting: new Map(),
+    ids: new Map(),
+    lastNumber: 0,
+    lead: undefined,
+    follower: undefined,
+    status: { isOnline: false, hasFailed: false, trouble: undefined },
+    heardMs: clock.monotonicMs(),
+    term: 0,
+    missed: undefined,
+    timer: undefined,
+    isAsleep: false,
+    closing: [],
+    isClosed: false,
+    cancelLock() {},
+    unwatch() {},
+  }
+}

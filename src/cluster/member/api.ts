@@ -1,0 +1,298 @@
+/** Assembles the `Requests` interface of one space from the parts in `requests/`. */
+import type { ClusterId, Failure } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, latin1 } from '../../platform/base/index.ts'
+import { proveKey } from '../../replication/transport/index.ts'
+import type { Replica } from '../../replication/replica/index.ts'
+import { holdsOldVersions, isMisplacedWrite, versionsFrom } from '../../replication/replica/index.ts'
+import { encodeCompactionRequest } from '../../protocol/etcd/index.ts'
+import { FILES_SPACE, FREES_METADATA } from '../../protocol/wire/index.ts'
+import type { AutoCompaction, CompactorHost } from './storage/compactor.ts'
+import { startCompactor } from './storage/compactor.ts'
+import type { History } from './storage/history.ts'
+import { createHistory } from './storage/history.ts'
+import { HOME_SPACE } from './groups/home-group.ts'
+import { createJwtTokens } from './users/jwt.ts'
+import { createKeyRequests } from './requests/key-requests.ts'
+import { createJobLines } from './requests/job-lines.ts'
+import { createLeaseRequests } from './requests/lease-requests.ts'
+import { makesLarger } from './requests/larger-keys.ts'
+import { createMaintenanceRequests } from './requests/maintenance-requests.ts'
+import type { MemberState } from './member.ts'
+import { createMemberRequests } from './members/member-requests.ts'
+import { serverMetrics } from './metrics.ts'
+import { createPartQuota } from './storage/part-quota.ts'
+import { createQuota, freesOf, type Quota, quotaOf } from './storage/quota.ts'
+import { createReadiness } from './members/readiness.ts'
+import type { Requests } from './requests.ts'
+import { createSessionCheck } from './requests/session-check.ts'
+import type { ServedSpace } from './space-copy.ts'
+import type { StoredBytes } from './storage/stored-bytes.ts'
+import { createStoredBytes } from './storage/stored-bytes.ts'
+import { createTokens, TOKEN_TTL_MS } from './users/tokens.ts'
+import type { ServerStatus } from './types.ts'
+import type { Users } from './users/users.ts'
+import { createUsers } from './users/users.ts'
+import { watchAs } from './users/user-watches.ts'
+
+export type Api = { readonly requests: Requests; close(): void }
+
+export type SpaceApi = Api & {
+  /** Call after each leader change of the replica's group. */
+  onLeader(): void
+}
+
+/** Creates the API of a space with a local replica. Membership requests go to the home group. */
+export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Replica): SpaceApi {
+  const { world, options, settings, self, identity, directory, storage, links } = member
+  const { electionTimeoutMs, heartbeatIntervalMs, requestTimeoutMs } = settings
+  const { clusterId, replica, leaderless, isJoining } = copy
+  const readiness = createReadiness(world, settings, isJoining, replica)
+  const users = openUsers(member, replica, clusterId)
+  const keys = createKeyRequests(world, requestTimeoutMs, replica, users)
+  const leases = createLeaseRequests(world, requestTimeoutMs, replica, users)
+  const jobs = createJobLines(world, replica)
+  const stored = storedOf(member, copy)
+  const own = (): StoredBytes | undefined => (home.spaces().length === 0 ? undefined : stored)
+  const upkeep = startUpkeep(member, copy, own)
+  const quota = openQuota(member, copy, { stored, own }, upkeep.history)
+  const checkSession = createSessionCheck(storage.engine, replica, clusterId)
+  const status = (): ServerStatus => statusOf(member, copy)
+  const requests: Requests = {
+    clusterId,
+    memberId: self,
+    proveKey: (nonce) => proveKey(options.clusterKey, nonce, identity.current.cluster),
+    write: (write, done) =>
+      checkSession(write.session, write.deadlineMs, (stale) => {
+        if (stale !== undefined) return done(err(stale))
+        // A misrouted write bypasses the quota, so that a client with a stale shard map is redirected even by a full
+        // shard.
+        const admitted = (refusal: Failure | undefined): void =>
+          refusal === undefined || isMisplacedWrite(replica, write) ? keys.write(write, done) : done(err(refusal))
+        return quota.admit(write.costBytes ?? 0, admitted, {
+          grows: () => makesLarger(replica.store, write),
+          frees: freesOf(write.by.metadata.get(FREES_METADATA)),
+        })
+      }),
+    read: (read, done) => keys.read(read, done),
+    users,
+    clusterUsers: replica === home ? users : openUsers(member, home, identity.current.cluster),
+    watch: (by, sink) => watchAs(users, replica, by, sink, keys.watch(sink)),
+    leases,
+    awaitJob: (queue, wake) => jobs.wait(queue, wake),
+    minLeaseTtl: leastLeaseTtl(electionTimeoutMs, heartbeatIntervalMs),
+    onLeaderless: (lost) => leaderless.on(lost),
+    ...createMemberRequests(member, home, copy),
+    ...createMaintenanceRequests(member, copy, readiness),
+    status,
+    tasks: member.tasks.status,
+    term: () => replica.term(),
+    metrics: () =>
+      serverMetrics({
+        server: status(),
+        replica: replica.status(),
+        stats: replica.stats(),
+        compactedRevision: replica.store.compactedRevision,
+        leaderChanges: leaderless.changes,
+        refusals: member.refusals,
+        refused: member.refused,
+        reads: keys.stats(),
+        quotaBytes: quota.limitBytes,
+        log: storage.log.stats(),
+        engine: storage.engine.stats(),
+        links: links.stats(),
+        tasks: member.tasks.status(),
+        names: directory.names,
+        versionOf: (peer) => member.levels.versionOf(peer),
+      }),
+  }
+  return {
+    requests,
+    onLeader: () => readiness.look(),
+    close() {
+      upkeep.stop()
+      quota.close()
+      stored.close()
+      keys.close()
+      leases.close()
+      jobs.close()
+    },
+  }
+}
+
+/** Creates the API of the space `default`, which lives in the home group. */
+export function createApi(member: MemberState, home: Replica, sizeBytes: ServedSpace['sizeBytes']): SpaceApi {
+  const { identity, directory, leaderless } = member
+  return createSpaceApi(
+    member,
+    {
+      name: 'default',
+      clusterId: identity.current.cluster,
+      space: HOME_SPACE,
+      replica: home,
+      leaderless,
+      serverOf: (copy) => copy,
+      copyAt: (server) => server,
+      sizeBytes,
+      isJoining: () => (directory.own === undefined ? identity.current.joined : directory.own.role === 'joining'),
+    },
+    home,
+  )
+}
+
+function openUsers(member: MemberState, replica: Replica, life: ClusterId): Users {
+  const { world, options, settings, passwords, levels, jwt, identity, clocks } = member
+  const own = createTokens(clocks.agreed, options.clusterKey, life, options.authTokenTtlMs ?? TOKEN_TTL_MS)
+  const space = life === identity.current.cluster ? undefined : life
+  return createUsers({
+    replica,
+    passwords,
+    levels,
+    tokens: jwt === undefined ? own : createJwtTokens(clocks.agreed, jwt, space, own),
+    limit: (deadlineMs) => Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs),
+  })
+}
+
+function statusOf({ settings, self, levels }: MemberState, { replica, serverOf }: ServedSpace): ServerStatus {
+  const now = replica.status()
+  const { leader, role, config, term, lastIndex, durableIndex, commitIndex, appliedIndex, revision } = now
+  return {
+    name: settings.name,
+    memberId: self,
+    leader: leader === undefined ? undefined : serverOf(leader),
+    role,
+    isLearner: !config.voters.some((voter) => serverOf(voter) === self),
+    term,
+    lastIndex,
+    durableIndex,
+    commitIndex,
+    appliedIndex,
+    revision,
+    level: levels.current,
+  }
+}
+
+/** Extra size of an empty lmdb store over bbolt. Excluded from the quota, or a small quota would allow no write. */
+const EMPTY_LMDB_BYTES = 53_248
+
+/** Tracks the space's stored bytes, excluding keys that a shard has split off but not yet deleted. */
+function storedOf({ world, storage }: MemberState, { space, replica }: ServedSpace): StoredBytes {
+  return createStoredBytes(world, storage.engine, {
+    space,
+    left() {
+      const { end } = replica.bounds ?? {}
+      return end === undefined || end.length === 0 ? undefined : versionsFrom(space, end)
+    },
+    era() {
+      const { store, bounds, cuts } = replica
+      // While compaction removes old versions, no earlier measurement stays valid. A shard split pauses the removal.
+      const isRemoving = store.hasOldVersions() && !holdsOldVersions(cuts)
+      return `${store.oldVersionsRemovedTo()} ${isRemoving ? world.clock.monotonicMs() : ''} ${latin1(bounds?.end ?? EMPTY)}`
+    },
+  })
+}
+
+function openQuota(
+  { world, options, settings, storage, self }: MemberState,
+  { name, replica, hasFullFolder }: Pick<ServedSpace, 'name' | 'replica' | 'hasFullFolder'>,
+  { stored, own }: { readonly stored: StoredBytes; readonly own: () => StoredBytes | undefined },
+  kept: History | undefined,
+): Quota {
+  const uncountedBytes = settings.engine === 'lmdb' ? EMPTY_LMDB_BYTES : 0
+  const sizeBytes = (): number => Math.max(0, storage.engine.sizeBytes() - uncountedBytes)
+  const history = kept && {
+    clock: world.clock,
+    ...kept,
+    flush: (done: () => void) => storage.engine.checkpoint(() => done()),
+  }
+  if (hasFullFolder !== undefined)
+    return createPartQuota(options.quotaBytes, {
+      sizeBytes,
+      own: stored,
+      // A shard split pauses compaction, so writes must not wait for it to free space.
+      history: history && {
+        ...history,
+        makeRoom: (isFull) => !holdsOldVersions(replica.cuts) && history.makeRoom(isFull),
+      },
+      refusal: (sizes) => (hasFullFolder() ? folderFull(name, sizes) : partFull(name, sizes)),
+    })
+  const quota = createQuota(options.quotaBytes, {
+    self,
+    keepsRest: name === FILES_SPACE,
+    sizeBytes,
+    usedBytes: () => Math.max(0, storage.sizes().inUseBytes - uncountedBytes),
+    fileBytes: () => storage.engine.stats().diskBytes,
+    history,
+    own,
+    alarms: () => replica.alarms(),
+    raise(bytes, done) {
+      // The object metadata space raises no NOSPACE alarm, as it could not be disarmed. Each write is checked on its
+      // own.
+      if (name === FILES_SPACE) return done()
+      const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
+      return replica.propose({ kind: 'alarm', bytes, session: undefined, deadlineMs }, (result) => {
+        const why = result.ok ? {} : { code: result.error.code, message: result.error.message }
+        world.diagnostics.log('warn', 'quota-exceeded', { limitBytes: quota.limitBytes, raised: result.ok, ...why })
+        done()
+      })
+    },
+  })
+  return quota
+}
+
+const partFull = (name: string, sizes: string): Failure =>
+  failure('part-full', `the part ${name} grows faster than it is cut: ${sizes}`)
+const folderFull = (name: string, sizes: string): Failure =>
+  failure('folder-full', `one folder has nearly everything of the part ${name}: ${sizes}`)
+
+/**
+ * Revisions kept in the object metadata space. With this many tombstones under a prefix, a list page takes about 200
+ * ms.
+ */
+const MOST_FILE_REVISIONS = 50_000
+
+/** Starts auto-compaction as configured. By default, the oldest history is compacted when space runs low. */
+function startUpkeep(
+  { world, options, settings, storage }: MemberState,
+  { name, replica, sizeBytes }: ServedSpace,
+  own: () => StoredBytes | undefined,
+): { readonly history: History | undefined; readonly stop: () => void } {
+  const host: CompactorHost = {
+    leads: () => replica.status().role === 'leader',
+    revision: () => replica.store.revision,
+    compact(revision, done) {
+      const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
+      const bytes = encodeCompactionRequest({ revision, physical: false })
+      replica.propose({ kind: 'compact', bytes, session: undefined, deadlineMs }, (result) =>
+        done(result.ok || result.error.code === 'compacted' ? undefined : result.error),
+      )
+    },
+  }
+  // Old revisions of object metadata are never read, so that space ignores the configured retention.
+  const autoCompaction = name === FILES_SPACE ? undefined : options.autoCompaction
+  if (autoCompaction !== undefined)
+    return {
+      history: undefined,
+      stop: keepsAll(autoCompaction) ? () => undefined : startCompactor(world, autoCompaction, host),
+    }
+  const history = createHistory(world, {
+    ...host,
+    ...(name === FILES_SPACE && { mostRevisions: MOST_FILE_REVISIONS }),
+    limitBytes: quotaOf(options.quotaBytes),
+    store: () => replica.store,
+    // With several spaces, each space's leader measures its size and broadcasts it.
+    usedBytes: () => (own() === undefined ? storage.sizes().inUseBytes : (sizeBytes() ?? 0)),
+    whenRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
+  })
+  return { history, stop: history.close }
+}
+
+/** As in etcd, a retention of 0 keeps all history. */
+function keepsAll(options: AutoCompaction): boolean {
+  return (options.mode === 'periodic' ? options.retentionMs : options.revisions) === 0
+}
+
+/** The minimum lease TTL in seconds. As in etcd, 1.5 election timeouts, so that a lease outlives an election. */
+function leastLeaseTtl(electionTimeoutMs: number, heartbeatIntervalMs: number): number {
+  const ticks = Math.floor(electionTimeoutMs / heartbeatIntervalMs)
+  return Math.ceil((Math.floor((3 * ticks) / 2) * heartbeatIntervalMs) / 1_000)
+}

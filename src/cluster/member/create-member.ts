@@ -1,0 +1,183 @@
+/** Constructs and closes the components of a member. */
+import type { MemberId } from '../../platform/base/index.ts'
+import { LEVELS } from '../../platform/base/index.ts'
+import { createLinks } from '../../replication/transport/index.ts'
+import type { Replica } from '../../replication/replica/index.ts'
+import { createTasks } from '../../platform/tasks/index.ts'
+import { createMemberClocks } from './members/clocks.ts'
+import { createGroups } from './groups/groups.ts'
+import { HOME_GROUP } from './groups/home-group.ts'
+import type { Identity } from './members/identity.ts'
+import { createIdentityKeeper } from './members/identity-keeper.ts'
+import { createLeaderless } from './groups/leaderless.ts'
+import { createLevels, protocols } from './members/levels.ts'
+import { LIMITS } from './limits.ts'
+import type { MemberContext, MemberState } from './member.ts'
+import { createDirectory } from './members/membership.ts'
+import { linksHandlers } from './members/peer-events.ts'
+import { createPastExchange } from './past/exchange.ts'
+import { createDays } from './past/days.ts'
+import { createFigures } from './past/figures.ts'
+import { createJobs } from './past/jobs.ts'
+import { createPast } from './past/past.ts'
+import type { Card } from './members/publisher.ts'
+import { publishCard } from './members/publisher.ts'
+import { createStopper } from './groups/stopper.ts'
+import { createTransport } from './groups/transport.ts'
+import type { ServerOptions } from './types.ts'
+
+/** Constructs the components in dependency order. Their callbacks run in later turns, after `member` is assigned. */
+export function createMember(context: MemberContext, first: Identity): MemberState {
+  const { world, options, settings, storage } = context
+  const { member: self, cluster } = first
+  const { requestTimeoutMs, electionTimeoutMs } = settings
+  const identity = createIdentityKeeper(world, options.dataDirectory, first)
+  const { links, accept } = (options.createLinks ?? createLinks)(
+    world,
+    {
+      cluster,
+      self,
+      instance: first.instance,
+      clusterKey: options.clusterKey,
+      tls: settings.peerTls,
+      ...LIMITS.links,
+      ...protocols(first.level),
+    },
+    linksHandlers(() => member),
+  )
+  const directory = createDirectory({ world, self, links, identity: () => identity.current, ...dialling(context) })
+  const transport = createTransport(world, links, () => directory.peers)
+  const home = (): Replica | undefined => groups.get(HOME_GROUP)
+  const levels = createLevels({ self, links, identity, home, requestTimeoutMs, nowMs: () => world.clock.monotonicMs() })
+  const tasks = createTasks(world)
+  const clocks = createMemberClocks({ world, tasks, self, home, peers: () => directory.peers, levels, transport })
+  const remembered = openPast(context, first, { tasks, transport, clocks })
+  const groups = createGroups(world, storage, transport, levels.ofGroup, {
+    tasks,
+    clocks: () => clocks.look(),
+    distanceTo: (server) => distanceTo(context, identity.current.level, server),
+    ...allowedBy(levels),
+    ...toldTo(remembered),
+  })
+  const member: MemberState = {
+    ...context,
+    self,
+    identity,
+    links,
+    acceptPeer: accept,
+    directory,
+    transport,
+    levels,
+    clocks,
+    tasks,
+    ...remembered,
+    groups,
+    publishing: publishCard({
+      world,
+      tasks,
+      card: cardOf(context, first),
+      own: () => directory.own,
+      home,
+      requestTimeoutMs,
+      onAddressKnown: () => identity.change({ hasMoved: false }, () => undefined),
+    }),
+    stopper: createStopper(world, transport, () => groups.all(), electionTimeoutMs),
+    leaderless: createLeaderless(world, electionTimeoutMs),
+    refusals: 0,
+    refused: new Map(),
+    isLeaving: false,
+    isClosed: false,
+  }
+  return member
+}
+
+/**
+ * Returns 0 for the same machine, 1 for the same zone, otherwise 2. Undefined disables lazy replication to that server.
+ */
+function distanceTo(context: MemberContext, level: number, server: MemberId): number | undefined {
+  // Servers below this feature level would fail over more slowly from a leader that replicates lazily.
+  if (level < LEVELS.promises) return undefined
+  const here = context.settings.site
+  const there = context.listener().siteOf(server)
+  if (there === undefined) return undefined
+  if (there.zone !== here.zone) return 2
+  // Servers without a machine label count as separate machines.
+  return there.machine !== '' && there.machine === here.machine ? 0 : 1
+}
+
+/** The configured options for dialling peers. */
+const dialling = ({ options, settings }: MemberContext) => ({
+  scheme: schemeOf(settings.peerTls),
+  overrides: options.dialOverrides ?? {},
+  given: options.cluster ?? [],
+})
+
+/** Leader features gated on the cluster feature level. */
+const allowedBy = (levels: MemberState['levels']) => ({
+  mayNoteTime: () => levels.current >= LEVELS.times,
+  mayAskPromises: () => levels.current >= LEVELS.promises,
+})
+
+/** Callbacks by which the groups that this server leads feed its event and job history. */
+const toldTo = ({ past, jobs }: Pick<MemberState, 'past' | 'jobs'>) => ({
+  onWrites: past.tellOfSpace,
+  onJobEnds: jobs.ended,
+})
+
+/** Opens the event and metrics history, and the exchange of events with peers. */
+function openPast(
+  { world, options, settings }: MemberContext,
+  { member, incarnation }: Identity,
+  { tasks, transport, clocks }: Pick<MemberState, 'tasks' | 'transport' | 'clocks'>,
+): Pick<MemberState, 'past' | 'pastExchange' | 'figures' | 'days' | 'jobs'> {
+  const pastExchange = createPastExchange({ tasks, transport, past: () => past })
+  const past = createPast({
+    world,
+    directory: options.dataDirectory,
+    name: settings.name,
+    run: `${member.toString(16)}.${incarnation}`,
+    agreedMs: clocks.agreedMs,
+    onTold: pastExchange.tell,
+  })
+  const kept = {
+    world,
+    directory: options.dataDirectory,
+    owner: member.toString(16),
+    wallMs: clocks.agreed.clock.wallMs,
+  }
+  const figures = createFigures({ ...kept, run: Number(incarnation) })
+  return { past, pastExchange, figures, days: createDays(kept), jobs: createJobs(kept) }
+}
+
+/** The URL scheme that this server advertises. */
+const schemeOf = (tls: ServerOptions['tls']): string => (tls === undefined ? 'http' : 'https')
+
+function cardOf({ options, settings }: MemberContext, { member, instance, hasMoved }: Identity): Card {
+  const { name, address } = settings
+  return {
+    id: member,
+    name,
+    instance,
+    peerUrl: `${schemeOf(settings.peerTls)}://${address}`,
+    clientUrl: `${schemeOf(options.tls)}://${address}`,
+    hasMoved,
+  }
+}
+
+/** Stops the member's background work and fails its groups' pending requests. */
+export function closeMember(member: MemberState): void {
+  const { leaderless, directory, groups, links, listener, tasks } = member
+  member.isClosed = true
+  // Stop tasks before groups, or they would retry the proposals that a closing group rejects.
+  tasks.close()
+  leaderless.close()
+  directory.close()
+  groups.closeAll()
+  listener().close()
+  links.close()
+}
+
+/** Flushes and closes the history files. Call it after the last event. */
+export function closePast({ past, figures, days, jobs }: MemberState, done: () => void): void {
+  past.close(() => figures.close(() => days.close(() => jobs.close(done))))
+}

@@ -1,0 +1,80 @@
+/** The comparison of replicas: one that was made to differ is found and named, whoever leads; equal ones never are. */
+import assert from 'node:assert/strict'
+import { compareBytes, utf8 } from '../../../platform/base/index.ts'
+import { connectClient } from '../../../client/index.ts'
+import type { SimServer } from '../../../lab/index.ts'
+import { ALARM_TYPE } from '../../../protocol/etcd/index.ts'
+import { SMALL, story } from '../scenario.testkit.ts'
+
+const CHECKPOINT = 'data/engine/memory.checkpoint'
+const COMPARED = { server: { ...SMALL, corruptCheckMs: 500 } }
+
+/** Changes one byte of a value in what the server has on its disk, as a fault of its memory or a bug might have. */
+async function damage(server: SimServer, value: string): Promise<void> {
+  server.crash({ keepWrites: true, silent: false })
+  server.process.restart()
+  const { disk, checksum } = server.process.world
+  const bytes = (server.process.disk.peek(CHECKPOINT) as Uint8Array).slice()
+  const wanted = utf8(value)
+  const at = bytes.findIndex((_, i) => compareBytes(bytes.subarray(i, i + wanted.length), wanted) === 0)
+  assert.ok(at > 0, `${server.name} has ${value} on its disk`)
+  bytes[at] = (bytes[at] as number) ^ 1
+  const end = bytes.length - 4
+  new DataView(bytes.buffer).setUint32(end, checksum(bytes.subarray(0, end)), true)
+  await new Promise<void>((resolve) => {
+    disk.replace(CHECKPOINT, [bytes], () => resolve())
+  })
+  server.process.crash({ keepWrites: true, silent: false })
+  server.start()
+}
+
+for (const who of ['follower', 'leader'] as const) {
+  story(
+    `a ${who} whose data was changed behind its back is found, named, and nothing is written`,
+    COMPARED,
+    async (it) => {
+      const first = await it.leader()
+      assert.equal(await it.put(first, 'balance', 'one hundred'), 'ok')
+      await it.fill(first, 100)
+      await it.simulation.sleep(2_000)
+      assert.ok(it.count('replicas-compared') > 0)
+      const [sick] = await it.followers()
+      assert.ok(sick !== undefined)
+      const id = sick.running?.memberId as bigint
+      await damage(sick, 'one hundred')
+      it.lose(sick)
+      if (who === 'leader') {
+        await it.leader()
+        assert.equal(await it.moveLeader(await it.leader(), sick), 'ok')
+      }
+      await it.until('the difference is found', () => it.count('replica-differs', { member: id.toString(16) }) > 0)
+      const healthy = it.cluster.servers.find((server) => server !== sick) as SimServer
+      const client = connectClient(it.simulation.process('operator').world, { endpoints: [healthy.address] })
+      assert.deepEqual(await client.maintenance.alarms(), [{ memberId: id, alarm: ALARM_TYPE.corrupt }])
+      assert.equal(await it.put(healthy, 'balance', 'two hundred'), 'data-corrupt')
+      assert.equal(await it.get(healthy, 'balance'), 'one hundred')
+      const { hash } = await client.maintenance.hashKv(healthy.address, 0)
+      assert.notEqual((await client.maintenance.hashKv(sick.address, 0)).hash, hash)
+      client.close()
+    },
+  )
+}
+
+story(
+  'replicas that are equal are never said to differ, while they are written to, compacted and restarted',
+  COMPARED,
+  async (it) => {
+    for (let round = 0; round < 5; round++) {
+      const leader = await it.leader()
+      await it.fill(leader, 150)
+      await it.compact(leader)
+      const [one] = await it.followers()
+      one?.crash()
+      await it.fill(leader, 100)
+      one?.start()
+      await it.simulation.sleep(1_200)
+    }
+    assert.ok(it.count('replicas-compared', { compared: 3 }) > 3)
+    assert.equal(it.count('replica-differs'), 0)
+  },
+)

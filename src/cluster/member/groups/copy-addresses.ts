@@ -1,0 +1,95 @@
+/**
+ * Maps replica ids to servers. Raft addresses replicas, whose ids are never reused, so a stale acknowledgement cannot
+ * be credited to a newer replica on the same server.
+ *
+ * The mapping comes from the catalogue, which is stale on a server partitioned from the home group. Its spaces must
+ * still elect leaders, so votes and heartbeats for an unlisted replica are broadcast, and the reply reveals its server.
+ */
+import type { GroupId, MemberId } from '../../../platform/base/index.ts'
+import type { RaftMessage } from '../../../raft/index.ts'
+import type { Transport } from '../../../replication/replica/index.ts'
+import type { SpaceRecord } from '../../../protocol/wire/index.ts'
+
+export interface CopyAddresses {
+  /** The server hosting the replica, if known. */
+  serverOf(copy: MemberId): MemberId | undefined
+  copyAt(server: MemberId): MemberId | undefined
+  /** Whether to accept a message from `server` for this replica. Learns the location of an unlisted replica. */
+  accepts(server: MemberId, copy: MemberId): boolean
+  /** Servers that may host a replica missing from the catalogue. */
+  others(): readonly MemberId[]
+}
+
+export type CopyAddressesContext = {
+  readonly group: GroupId
+  readonly spaces: () => readonly SpaceRecord[]
+  /** Ids of replicas permanently removed from the group. */
+  readonly removed: () => ReadonlySet<MemberId>
+  readonly peers: () => readonly MemberId[]
+}
+
+/** Maps a space's replica ids to servers. Once the space is deleted, no id resolves. */
+export function createCopyAddresses({ group, spaces, removed, peers }: CopyAddressesContext): CopyAddresses {
+  let known: readonly SpaceRecord[] | undefined
+  let record: SpaceRecord | undefined
+  /** By server, replicas that sent a message but are missing from the catalogue. */
+  const unlisted = new Map<MemberId, MemberId>()
+  const listed = (): SpaceRecord['copies'] => {
+    const now = spaces()
+    if (now !== known) {
+      const next = now.find(({ number }) => number === group)
+      // The new record may list newer replicas on the same servers. Live unlisted replicas will be learned again.
+      if (next !== record) unlisted.clear()
+      record = next
+    }
+    known = now
+    return record?.copies ?? []
+  }
+  // A server's newest replica is listed last.
+  const listedAt = (server: MemberId): MemberId | undefined => listed().findLast((copy) => copy.server === server)?.id
+
+  return {
+    serverOf(copy) {
+      const server = listed().find(({ id }) => id === copy)?.server
+      return server ?? Array.from(unlisted).find(([, id]) => id === copy)?.[0]
+    },
+    copyAt(server) {
+      const copy = listedAt(server)
+      return unlisted.get(server) ?? copy
+    },
+    accepts(server, copy) {
+      if (listedAt(server) === copy) {
+        unlisted.delete(server)
+        return true
+      }
+      if (record === undefined || listed().some(({ id }) => id === copy) || removed().has(copy)) return false
+      unlisted.set(server, copy)
+      return true
+    },
+    others: () => (listed().length === 0 ? [] : peers()),
+  }
+}
+
+/**
+ * Message types broadcast for an unlisted replica: small, and they need a reply. Others follow a reply or are retried.
+ */
+const OPENERS: ReadonlySet<RaftMessage['type']> = new Set(['vote', 'heartbeat'])
+
+/** Wraps a server-addressed transport so that it addresses replicas. */
+export function throughServers(transport: Transport, { serverOf, others }: CopyAddresses): Transport {
+  return {
+    sendRaft(to, message) {
+      const server = serverOf(to)
+      if (server !== undefined) transport.sendRaft(server, message)
+      else if (OPENERS.has(message.type)) for (const other of others()) transport.sendRaft(other, message)
+    },
+    sendControl(to, frame) {
+      const server = serverOf(to)
+      return server === undefined ? 'down' : transport.sendControl(server, frame)
+    },
+    sendBulk(to, frame) {
+      const server = serverOf(to)
+      return server === undefined ? 'down' : transport.sendBulk(server, frame)
+    },
+  }
+}

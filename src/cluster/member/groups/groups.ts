@@ -1,0 +1,206 @@
+/**
+ * The Raft groups with a replica on this server. They share one WAL, engine and set of peer connections; this file
+ * dispatches frames, connection events and disk events to each.
+ */
+import type { GroupId, MemberId, Result, SpaceId } from '../../../platform/base/index.ts'
+import { invariant } from '../../../platform/base/index.ts'
+import type { Lane } from '../../../replication/transport/index.ts'
+import type { RecoveredGroup } from '../../../storage/wal/index.ts'
+import type {
+  GroupLevels,
+  JobEnds,
+  Replica,
+  ReplicaEnvironment,
+  ReplicaOptions,
+  WritesTold,
+} from '../../../replication/replica/index.ts'
+import { openReplica, restoredInterval } from '../../../replication/replica/index.ts'
+import type { PeerFrame } from '../../../protocol/wire/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { CopyAddresses } from './copy-addresses.ts'
+import { throughServers } from './copy-addresses.ts'
+import type { Storage } from '../storage/storage.ts'
+import type { ServerTransport } from './transport.ts'
+import { namesAnother } from './transport.ts'
+
+export type GroupEnvironment = Omit<
+  ReplicaEnvironment,
+  | 'log'
+  | 'engine'
+  | 'transport'
+  | 'recovered'
+  | 'levels'
+  | 'clocks'
+  | 'mayNoteTime'
+  | 'mayAskPromises'
+  | 'distanceTo'
+  | 'tasks'
+  | 'onWrites'
+  | 'onJobEnds'
+> & {
+  /** Maps the group's replicas to servers. If omitted, replica ids equal member ids. */
+  readonly addresses?: CopyAddresses
+}
+
+/** A serving local replica, with its group's mapping from servers to replica ids. */
+export type ServingCopy = {
+  readonly replica: Replica
+  readonly self: MemberId
+  readonly copyAt: (server: MemberId) => MemberId | undefined
+}
+
+export interface Groups {
+  /** All serving replicas, the home group's first. */
+  all(): readonly ServingCopy[]
+  /** The local replica, or undefined if it is absent or not serving yet. */
+  get(group: GroupId): Replica | undefined
+  /** Whether the WAL has records of this group. */
+  has(group: GroupId): boolean
+  /** The group's state as recovered from the WAL. */
+  recovered(group: GroupId): RecoveredGroup | undefined
+  /**
+   * Recovers or creates a replica. It gets peer frames only after `serve`, so the caller can persist its existence
+   * before it votes or acknowledges.
+   */
+  open(options: ReplicaOptions, environment: GroupEnvironment, done: (result: Result<Replica>) => void): void
+  serve(replica: Replica): void
+  /** Closes the replica and fails its pending requests. Its data stays on disk. */
+  close(group: GroupId): void
+  /** Deletes a closed group's data from disk. Must be repeated after a crash. */
+  erase(group: GroupId, space: SpaceId, done: () => void): void
+  closeAll(): void
+  onFrame(from: MemberId, frame: PeerFrame): void
+  onPeerUp(peer: MemberId, lane: Lane): void
+  onPeerDown(peer: MemberId, lane: Lane): void
+  onBulkDrain(peer: MemberId): void
+}
+
+/** The environment shared by all replicas. */
+type OfAllGroups = Pick<ReplicaEnvironment, 'clocks' | 'mayNoteTime' | 'mayAskPromises' | 'tasks'> & {
+  /** Network distance to another server, on the scale of `ReplicaEnvironment`. */
+  readonly distanceTo: (server: MemberId) => number | undefined
+  /** Reports changes in the write availability of a group that this server leads. */
+  readonly onWrites: (group: GroupId, told: WritesTold) => void
+  /** Reports finished queue jobs of a group that this server leads. */
+  readonly onJobEnds: (group: GroupId, ends: readonly JobEnds[]) => void
+}
+
+/** An open replica, possibly not serving yet. */
+type Copy = {
+  readonly replica: Replica
+  readonly self: MemberId
+  readonly addresses: CopyAddresses | undefined
+  readonly stopListening: () => void
+}
+
+export function createGroups(
+  world: World,
+  storage: Storage,
+  transport: Pick<ServerTransport, 'of'>,
+  levelsOf: (group: GroupId) => GroupLevels,
+  { onWrites, onJobEnds, distanceTo, ...common }: OfAllGroups,
+): Groups {
+  const { log, engine } = storage
+  const serving = new Map<GroupId, Copy>()
+  const opened = new Map<GroupId, Copy>()
+  /** Groups recovered from the WAL at startup, minus those erased since. */
+  const recovered = new Map(log.recovered.map((one) => [one.group, one]))
+  let isClosed = false
+
+  const close = (group: GroupId): void => {
+    const copy = opened.get(group)
+    opened.delete(group)
+    serving.delete(group)
+    copy?.stopListening()
+    copy?.replica.close()
+  }
+
+  /** Calls `tell` for each local replica, with the id of its peer replica on `server`. */
+  const tellAll = (server: MemberId, tell: (replica: Replica, peer: MemberId) => void): void => {
+    for (const { replica, addresses } of serving.values()) {
+      const peer = addresses === undefined ? server : addresses.copyAt(server)
+      if (peer !== undefined) tell(replica, peer)
+    }
+  }
+
+  return {
+    all: () =>
+      Array.from(serving.values(), ({ replica, self, addresses }) => ({
+        replica,
+        self,
+        copyAt: addresses === undefined ? (server) => server : addresses.copyAt,
+      })),
+    get: (group) => serving.get(group)?.replica,
+    has: (group) => opened.has(group) || recovered.has(group),
+    recovered: (group) => recovered.get(group),
+    open(options, { addresses, ...environment }, done) {
+      const { group, self } = options
+      invariant(!opened.has(group), 'group-opened-once', () => `group ${group}`)
+      const direct = transport.of(group)
+      const shared = {
+        // Only the home group's configuration holds the cluster feature level.
+        levels: addresses === undefined ? levelsOf(group) : undefined,
+        ...common,
+        distanceTo(copy: MemberId) {
+          const server = addresses === undefined ? copy : addresses.serverOf(copy)
+          return server === undefined ? undefined : distanceTo(server)
+        },
+        onWrites: (told: WritesTold) => onWrites(group, told),
+        onJobEnds: (ends: readonly JobEnds[]) => onJobEnds(group, ends),
+        log,
+        engine,
+        recovered: recovered.get(group),
+        transport: addresses === undefined ? direct : throughServers(direct, addresses),
+      }
+      openReplica(world, options, { ...environment, ...shared }, (result) => {
+        if (result.ok) {
+          const replica = result.value
+          opened.set(group, { replica, self, addresses, stopListening: storage.listen(replica) })
+        }
+        done(result)
+      })
+    },
+    serve(replica) {
+      const copy = opened.get(replica.group)
+      if (copy !== undefined) serving.set(replica.group, copy)
+    },
+    close,
+    erase(group, space, done) {
+      invariant(!opened.has(group), 'erased-group-is-closed', () => `group ${group}`)
+      const { start, end } = restoredInterval(space)
+      // Erase the WAL records last: their presence shows that engine data may remain.
+      engine.erase(group, start, end, () => {
+        // The WAL may be closed by now. The next start finds the group and erases it again.
+        if (isClosed) return
+        log.removeGroup(group, () => {
+          recovered.delete(group)
+          done()
+        })
+      })
+    },
+    closeAll() {
+      isClosed = true
+      for (const group of Array.from(opened.keys())) close(group)
+    },
+    onFrame(from, frame) {
+      if (frame.type === 'raft') {
+        for (const { group, message } of frame.messages) {
+          const copy = serving.get(group)
+          if (copy === undefined) continue
+          const { addresses, self, replica } = copy
+          if (addresses !== undefined && (message.to !== self || !addresses.accepts(from, message.from))) continue
+          replica.onRaft(message)
+        }
+        return
+      }
+      if (frame.type === 'causal' || !('group' in frame)) return
+      const copy = serving.get(frame.group)
+      if (copy === undefined) return
+      const sender = copy.addresses === undefined ? from : copy.addresses.copyAt(from)
+      if (sender !== undefined && !namesAnother(frame, sender)) copy.replica.onFrame(sender, frame)
+    },
+    onPeerUp: (server, lane) => tellAll(server, (replica, peer) => replica.onPeerUp(peer, lane)),
+    onPeerDown: (server, lane) => tellAll(server, (replica, peer) => replica.onPeerDown(peer, lane)),
+    onBulkDrain: (server) => tellAll(server, (replica, peer) => replica.onBulkDrain(peer)),
+  }
+}

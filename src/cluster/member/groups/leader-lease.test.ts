@@ -1,0 +1,45 @@
+/** A follower restarts within a leader's lease. What it has promised must reach the new process through the WAL. */
+import assert from 'node:assert/strict'
+import { connectClient } from '../../../client/index.ts'
+import type { SimServer } from '../../../lab/index.ts'
+import { type Story, story } from '../scenario.testkit.ts'
+
+/** The leader's election timeout, less the drift of clocks. */
+const LEASE_MS = 900
+
+/**
+ * Isolates the leader and restarts the only follower that it still reached, while the third server campaigns often.
+ * Returns how long that one needs to be elected.
+ */
+async function failoverMs(it: Story, trustClocks: boolean): Promise<number> {
+  const { simulation } = it
+  const leader = await it.leader()
+  const [follower, rival] = (await it.followers()) as [SimServer, SimServer]
+  await it.put(leader, 'key', 'old')
+  await simulation.sleep(1_000)
+  simulation.partition(leader.name, rival.name)
+  rival.crash({ silent: false })
+  rival.configure?.(() => ({ electionTimeoutMs: 150, heartbeatIntervalMs: 15 }))
+  rival.start()
+  const client = connectClient(simulation.process('reader').world, { endpoints: [leader.address] })
+  await client.get('key', { trustClocks })
+  await simulation.sleep(2_000)
+  assert.equal(it.cluster.leader(), leader)
+
+  simulation.partition(leader.name, follower.name)
+  const isolatedMs = simulation.nowMs
+  follower.crash({ silent: false })
+  follower.start()
+  if (trustClocks) assert.ok(await client.get('key', { trustClocks, timeoutMs: 50 }), 'the leader has a lease')
+  client.close()
+  await it.until('another server leads', () => (it.cluster.leader() ?? leader) !== leader)
+  return simulation.nowMs - isolatedMs
+}
+
+story('a follower that restarts within a lease helps to elect no other leader before it expires', {}, async (it) => {
+  assert.ok((await failoverMs(it, true)) > LEASE_MS)
+})
+
+story('without a lease, the same restart lets another leader be elected sooner', {}, async (it) => {
+  assert.ok((await failoverMs(it, false)) < LEASE_MS)
+})

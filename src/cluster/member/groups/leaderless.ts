@@ -1,0 +1,53 @@
+/**
+ * Counts leader changes, and notifies listeners after several election timeouts without a leader, so that watches can
+ * fail over.
+ */
+import type { MemberId } from '../../../platform/base/index.ts'
+import type { Timer, World } from '../../../platform/world/index.ts'
+
+/** Election timeouts without a leader before listeners are notified, as in etcd. */
+const GRACE = 3
+
+export interface Leaderless {
+  changed(leader: MemberId | undefined): void
+  /** Leader changes seen. As in etcd, failed elections do not count. */
+  readonly changes: number
+  /** Calls `lost` whenever the leader has been unknown for too long. Returns an unsubscribe function. */
+  on(lost: () => void): () => void
+  close(): void
+}
+
+export function createLeaderless(world: World, electionTimeoutMs: number): Leaderless {
+  const listeners = new Set<() => void>()
+  let timer: Timer | undefined
+  let known: MemberId | undefined
+  let changes = 0
+  return {
+    get changes() {
+      return changes
+    },
+    changed(leader) {
+      if (leader !== undefined && leader !== known) changes++
+      known = leader
+      if (leader !== undefined) {
+        timer?.cancel()
+        timer = undefined
+        return
+      }
+      timer ??= world.clock.setTimer(electionTimeoutMs * GRACE, () => {
+        timer = undefined
+        for (const lost of Array.from(listeners)) lost()
+      })
+    },
+    on(lost) {
+      // Wrapped, so that the same listener can be added twice.
+      const listener = (): void => lost()
+      listeners.add(listener)
+      return () => listeners.delete(listener)
+    },
+    close() {
+      timer?.cancel()
+      listeners.clear()
+    },
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * Graceful shutdown: notifies peers and transfers each group's leadership to its most up-to-date voter. Skips the
+ * transfer if the remaining voters would have no quorum.
+ */
+import type { MemberId } from '../../../platform/base/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { ServingCopy } from './groups.ts'
+import type { ServerTransport } from './transport.ts'
+
+/** How long to wait for shutdown notices from members that stop at the same time. */
+const NOTICE_MS = 25
+/** Leader transfer timeout, as a fraction of the election timeout. */
+const HANDOVER_PART = 0.6
+
+export interface Stopper {
+  peerStops(peer: MemberId): void
+  peerIsBack(peer: MemberId): void
+  handOver(done: () => void): void
+}
+
+export function createStopper(
+  world: World,
+  transport: ServerTransport,
+  copies: () => readonly ServingCopy[],
+  electionTimeoutMs: number,
+): Stopper {
+  const stopping = new Set<MemberId>()
+
+  const transfer = ({ replica, self, copyAt }: ServingCopy, done: () => void): void => {
+    const { role, config } = replica.status()
+    if (role !== 'leader') return done()
+    const excluded = new Set(Array.from(stopping, copyAt).filter((copy) => copy !== undefined))
+    const staying = config.voters.filter((voter) => voter !== self && !excluded.has(voter))
+    const successor = replica.successor(excluded)
+    if (successor === undefined || staying.length <= config.voters.length / 2) return done()
+    const deadlineMs = world.clock.monotonicMs() + electionTimeoutMs * HANDOVER_PART
+    return replica.transferLeadership(successor, deadlineMs, ({ ok }) => {
+      if (ok) world.probe?.('leadership-handed-over')
+      world.diagnostics.log('info', 'leadership-handed-over', { group: replica.group, to: successor, success: ok })
+      done()
+    })
+  }
+
+  const transferAll = (done: () => void): void => {
+    const all = copies()
+    let open = all.length
+    if (open === 0) return done()
+    for (const copy of all)
+      transfer(copy, () => {
+        open--
+        if (open === 0) done()
+      })
+  }
+
+  return {
+    peerStops: (peer) => stopping.add(peer),
+    peerIsBack: (peer) => stopping.delete(peer),
+    handOver(done) {
+      transport.broadcast({ type: 'stopping' })
+      world.clock.setTimer(NOTICE_MS, () => transferAll(done))
+    },
+  }
+}

@@ -1,0 +1,113 @@
+/**
+ * Carries frames between replicas on different servers, batching a turn's Raft messages per peer. An undecodable frame
+ * or one with a wrong sender id is logged and dropped: the peer is authenticated, so the cause is a bug or version
+ * skew.
+ */
+import type { GroupId, MemberId } from '../../../platform/base/index.ts'
+import type { Lane, Links } from '../../../replication/transport/index.ts'
+import type { RaftMessage } from '../../../raft/index.ts'
+import type { Transport } from '../../../replication/replica/index.ts'
+import type { PeerFrame } from '../../../protocol/wire/index.ts'
+import { createPeerEncoder, decodePeerFrame } from '../../../protocol/wire/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import { HOME_GROUP } from './home-group.ts'
+
+export interface ServerTransport {
+  of(group: GroupId): Transport
+  broadcast(frame: PeerFrame): void
+  /** Sends a frame that belongs to no group. */
+  send(to: MemberId, frame: PeerFrame): 'sent' | 'full' | 'down'
+  /** Decodes a peer's frame. Returns undefined if it must be dropped. */
+  decode(from: MemberId, frame: Uint8Array): PeerFrame | undefined
+}
+
+/**
+ * Batch size at which a new frame starts. One turn's appends could otherwise exceed the frame limit and be dropped on
+ * every retry.
+ */
+const FRAME_BYTES = 1_048_576
+
+type GroupMessage = { readonly group: GroupId; readonly message: RaftMessage }
+
+function entryBytes({ message }: GroupMessage): number {
+  if (message.type !== 'append') return 0
+  let sizeBytes = 0
+  for (const { data } of message.entries) sizeBytes += data.length
+  return sizeBytes
+}
+
+/** Splits messages into frames, nearly always one. */
+function inFrames(messages: readonly GroupMessage[], send: (frame: readonly GroupMessage[]) => void): void {
+  let begin = 0
+  let sizeBytes = 0
+  for (let at = 0; at < messages.length; at++) {
+    const moreBytes = entryBytes(messages[at] as GroupMessage)
+    if (sizeBytes > 0 && sizeBytes + moreBytes > FRAME_BYTES) {
+      send(messages.slice(begin, at))
+      begin = at
+      sizeBytes = 0
+    }
+    sizeBytes += moreBytes
+  }
+  send(begin === 0 ? messages : messages.slice(begin))
+}
+
+/**
+ * Whether a home group frame claims another sender. `groups.ts` checks other groups per message, so that an unknown
+ * replica does not cause home group messages in the same frame to be dropped.
+ */
+function speaksForAnother(frame: PeerFrame, from: MemberId): boolean {
+  if (frame.type === 'raft')
+    return frame.messages.some(({ group, message }) => group === HOME_GROUP && message.from !== from)
+  return 'group' in frame && frame.group === HOME_GROUP && namesAnother(frame, from)
+}
+
+/** Whether a proposal or snapshot frame names a replica other than its sender. */
+export function namesAnother(frame: PeerFrame, sender: MemberId): boolean {
+  if (frame.type === 'proposal') return frame.server !== sender
+  return frame.type === 'snapshotStart' && frame.from !== sender
+}
+
+export function createTransport(world: World, links: Links, peers: () => readonly MemberId[]): ServerTransport {
+  let waiting = new Map<MemberId, GroupMessage[]>()
+  const encode = createPeerEncoder()
+
+  const flush = (): void => {
+    const now = waiting
+    waiting = new Map()
+    for (const [to, all] of now) inFrames(all, (messages) => send(to, 'control', { type: 'raft', messages }))
+  }
+
+  const send = (to: MemberId, lane: Lane, frame: PeerFrame): 'sent' | 'full' | 'down' =>
+    links.send(to, lane, encode(frame))
+
+  return {
+    of: (group) => ({
+      sendRaft(to, message) {
+        if (waiting.size === 0) world.endOfTurn(flush)
+        const list = waiting.get(to)
+        if (list === undefined) waiting.set(to, [{ group, message }])
+        else list.push({ group, message })
+      },
+      sendControl: (to, frame) => send(to, 'control', frame),
+      sendBulk: (to, frame) => send(to, 'bulk', frame),
+    }),
+    send: (to, frame) => send(to, 'control', frame),
+    broadcast(frame) {
+      for (const peer of peers()) send(peer, 'control', frame)
+    },
+    decode(from, bytes) {
+      const decoded = decodePeerFrame(bytes)
+      if (!decoded.ok) {
+        world.diagnostics.log('error', 'peer-frame-not-understood', { from, message: decoded.error.message })
+        return undefined
+      }
+      const frame = decoded.value
+      if (speaksForAnother(frame, from)) {
+        world.diagnostics.log('error', 'peer-speaks-for-another', { from })
+        return undefined
+      }
+      return frame
+    },
+  }
+}

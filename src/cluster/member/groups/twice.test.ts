@@ -1,0 +1,26 @@
+/** A follower passes a write on again if it cannot know that the leader has it. */
+import assert from 'node:assert/strict'
+import { connectClient } from '../../../client/index.ts'
+import type { SimServer } from '../../../lab/index.ts'
+import { story } from '../scenario.testkit.ts'
+
+story('a write that reaches the log twice takes effect once', {}, async (it) => {
+  const [follower] = (await it.followers()) as [SimServer]
+  const leader = await it.leader()
+  const { world } = it.simulation.process('writer')
+  // Without a session only the servers can know the write again.
+  const client = connectClient(world, { endpoints: [follower.address], resendWrites: false })
+  await client.put('before', 'x')
+  const entries = (): number => leader.running?.status().lastIndex ?? 0
+  const before = entries()
+  it.simulation.partition(leader.name, follower.name, { oneWay: true })
+  const written = client.put('once', 'x')
+  await it.until('the leader has it', () => entries() > before)
+  it.simulation.resetConnections(leader.name, follower.name)
+  it.simulation.heal(leader.name, follower.name)
+  await written
+  await it.until('the leader has it again', () => entries() > before + 1)
+  await it.simulation.sleep(100)
+  assert.equal((await client.get('once'))?.version, 1)
+  client.close()
+})

@@ -1,0 +1,27 @@
+/** The events that a member reports to the spaces module, which relies on its peer connections and its catalogue. */
+import type { MemberId } from '../../platform/base/index.ts'
+import type { Lane } from '../../replication/transport/index.ts'
+import type { ReplicaEnvironment } from '../../replication/replica/index.ts'
+import type { PeerFrame, ServerSite } from '../../protocol/wire/index.ts'
+
+/** None of these is called before `createMember` has returned. */
+export interface MemberListener {
+  onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'spaces' | 'causal' }>): void
+  onUp(peer: MemberId, lane: Lane): void
+  onDown(peer: MemberId, lane: Lane): void
+  /** The bulk connection to this peer is writable again. */
+  onDrain(peer: MemberId): void
+  /** The home group's leader changed or was lost. */
+  onLeader(): void
+  /** The membership or the cluster feature level changed. */
+  onMembers(): void
+  onSpaces(): void
+  /** Whether the server is known to store blobs. True if it has not reported. */
+  hasFiles(server: MemberId): boolean
+  /** Whether the server may store blobs. True until a fresh check says otherwise. */
+  readonly mayHaveFiles: NonNullable<ReplicaEnvironment['mayHaveFiles']>
+  /** A server's zone and machine, if it has reported them. */
+  siteOf(server: MemberId): ServerSite | undefined
+  /** The member is closing: its groups are closed, its peer connections still open. */
+  close(): void
+}

@@ -1,0 +1,75 @@
+/** The per-member state shared by all groups: identity, peer connections and the local view of the membership. */
+import type { FailureCode, MemberId } from '../../platform/base/index.ts'
+import type { Links } from '../../replication/transport/index.ts'
+import type { Task, Tasks } from '../../platform/tasks/index.ts'
+import type { Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
+import type { MemberClocks } from './members/clocks.ts'
+import type { Groups } from './groups/groups.ts'
+import type { IdentityKeeper } from './members/identity-keeper.ts'
+import type { JwtSigner } from './users/jwt.ts'
+import type { Leaderless } from './groups/leaderless.ts'
+import type { Levels } from './members/levels.ts'
+import type { MemberListener } from './listener.ts'
+import type { Directory } from './members/membership.ts'
+import type { Settings } from './options.ts'
+import type { Passwords } from './users/passwords.ts'
+import type { KeptDays } from './past/days.ts'
+import type { KeptFigures } from './past/figures.ts'
+import type { KeptJobs } from './past/jobs.ts'
+import type { Past } from './past/past.ts'
+import type { PastExchange } from './past/exchange.ts'
+import type { Stopper } from './groups/stopper.ts'
+import type { Storage } from './storage/storage.ts'
+import type { ServerTransport } from './groups/transport.ts'
+import type { MemberOptions, ServerEvent } from './types.ts'
+
+export type MemberContext = {
+  readonly world: World
+  readonly options: MemberOptions
+  readonly settings: Settings
+  readonly storage: Storage
+  readonly onEvent: (event: ServerEvent) => void
+  /** The password hasher, shared by all spaces. */
+  readonly passwords: Passwords
+  /** Set if auth tokens are JWTs. */
+  readonly jwt: JwtSigner | undefined
+  /** Returns the receiver of the member's events. Valid from the turn after `createMember`. */
+  readonly listener: () => MemberListener
+}
+
+export type MemberState = MemberContext & {
+  readonly self: MemberId
+  readonly identity: IdentityKeeper
+  /** The other members: addresses, names and instance ids. */
+  readonly directory: Directory
+  readonly links: Links
+  readonly acceptPeer: (connection: Connection, firstBytes: Uint8Array) => ConnectionHandlers
+  readonly transport: ServerTransport
+  /** The feature levels of the cluster and its members. */
+  readonly levels: Levels
+  readonly clocks: MemberClocks
+  /** Background tasks. */
+  readonly tasks: Tasks
+  /** The event history. */
+  readonly past: Past
+  readonly pastExchange: PastExchange
+  /** The metrics history. */
+  readonly figures: KeptFigures
+  /** Daily write downtime per space. */
+  readonly days: KeptDays
+  /** Hourly job counts of the queues in spaces that this server has led. */
+  readonly jobs: KeptJobs
+  readonly groups: Groups
+  /** The task that publishes this server's name and addresses to the membership. */
+  readonly publishing: Task
+  readonly stopper: Stopper
+  readonly leaderless: Leaderless
+  /** Peer handshakes rejected by either side. */
+  refusals: number
+  /** Peers that are disconnected after a rejected handshake, with the reason. */
+  readonly refused: Map<MemberId, FailureCode>
+  /** Set once this server is removed from the cluster and must stop. */
+  isLeaving: boolean
+  /** Set once the data directory must no longer be written. */
+  isClosed: boolean
+}

@@ -1,0 +1,64 @@
+/** What the members of a cluster know of a server that has moved to another address. */
+import assert from 'node:assert/strict'
+import { connectClient } from '../../../client/index.ts'
+import type { SimServer } from '../../../lab/index.ts'
+import { type Story, story } from '../scenario.testkit.ts'
+
+async function urlsOf({ simulation }: Story, { name }: SimServer, asked: SimServer): Promise<readonly string[]> {
+  const client = connectClient(simulation.process('operator').world, { endpoints: [asked.address] })
+  await client.get('anything')
+  const { members } = await client.memberList()
+  client.close()
+  return members.find((member) => member.name === name)?.peerUrls ?? []
+}
+
+story('a server that restarts before it could tell its new address tells it later', {}, async (it) => {
+  await it.leader()
+  const [moving, ...others] = it.cluster.servers as [SimServer, SimServer, SimServer]
+  for (const server of it.cluster.servers) server.crash()
+  moving.member?.move()
+  // Alone it reaches nobody.
+  for (let times = 0; times < 2; times++) {
+    moving.start()
+    await it.until('it runs', () => moving.running !== undefined)
+    await it.simulation.sleep(100)
+    moving.crash()
+  }
+  for (const server of it.cluster.servers) server.start()
+  await it.leader()
+  await it.simulation.sleep(2_000)
+  for (const server of it.cluster.servers)
+    assert.deepEqual(await urlsOf(it, moving, server), [`http://${moving.address}`], server.name)
+
+  // An address that an operator chooses since stays, also over restarts.
+  const client = connectClient(it.simulation.process('operator').world, { endpoints: [moving.address] })
+  const [chosen, id] = [`http://${moving.name}.example:2380`, moving.running?.memberId ?? 0n]
+  await client.memberUpdate({ id, peerUrls: [chosen, `http://${moving.address}`] })
+  client.close()
+  moving.crash()
+  moving.start()
+  await it.leader()
+  await it.simulation.sleep(2_000)
+  assert.ok((await urlsOf(it, moving, others[0])).includes(chosen))
+})
+
+story('a server that moves there and back is listed where it is', {}, async (it) => {
+  await it.leader()
+  const [moving] = it.cluster.servers as [SimServer]
+  const first = moving.address
+  // Each life ends at another moment: before the address is told, while it is told, or after that.
+  for (let lifeMs = 0; lifeMs <= 400; lifeMs += 25) {
+    moving.crash()
+    moving.member?.move()
+    moving.start()
+    await it.until('it runs', () => moving.running !== undefined)
+    await it.simulation.sleep(lifeMs)
+  }
+  moving.crash()
+  if (moving.address !== first) moving.member?.move()
+  moving.start()
+  await it.leader()
+  await it.simulation.sleep(2_000)
+  for (const server of it.cluster.servers)
+    assert.deepEqual(await urlsOf(it, moving, server), [`http://${first}`], server.name)
+})

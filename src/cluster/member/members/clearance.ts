@@ -1,0 +1,75 @@
+/**
+ * Drains a member of space replicas and blobs before any command removes it. Otherwise successive removals could lose
+ * all replicas of a space or object.
+ */
+import type { MemberId, Result } from '../../../platform/base/index.ts'
+import { err, failure, ok } from '../../../platform/base/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import { isRemovalRefused } from '../../../replication/replica/index.ts'
+import { encodeSpaceChange, FILES_SPACE } from '../../../protocol/wire/index.ts'
+import type { MemberState } from '../member.ts'
+
+/** Catalogue polling interval during a drain. */
+const LOOK_MS = 50
+/** Maximum number of spaces named in the error. */
+const MAX_NAMES = 5
+
+/** `undo` cancels the drain. Call it if the member is not removed after all. */
+export type Cleared = { readonly undo: () => void }
+
+const ifLost = (name: string, id: MemberId): string =>
+  `${name} does not answer, and may have writes that no other server has. If its disk is gone: skein member remove ${id.toString(16)} --disk-lost`
+
+/**
+ * Drains the member and calls back once it has no replicas. After a timeout the drain continues, and a retry waits for
+ * it. Errors: config-change-refused (names the spaces), and those of any write.
+ */
+export function clearOfCopies(
+  { world, settings, directory, links, self, listener }: MemberState,
+  home: Replica,
+  id: MemberId,
+  deadlineMs: number,
+  done: (result: Result<Cleared>) => void,
+): void {
+  const untilMs = Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
+  const spacesThere = (): readonly string[] => {
+    const names = home
+      .spaces()
+      .flatMap(({ name, copies }) => (copies.some(({ server }) => server === id) ? [name] : []))
+    // Blobs are spread over more servers than the object metadata space.
+    return names.includes(FILES_SPACE) || !listener().mayHaveFiles(id) ? names : [...names, FILES_SPACE]
+  }
+  /** An unreachable server may hold unreplicated writes of an available space. */
+  const isWaitedFor = (): boolean =>
+    id !== self &&
+    !links.isUp(id, 'control') &&
+    home.spaces().some(({ kind, copies }) => kind === 'available' && copies.some(({ server }) => server === id))
+  const drain = (isDrained: boolean, then: (result: Result<unknown>) => void): void => {
+    const bytes = encodeSpaceChange({ type: 'drain', server: id, isDrained })
+    home.propose({ kind: 'space', bytes, session: undefined, deadlineMs: untilMs }, then)
+  }
+  const wait = (undo: () => void): void => {
+    const names = spacesThere()
+    if (names.length === 0) return done(ok({ undo }))
+    // Give up early enough for the error to reach the client before its deadline.
+    if (world.clock.monotonicMs() + 2 * LOOK_MS < untilMs) return void world.clock.setTimer(LOOK_MS, () => wait(undo))
+    const member = directory.nameOf(id)
+    const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : ''
+    const which = `${names.slice(0, MAX_NAMES).join(', ')}${more}`
+    const why = `the copies of ${which} still have to leave ${member}. They go on moving: ask again to wait for them`
+    return done(err(failure('config-change-refused', isWaitedFor() ? `${why}. ${ifLost(member, id)}` : why)))
+  }
+
+  // A cluster at feature level 0 has no spaces to drain.
+  if (home.status().membership.level === 0) return done(ok({ undo: () => undefined }))
+  return home.linearizable(untilMs, (fresh) => {
+    if (!fresh.ok) return done(fresh)
+    const { config, membership } = home.status()
+    const isActive = (member: MemberId): boolean => member === self || links.isUp(member, 'control')
+    // Skip the drain: the leader will reject the removal.
+    if (isRemovalRefused(id, membership.members, { config, isActive })) return done(ok({ undo: () => undefined }))
+    if (home.drained().has(id)) return wait(() => undefined)
+    // Drain even a member without replicas, so that a concurrently created space places none there.
+    return drain(true, (drained) => (drained.ok ? wait(() => drain(false, () => undefined)) : done(drained)))
+  })
+}

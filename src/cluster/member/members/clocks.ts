@@ -1,0 +1,92 @@
+/**
+ * Tracks the members' wall clocks, exchanged on connect and periodically. Offsets are kept against the local monotonic
+ * clock, so stepping the local wall clock changes only this server's entry.
+ */
+import type { MemberId } from '../../../platform/base/index.ts'
+import { LEVELS } from '../../../platform/base/index.ts'
+import type { Clocks, Replica } from '../../../replication/replica/index.ts'
+import { medianOf } from '../../../replication/replica/index.ts'
+import type { EndStep, Tasks } from '../../../platform/tasks/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { Levels } from './levels.ts'
+import type { ServerTransport } from '../groups/transport.ts'
+
+const TELL_EVERY_MS = 10_000
+/** Polls for the feature level at which members start exchanging clocks. */
+const LOOK_EVERY_MS = 1_000
+
+export interface MemberClocks {
+  /**
+   * A clock with the voters' median wall time, so that one skewed clock expires no token or upload. Falls back to local
+   * time until a majority has reported.
+   */
+  readonly agreed: Pick<World, 'clock'>
+  /** The voters' median wall time, or undefined until a majority has reported. */
+  agreedMs(): number | undefined
+  /** The wall clocks of the home group's voters. */
+  look(): Clocks
+  heard(from: MemberId, wallMs: number): void
+  onUp(peer: MemberId): void
+}
+
+export type ClocksContext = {
+  readonly world: Pick<World, 'clock'>
+  readonly tasks: Tasks
+  readonly self: MemberId
+  readonly home: () => Pick<Replica, 'status'> | undefined
+  readonly peers: () => readonly MemberId[]
+  readonly levels: Pick<Levels, 'current'>
+  readonly transport: Pick<ServerTransport, 'send'>
+}
+
+export function createMemberClocks({
+  world,
+  tasks,
+  self,
+  home,
+  peers,
+  levels,
+  transport,
+}: ClocksContext): MemberClocks {
+  const { clock } = world
+  /** Each member's wall clock minus the local monotonic clock. */
+  const ahead = new Map<MemberId, number>()
+  let toldMs = Number.NEGATIVE_INFINITY
+
+  const isAllowed = (): boolean => levels.current >= LEVELS.commands
+  const tell = (to: readonly MemberId[]): void => {
+    const frame = { type: 'clock', wallMs: Math.max(0, Math.floor(clock.wallMs())) } as const
+    for (const peer of to) transport.send(peer, frame)
+  }
+  const step = (ended: EndStep): void => {
+    if (isAllowed() && clock.monotonicMs() - toldMs >= TELL_EVERY_MS) {
+      toldMs = clock.monotonicMs()
+      tell(peers())
+    }
+    ended()
+  }
+  tasks.begin({ name: 'tell-clocks', everyMs: LOOK_EVERY_MS, step })
+
+  const look = (): Clocks => {
+    const nowMs = clock.monotonicMs()
+    const ids = home()?.status().config.voters ?? []
+    const known = ids.flatMap((id) => {
+      const aheadMs = ahead.get(id)
+      if (id === self) return [clock.wallMs()]
+      return aheadMs === undefined ? [] : [nowMs + aheadMs]
+    })
+    return { voters: ids.length, known }
+  }
+
+  const agreedMs = (): number | undefined => medianOf(look(), clock.wallMs())
+
+  return {
+    agreed: { clock: { ...clock, wallMs: () => agreedMs() ?? clock.wallMs() } },
+    agreedMs,
+    look,
+    heard: (from, wallMs) => void ahead.set(from, wallMs - clock.monotonicMs()),
+    onUp(peer) {
+      if (isAllowed()) tell([peer])
+    },
+  }
+}

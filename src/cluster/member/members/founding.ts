@@ -1,0 +1,39 @@
+/**
+ * Raises a new cluster to the newest feature level. An upgraded cluster instead waits for the operator, because raising
+ * the level rules out a downgrade.
+ */
+import { NEWEST_FUNCTION } from '../../../platform/base/index.ts'
+import type { EndStep } from '../../../platform/tasks/index.ts'
+import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
+import { HOME_GROUP } from '../groups/home-group.ts'
+import type { MemberState } from '../member.ts'
+
+const AGAIN_MS = 1_000
+
+/** Whether nobody has written anything, and this is the first run of a founding server. */
+export function isNewCluster({ options, identity, groups }: MemberState): boolean {
+  const { joined, incarnation } = identity.current
+  if (joined || incarnation !== 1n || options.beginsAsOlder === true) return false
+  return groups.get(HOME_GROUP)?.status().revision === 1
+}
+
+/**
+ * Raises a new cluster to the newest level. Call it when this server begins to lead. Members that have not started yet are waited for. If one of
+ * them has an older version, the level stays.
+ */
+export function found(member: MemberState): void {
+  const { world, levels, settings, groups, tasks } = member
+  const home = groups.get(HOME_GROUP)
+  if (home === undefined || !isNewCluster(member)) return
+  const step = (ended: EndStep): void => {
+    if (home.status().role !== 'leader' || levels.isAnyOlder(NEWEST_FUNCTION)) return raising.end()
+    const untilMs = world.clock.monotonicMs() + settings.requestTimeoutMs
+    return levels.need(NEWEST_FUNCTION, untilMs, (result) => {
+      ended(result)
+      if (result.ok) raising.end()
+    })
+  }
+  const pauses = { firstMs: AGAIN_MS, longestMs: AGAIN_MS }
+  const raising = tasks.begin({ name: 'raise-level', everyMs: UNTIL_WOKEN, pauses, step })
+  world.endOfTurn(raising.wake)
+}

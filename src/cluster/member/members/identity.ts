@@ -1,0 +1,344 @@
+/**
+ * A server's persistent identity: a small JSON file, replaced atomically. The random instance id distinguishes it from
+ * a server with the same name and a wiped disk. The incarnation increases at every start. The file also records that
+ * the WAL was initialized, so a missing WAL is detected as data loss. It keeps the bootstrap members; current members
+ * are in the replicated state.
+ */
+import type { ClusterId, GroupId, MemberId, Result } from '../../../platform/base/index.ts'
+import {
+  clusterId,
+  err,
+  failure,
+  fromHex,
+  KNOWN_LEVEL,
+  levelNewer,
+  memberId,
+  ok,
+  text,
+  toHex,
+  utf8,
+} from '../../../platform/base/index.ts'
+import type { Address, World } from '../../../platform/world/index.ts'
+import { sha256 } from '@noble/hashes/sha2.js'
+
+/** A member of a new cluster, as in `s1=127.0.0.1:7701`. */
+export type BootstrapMember = { readonly name: string; readonly address: Address }
+
+/** A member as known at this server's first start. */
+export type FirstMember = { readonly id: MemberId; readonly name: string; readonly address: Address }
+
+/** The bootstrap information for a server with an empty data directory. */
+export type Beginning = {
+  readonly cluster: ClusterId
+  readonly member: MemberId
+  /** The cluster token if this server bootstrapped the cluster, undefined if it joined. */
+  readonly token: string | undefined
+  readonly joined: boolean
+  readonly members: readonly FirstMember[]
+}
+
+export type Identity = Omit<Beginning, 'members'> & {
+  readonly name: string
+  /** 16 random bytes. */
+  readonly instance: Uint8Array
+  readonly incarnation: bigint
+  /** Whether the home group has ever been initialized in the WAL. */
+  readonly founded: boolean
+  /** The address at the last start. It is empty if an older version wrote this file. */
+  readonly address: Address
+  /** The address changed, and the cluster may not know yet. */
+  readonly hasMoved: boolean
+  /** The server was removed from its cluster and never starts again. */
+  readonly removed: boolean
+  /** The server bootstrapped alone, lost its disk after others joined, and bootstrapped again. It may never restart. */
+  readonly lostDisk: boolean
+  /**
+   * The cluster feature level (platform/base/levels.ts), including uncommitted raises. Older versions must reject this
+   * directory, as they cannot read its WAL.
+   */
+  readonly level: number
+  readonly bootstrap: readonly FirstMember[]
+  /** Peers' instance ids. Each is durable before that peer's first message is answered. */
+  readonly peers: ReadonlyMap<MemberId, Uint8Array>
+  /** The feature level that each peer reported when it last connected. */
+  readonly peerLevels: ReadonlyMap<MemberId, number>
+}
+
+export type Wanted = { readonly name: string; readonly address: Address; readonly token: string | undefined }
+
+const FILE = 'identity.json'
+/** The identity file's content until a restore completes. */
+const RESTORING = 'a restore that has not ended'
+const FORMAT = 2
+/** Versions that predate feature levels reject this format as too new. */
+const FORMAT_WITH_LEVEL = 3
+const MAX_FILE_BYTES = 1024 * 1024
+
+/** A nonzero id from the first 8 bytes of the SHA-256 of `parts`. */
+function idOf(parts: readonly string[]): bigint {
+  const digest = sha256(utf8(parts.map((part) => `${part.length}:${part}`).join('')))
+  const id = new DataView(digest.buffer, digest.byteOffset).getBigUint64(0)
+  return id === 0n ? 1n : id
+}
+
+/** Derives the cluster id from the token and member names, independent of addresses. */
+export function clusterIdOf(token: string, members: readonly BootstrapMember[]): ClusterId {
+  return clusterId(idOf(['skein cluster', token, ...members.map((member) => member.name).sort()]))
+}
+
+export function memberIdOf(cluster: ClusterId, name: string): MemberId {
+  return memberId(idOf(['skein member', cluster.toString(16), name]))
+}
+
+/** The cluster id in a space's response headers. It differs for each generation of the space. */
+export function lifeIdOf(cluster: ClusterId, space: GroupId): ClusterId {
+  return clusterId(idOf(['skein space', cluster.toString(16), `${space}`]))
+}
+
+/** Reads the identity without changing it. The result is undefined if the directory has none. */
+export function readIdentity(
+  world: World,
+  directory: string,
+  done: (result: Result<Identity | undefined>) => void,
+): void {
+  const path = `${directory}/${FILE}`
+  world.disk.readWhole(path, MAX_FILE_BYTES, (read) => {
+    if (read.ok) return done(parse(world, read.value, path))
+    return done(read.error.code === 'not-found' ? ok(undefined) : read)
+  })
+}
+
+/**
+ * Loads the identity or creates it via `begin`, increments the incarnation, and persists it before `done`. Errors:
+ * those of the disk and of `begin`, identity-damaged, data-newer, data-mismatch (another server or cluster token),
+ * member-removed, wrong-instance.
+ */
+export function openIdentity(
+  world: World,
+  directory: string,
+  wanted: Wanted,
+  begin: (done: (result: Result<Beginning>) => void) => void,
+  done: (result: Result<Identity>) => void,
+): void {
+  const save = (identity: Identity): void =>
+    saveIdentity(world, directory, identity, (saved) => done(saved.ok ? ok(identity) : saved))
+  readIdentity(world, directory, (read) => {
+    if (!read.ok) return done(read)
+    const found = read.value
+    if (found === undefined) {
+      begin((begun) => {
+        if (!begun.ok) return done(begun)
+        const { members, ...rest } = begun.value
+        const { name, address } = wanted
+        const instance = world.random.bytes(16)
+        const fresh = { name, address, instance, incarnation: 1n, peers: new Map(), peerLevels: new Map() }
+        const states = { founded: false, hasMoved: false, removed: false, lostDisk: false, level: 0 }
+        save({ ...rest, ...fresh, ...states, bootstrap: members })
+      })
+      return
+    }
+    const refused = refusalOf(found, wanted, directory)
+    if (refused !== undefined) return done(err(refused))
+    const { address } = wanted
+    const hasMoved = found.hasMoved || (found.address !== '' && found.address !== address)
+    save({ ...found, incarnation: found.incarnation + 1n, address, hasMoved })
+  })
+}
+
+function refusalOf(found: Identity, wanted: Wanted, directory: string): ReturnType<typeof failure> | undefined {
+  const of = `of cluster ${found.cluster.toString(16)}`
+  if (found.name !== wanted.name)
+    return failure('data-mismatch', `${directory} holds server ${found.name} ${of}, but this is to be ${wanted.name}`)
+  if (wanted.token !== undefined && found.token !== undefined && wanted.token !== found.token)
+    return failure('data-mismatch', `${directory} holds a server ${of}, which has another token than the one given`)
+  if (found.removed) return removedFailure(found, directory)
+  return found.lostDisk ? lostDiskFailure(found, directory) : undefined
+}
+
+/** The error of a removed member, also returned on every later start. */
+export function removedFailure(identity: Identity, directory: string): ReturnType<typeof failure> {
+  const { name, member, cluster } = identity
+  return failure(
+    'member-removed',
+    `${name} (member ${member.toString(16)}) was removed from cluster ${cluster.toString(16)}: it stops, and what is in ${directory} is of no more use`,
+    { member },
+  )
+}
+
+/** The error of a server that lost its disk and then bootstrapped a second cluster. */
+export function lostDiskFailure(identity: Identity, directory: string): ReturnType<typeof failure> {
+  const { name, member, address } = identity
+  const why = `${name} (member ${member.toString(16)}) has lost its disk: the cluster that it once began goes on without it`
+  return {
+    ...failure('wrong-instance', `${why}, and what it has begun anew in ${directory} is another one; it stops`, {
+      member,
+    }),
+    hint: `Start it on its old directory where that still exists. Else ${giveItsPlace(name, address)}`,
+  }
+}
+
+/** The hint for replacing a member that has lost its disk. */
+export function giveItsPlace(name: string, address: Address): string {
+  return `give its place to a new one: skein member replace ${name} NEW ${address} --endpoints ANOTHER-SERVER, then start NEW on an empty directory as that command says.`
+}
+
+export function saveIdentity(
+  world: World,
+  directory: string,
+  identity: Identity,
+  done: (result: Result<void>) => void,
+): void {
+  const fields = {
+    format: identity.level > 0 ? FORMAT_WITH_LEVEL : FORMAT,
+    cluster: identity.cluster.toString(16),
+    member: identity.member.toString(16),
+    name: identity.name,
+    instance: toHex(identity.instance),
+    incarnation: identity.incarnation.toString(),
+    founded: identity.founded,
+    joined: identity.joined,
+    ...(identity.token !== undefined && { token: identity.token }),
+    address: identity.address,
+    // Earlier versions ignore this field.
+    ...(identity.hasMoved && { hasMoved: true }),
+    removed: identity.removed,
+    lostDisk: identity.lostDisk,
+    ...(identity.level > 0 && { level: identity.level }),
+    bootstrap: identity.bootstrap.map(({ id, name, address }) => ({ id: id.toString(16), name, address })),
+    peers: Object.fromEntries([...identity.peers].map(([id, instance]) => [id.toString(16), toHex(instance)])),
+    // Earlier versions ignore this field, and drop it when they write the file.
+    peerLevels: Object.fromEntries([...identity.peerLevels].map(([id, known]) => [id.toString(16), known])),
+  }
+  const json = JSON.stringify({ ...fields, checksum: checksumOf(world, fields) }, undefined, 2)
+  world.disk.replace(`${directory}/${FILE}`, [utf8(`${json}\n`)], done)
+}
+
+/** Writes a placeholder identity file, so that no server starts in the directory before `saveIdentity`. */
+export function reserveIdentity(world: World, directory: string, done: (result: Result<void>) => void): void {
+  world.disk.replace(`${directory}/${FILE}`, [utf8(`${RESTORING}\n`)], done)
+}
+
+/** Checksums the fields in their written order, which detects manual edits. */
+function checksumOf(world: World, fields: object): number {
+  return world.checksum(utf8(JSON.stringify(fields)))
+}
+
+function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> {
+  if (text(bytes).startsWith(RESTORING)) {
+    const hint = 'Delete the data directory, and restore it again.'
+    return err({ ...damaged(path, 'the restore into its directory was interrupted'), hint })
+  }
+  let json: unknown
+  try {
+    json = JSON.parse(text(bytes))
+  } catch {
+    return err(damaged(path, 'it is not JSON'))
+  }
+  if (typeof json !== 'object' || json === null) return err(damaged(path, 'it is not an object'))
+  const fields = new Map<string, unknown>(Object.entries(json))
+  const format = fields.get('format')
+  if (typeof format !== 'number') return err(damaged(path, 'it has no format'))
+  if (format > FORMAT_WITH_LEVEL) {
+    return err(failure('data-newer', `${path} has format ${format}; this version knows up to ${FORMAT_WITH_LEVEL}`))
+  }
+  const { checksum, ...rest } = Object.fromEntries(fields)
+  if (checksum !== checksumOf(world, rest)) return err(damaged(path, 'its checksum is wrong'))
+  const cluster = parseId(fields.get('cluster'))
+  const member = parseId(fields.get('member'))
+  const name = fields.get('name')
+  const instance = parseInstance(fields.get('instance'))
+  const incarnation = fields.get('incarnation')
+  const founded = fields.get('founded')
+  const peers = fields.get('peers')
+  // Files of format 1 lack these fields.
+  const joined = fields.get('joined') ?? false
+  const token = fields.get('token')
+  const address = fields.get('address') ?? ''
+  const removed = fields.get('removed') ?? false
+  const lostDisk = fields.get('lostDisk') ?? false
+  const level = fields.get('level') ?? 0
+  const bootstrap = parseBootstrap(fields.get('bootstrap') ?? [])
+  if (cluster === undefined || member === undefined) return err(damaged(path, 'cluster or member is no 64-bit hex id'))
+  if (typeof name !== 'string' || instance === undefined) return err(damaged(path, 'name or instance is missing'))
+  if (typeof incarnation !== 'string' || !/^\d{1,19}$/.test(incarnation))
+    return err(damaged(path, 'incarnation is no number'))
+  if (typeof founded !== 'boolean') return err(damaged(path, 'founded is neither true nor false'))
+  if (typeof joined !== 'boolean' || typeof removed !== 'boolean' || typeof lostDisk !== 'boolean')
+    return err(damaged(path, 'joined, removed or lostDisk is neither true nor false'))
+  if (typeof address !== 'string' || (token !== undefined && typeof token !== 'string'))
+    return err(damaged(path, 'address or token is no text'))
+  if (typeof level !== 'number' || !Number.isSafeInteger(level) || level < 0)
+    return err(damaged(path, 'level is no number'))
+  if (level > KNOWN_LEVEL) return err(levelNewer(level, path))
+  if (bootstrap === undefined) return err(damaged(path, 'bootstrap is no list of members'))
+  if (typeof peers !== 'object' || peers === null) return err(damaged(path, 'peers is no object'))
+  const known = parsePeers(peers, fields.get('peerLevels') ?? {}, path)
+  if (!known.ok) return known
+  return ok({
+    cluster: clusterId(cluster),
+    member: memberId(member),
+    name,
+    instance,
+    incarnation: BigInt(incarnation),
+    founded,
+    joined,
+    token,
+    address,
+    hasMoved: fields.get('hasMoved') === true,
+    removed,
+    lostDisk,
+    level,
+    bootstrap,
+    ...known.value,
+  })
+}
+
+function parsePeerLevels(value: unknown): ReadonlyMap<MemberId, number> | undefined {
+  const levels = new Map<MemberId, number>()
+  for (const [key, level] of Object.entries(Object(value) as object)) {
+    const id = parseId(key)
+    if (id === undefined || !Number.isSafeInteger(level)) return undefined
+    levels.set(memberId(id), Number(level))
+  }
+  return levels
+}
+
+function parsePeers(peers: object, levels: unknown, path: string): Result<Pick<Identity, 'peers' | 'peerLevels'>> {
+  const known = new Map<MemberId, Uint8Array>()
+  for (const [key, value] of Object.entries(peers)) {
+    const id = parseId(key)
+    const peerInstance = parseInstance(value)
+    if (id === undefined || peerInstance === undefined) return err(damaged(path, `peer ${key} is malformed`))
+    known.set(memberId(id), peerInstance)
+  }
+  const peerLevels = parsePeerLevels(levels)
+  if (peerLevels === undefined) return err(damaged(path, 'peerLevels is no object of levels'))
+  return ok({ peers: known, peerLevels })
+}
+
+function parseBootstrap(value: unknown): readonly FirstMember[] | undefined {
+  if (!Array.isArray(value)) return undefined
+  const members: FirstMember[] = []
+  for (const one of value as unknown[]) {
+    const { id, name, address } = Object(one) as Partial<Record<string, unknown>>
+    const parsed = parseId(id)
+    if (parsed === undefined || typeof name !== 'string' || typeof address !== 'string') return undefined
+    members.push({ id: memberId(parsed), name, address })
+  }
+  return members
+}
+
+function parseId(value: unknown): bigint | undefined {
+  if (typeof value !== 'string' || !/^[0-9a-f]{1,16}$/.test(value)) return undefined
+  const id = BigInt(`0x${value}`)
+  return id === 0n ? undefined : id
+}
+
+function parseInstance(value: unknown): Uint8Array | undefined {
+  const bytes = typeof value === 'string' ? fromHex(value) : undefined
+  return bytes?.length === 16 ? bytes : undefined
+}
+
+function damaged(path: string, why: string): ReturnType<typeof failure> {
+  return failure('identity-damaged', `${path} cannot be relied on: ${why}`)
+}

@@ -1,0 +1,97 @@
+/** Membership requests: list, change, and leader transfer. */
+import type { FailureCode } from '../../../platform/base/index.ts'
+import { err, failure, memberId, ok } from '../../../platform/base/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import { encodeMemberListResponse } from '../../../protocol/etcd/index.ts'
+import type { MemberChange } from '../../../protocol/wire/index.ts'
+import { encodeMemberChange } from '../../../protocol/wire/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import { clearOfCopies } from './clearance.ts'
+import type { MemberState } from '../member.ts'
+import type { MemberAsk, Requests } from '../requests.ts'
+import { createSessionCheck } from '../requests/session-check.ts'
+import type { ServedSpace } from '../space-copy.ts'
+
+const UNCERTAIN: ReadonlySet<FailureCode> = new Set(['timed-out', 'outcome-unknown', 'member-not-found'])
+
+export type MemberRequests = Pick<Requests, 'members' | 'changeMembers' | 'moveLeader'>
+
+/** Membership is cluster-wide. `moveLeader` applies to the group of the given space's replica. */
+export function createMemberRequests(
+  member: MemberState,
+  home: Replica,
+  { replica, copyAt }: Pick<ServedSpace, 'replica' | 'copyAt'>,
+): MemberRequests {
+  const { world, settings, directory } = member
+  const limit = (deadlineMs: number): number =>
+    Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
+  const checkSession = createSessionCheck(member.storage.engine, home, member.identity.current.cluster)
+  return {
+    members(isLinearizable, deadlineMs, done) {
+      const answer = (): void => done(ok({ members: directory.list(), revision: home.store.revision }))
+      if (!isLinearizable) return answer()
+      home.linearizable(deadlineMs, (confirmed) => (confirmed.ok ? answer() : done(confirmed)))
+    },
+    changeMembers(ask, session, deadlineMs, done) {
+      const change = (told: typeof done): void => {
+        const bytes = encodeMemberChange(changeOf(world, ask))
+        checkSession(session, limit(deadlineMs), (stale) => {
+          if (stale !== undefined) told(err(stale))
+          else home.propose({ kind: 'member', bytes, session, deadlineMs: limit(deadlineMs) }, told)
+        })
+      }
+      // Fail fast: the leader would reject this only at the deadline, as most membership rejections are transient.
+      if (
+        ask.type === 'promote' &&
+        home.status().membership.members.some(({ id, leaves }) => id === ask.id && leaves)
+      ) {
+        const text = `another member has the vote of ${directory.nameOf(ask.id)}, which leaves once its copies have moved`
+        return done(err(failure('config-change-refused', text)))
+      }
+      if (ask.type !== 'remove') return change(done)
+      const wasMember = home.status().membership.members.some(({ id }) => id === ask.id)
+      return clearOfCopies(member, home, ask.id, deadlineMs, (cleared) => {
+        if (!cleared.ok) return done(cleared)
+        return change((result) => {
+          // A replaced member removes itself, possibly concurrently: treat that as success.
+          if (
+            wasMember &&
+            !result.ok &&
+            result.error.code === 'member-not-found' &&
+            home.status().membership.removed.has(ask.id)
+          ) {
+            const body = encodeMemberListResponse({ members: directory.list() })
+            return done(ok({ body, revision: home.store.revision }))
+          }
+          // The removal definitely failed, so cancel the drain.
+          if (!result.ok && !UNCERTAIN.has(result.error.code)) cleared.value.undo()
+          return done(result)
+        })
+      })
+    },
+    moveLeader(to, deadlineMs, done) {
+      const { role, config } = replica.status()
+      const next = copyAt(to)
+      if (role !== 'leader')
+        done(err(failure('not-leader', `${settings.name} does not lead: ask the leader to hand over`)))
+      else if (next !== undefined && config.voters.includes(next))
+        replica.transferLeadership(next, limit(deadlineMs), done)
+      else
+        done(
+          err(
+            failure('invalid-request', `member ${to.toString(16)} is no voter here`, {
+              etcd: 'ErrBadLeaderTransferee',
+            }),
+          ),
+        )
+    },
+  }
+}
+
+/** Builds the membership change for a request. A new member gets a random id. */
+function changeOf(world: World, ask: MemberAsk): MemberChange {
+  if (ask.type !== 'add') return ask
+  const random = world.random.bytes(8)
+  const drawn = new DataView(random.buffer, random.byteOffset).getBigUint64(0)
+  return { ...ask, id: memberId(drawn === 0n ? 1n : drawn) }
+}

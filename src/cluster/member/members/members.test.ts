@@ -1,0 +1,290 @@
+/** Members come and go while the cluster works: every story ends with all that was acknowledged on every member. */
+import assert from 'node:assert/strict'
+import { text } from '../../../platform/base/index.ts'
+import type { Client } from '../../../client/index.ts'
+import { connectClient } from '../../../client/index.ts'
+import type { SimServer } from '../../../lab/index.ts'
+import type { Member } from '../../../protocol/etcd/index.ts'
+import { codeOf } from '../../../platform/base/refusals.testkit.ts'
+import { type Story, story } from '../scenario.testkit.ts'
+
+function operator(it: Story): Client {
+  const endpoints = it.cluster.servers.filter((server) => !server.removed).map(({ address }) => address)
+  return connectClient(it.simulation.process('operator').world, { endpoints, timeoutMs: 10_000 })
+}
+
+async function members(it: Story, server?: SimServer): Promise<readonly Member[]> {
+  const client = server === undefined ? operator(it) : clientOf(it, server)
+  const { members } = await client.memberList()
+  client.close()
+  return members
+}
+
+function clientOf(it: Story, server: SimServer): Client {
+  return connectClient(it.simulation.process('operator').world, { endpoints: [server.address], timeoutMs: 10_000 })
+}
+
+async function idOf(it: Story, name: string): Promise<bigint> {
+  const found = (await members(it)).find((member) => member.name === name)
+  assert.ok(found !== undefined, `no member ${name}`)
+  return found.id
+}
+
+const votes = (server: SimServer): boolean => server.running?.status().isLearner === false
+const url = (name: string): string => `http://${name}:2379`
+
+story(
+  'a server joins by itself, catches up and votes; a dead one is removed; then the new one is needed',
+  {},
+  async (it) => {
+    const leader = await it.leader()
+    await it.fill(leader, 300)
+    const fourth = it.cluster.join('S4')
+    await it.until('it votes', () => votes(fourth))
+    assert.equal(await it.put(fourth, 'through the new one', 'a'), 'ok')
+    assert.deepEqual(
+      (await members(it)).map(({ name, isLearner, peerUrls }) => [name, isLearner, peerUrls].join(' ')).sort(),
+      ['S1', 'S2', 'S3', 'S4'].map((name) => `${name} false ${url(name)}`),
+    )
+    const [dead] = (await it.followers()).filter((server) => server !== fourth) as [SimServer]
+    dead.crash({ silent: false })
+    it.lose(dead)
+    const client = operator(it)
+    await client.memberRemove(await idOf(it, dead.name))
+    const [other] = it.cluster.servers.filter((server) => ![leader, dead, fourth].includes(server)) as [SimServer]
+    other.crash({ silent: false })
+    assert.equal(await it.put(fourth, 'with the new one', 'b', 20_000), 'ok')
+    other.start()
+    dead.start()
+    await it.until('it hears that it was removed', () => dead.removed)
+  },
+)
+
+story('one server grows to three and five, and shrinks to three again', { servers: 1 }, async (it) => {
+  const [first] = it.cluster.servers as [SimServer]
+  await it.leader()
+  await it.fill(first, 100)
+  for (const name of ['S2', 'S3', 'S4', 'S5']) {
+    const server = it.cluster.join(name)
+    await it.until(`${name} votes`, () => votes(server))
+    await it.fill(server, 50)
+  }
+  const client = operator(it)
+  for (const name of ['S1', 'S2']) {
+    const server = it.cluster.servers.find((one) => one.name === name) as SimServer
+    it.lose(server)
+    await client.memberRemove(await idOf(it, name))
+    await it.until(`${name} stops by itself`, () => server.removed)
+    assert.equal(await it.put(it.cluster.servers[4] as SimServer, `without ${name}`, 'x'), 'ok')
+  }
+  assert.equal((await members(it)).length, 3)
+})
+
+story('a dead server is replaced in one step, although no other may fail meanwhile', {}, async (it) => {
+  const leader = await it.leader()
+  const [dead, other] = (await it.followers()) as [SimServer, SimServer]
+  await it.fill(leader, 100)
+  dead.crash({ silent: true })
+  it.lose(dead)
+  await it.simulation.sleep(2_000)
+  const client = clientOf(it, leader)
+  const id = await idOf(it, dead.name)
+  assert.equal(await codeOf(client.memberAdd({ peerUrls: [url('S4')] })), 'unhealthy-cluster')
+  await client.memberAdd({ peerUrls: [url('S4')], replaces: id })
+  const fourth = it.cluster.join('S4')
+  await it.until('the new one votes', () => votes(fourth))
+  // It does from when it hears of it; once a later write is acknowledged, the leader has applied that.
+  assert.equal(await it.put(leader, 'after the change', 'x'), 'ok')
+  assert.deepEqual(
+    (await members(it, leader)).map(({ name }) => name).sort(),
+    [leader, other, fourth].map(({ name }) => name).sort(),
+  )
+  other.crash({ silent: false })
+  assert.equal(await it.put(leader, 'two of the three are enough', 'x', 20_000), 'ok')
+  other.start()
+  dead.start()
+  await it.until('the old one hears of it', () => dead.removed)
+})
+
+story('who is added where a member was that never started is taken for nobody else', {}, async (it) => {
+  const client = clientOf(it, await it.leader())
+  const { member } = await client.memberAdd({ peerUrls: [url('S4')] })
+  assert.ok(member !== undefined)
+  await client.memberRemove(member.id)
+  // The others look for the first one for a while, to tell it that it was removed.
+  const fourth = it.cluster.join('S4')
+  await it.until('it votes', () => votes(fourth))
+  await it.simulation.sleep(1_500)
+  assert.ok(it.count('peer-elsewhere') > 0, 'nobody looked for the first one')
+  assert.equal(it.count('peer-refused'), 0)
+})
+
+story(
+  'servers that were given the wrong addresses say so, and find each other once that is mended',
+  { problems: /^peers: S\d refused a peer: wrong-cluster/ },
+  async (it) => {
+    const { servers } = it.cluster
+    const undos = servers.map((server) => {
+      const [one, other] = servers.filter((another) => another !== server) as [SimServer, SimServer]
+      const cluster = [
+        { name: server.name, address: server.address },
+        { name: one.name, address: other.address },
+        { name: other.name, address: one.address },
+      ]
+      server.crash({ keepWrites: false })
+      const undo = server.configure?.(() => ({ cluster }))
+      server.start()
+      return undo
+    })
+    await it.until('all say so', () => it.count('peer-refused', { code: 'wrong-cluster' }) >= servers.length)
+    assert.equal(it.cluster.leader(), undefined)
+    for (const [i, server] of servers.entries()) {
+      undos[i]?.()
+      server.crash()
+      server.start()
+    }
+    await it.leader()
+  },
+)
+
+story('what endangers the quorum is refused, as by etcd', {}, async (it) => {
+  const leader = await it.leader()
+  const client = clientOf(it, leader)
+  await it.simulation.sleep(2_000)
+  assert.equal(await codeOf(client.memberRemove(12_345n)), 'member-not-found')
+  assert.equal(await codeOf(client.memberPromote(await idOf(it, 'S1'))), 'not-a-learner')
+  assert.equal(await codeOf(client.memberAdd({ peerUrls: [url('S2')] })), 'peer-url-exists')
+  assert.equal(await codeOf(client.memberAdd({ peerUrls: [url('S9')], isLearner: true })), 'ok')
+  assert.equal(await codeOf(client.memberAdd({ peerUrls: [url('S8')], isLearner: true })), 'too-many-learners')
+  const learner = (await members(it, leader)).find((member) => member.isLearner) as Member
+  assert.equal(await codeOf(client.memberPromote(learner.id)), 'learner-not-ready')
+  const [one, other] = (await it.followers()) as [SimServer, SimServer]
+  one.crash({ silent: true })
+  await it.simulation.sleep(3_000)
+  assert.equal(await codeOf(client.memberRemove(await idOf(it, other.name))), 'unhealthy-cluster')
+  one.start()
+  await it.until('it follows', () => one.running?.status().leader !== undefined)
+  await it.simulation.sleep(2_000)
+  assert.equal(await codeOf(client.memberRemove(learner.id)), 'ok')
+  assert.equal(await codeOf(client.memberRemove(learner.id)), 'member-not-found')
+})
+
+story(
+  'nobody is removed while another has just gone down: two would be left, and one of them silent',
+  {},
+  async (it) => {
+    const leader = await it.leader()
+    const client = clientOf(it, leader)
+    await it.simulation.sleep(2_000)
+    const [one, other] = (await it.followers()) as [SimServer, SimServer]
+    const id = await idOf(it, other.name)
+    one.crash({ silent: true })
+    assert.equal(await codeOf(client.memberRemove(id)), 'unhealthy-cluster')
+    assert.equal(await it.put(leader, 'two of three go on', 'x'), 'ok')
+    one.start()
+    await it.until('it follows', () => one.running?.status().leader !== undefined)
+    await it.simulation.sleep(1_000)
+    const beganMs = it.simulation.nowMs
+    assert.equal(await codeOf(client.memberRemove(id)), 'ok')
+    assert.ok(it.simulation.nowMs - beganMs < 500, `${it.simulation.nowMs - beganMs} ms`)
+  },
+)
+
+story('a change that has to wait for another one takes effect, though its server writes meanwhile', {}, async (it) => {
+  const servers = (await it.followers()) as [SimServer, SimServer]
+  // At their first start they say their addresses themselves.
+  await it.simulation.sleep(3_000)
+  const ids = await Promise.all(servers.map(({ name }) => idOf(it, name)))
+  const clients = servers.map((server) => clientOf(it, server))
+  const beganMs = it.simulation.nowMs
+  const changes = clients.map((client, i) =>
+    client.memberUpdate({ id: ids[i] as bigint, peerUrls: [url(`elsewhere${i}`)] }),
+  )
+  const writes: Promise<string>[] = []
+  for (let i = 0; i < 40; i++) {
+    await it.simulation.sleep(1)
+    for (const server of servers) writes.push(it.put(server, `beside-${server.name}`, 'x'))
+  }
+  await Promise.all([...changes, ...writes])
+  assert.ok(it.simulation.nowMs - beganMs < 1_000)
+  for (const [i, client] of clients.entries())
+    await client.memberUpdate({ id: ids[i] as bigint, peerUrls: [url((servers[i] as SimServer).name)] })
+})
+
+story('a learner stays one until it is promoted', {}, async (it) => {
+  const leader = await it.leader()
+  const client = clientOf(it, leader)
+  await it.fill(leader, 200)
+  await client.memberAdd({ peerUrls: [url('S4')], isLearner: true })
+  const learner = it.cluster.join('S4')
+  await it.until('it has caught up', () => learner.running?.status().revision === leader.running?.status().revision)
+  await it.simulation.sleep(5_000)
+  assert.equal(votes(learner), false)
+  await client.memberPromote(await idOf(it, 'S4'))
+  await it.until('it votes', () => votes(learner))
+})
+
+story('the last voter cannot be removed, and the leader can', { servers: 1 }, async (it) => {
+  const [first] = it.cluster.servers as [SimServer]
+  await it.leader()
+  const client = clientOf(it, first)
+  const id = await idOf(it, 'S1')
+  assert.equal(await codeOf(client.memberRemove(id)), 'not-enough-started')
+  const second = it.cluster.join('S2')
+  await it.until('it votes', () => votes(second))
+  await it.fill(first, 50)
+  it.lose(first)
+  await client.memberRemove(id)
+  await it.until('the other leads', () => second.running?.status().role === 'leader')
+  await it.until('the first one stops', () => first.removed)
+})
+
+story('a removed server with a full disk stops once it has noted its removal', {}, async (it) => {
+  await it.leader()
+  const [gone] = (await it.followers()) as [SimServer]
+  const { disk } = gone.process
+  disk.capacityBytes = disk.usedBytes
+  it.lose(gone)
+  await operator(it).memberRemove(await idOf(it, gone.name))
+  await it.until('it cannot note its removal', () => it.count('identity-not-saved') > 1)
+  assert.equal(gone.removed, false)
+  disk.capacityBytes = Number.POSITIVE_INFINITY
+  await it.until('it stops', () => gone.removed)
+  assert.match(text(disk.peek('data/identity.json') ?? new Uint8Array()), /"removed": ?true/)
+})
+
+story('a server that was away finds the cluster again, though nobody that it knew is left', {}, async (it) => {
+  const leader = await it.leader()
+  const [away] = (await it.followers()) as [SimServer]
+  await it.fill(leader, 100)
+  away.crash({ silent: true })
+  const client = operator(it)
+  await it.simulation.sleep(2_000)
+  const olds = it.cluster.servers.filter((server) => server !== away)
+  for (const [i, old] of olds.entries()) {
+    const name = `N${i}`
+    const id = await idOf(it, old.name)
+    await client.memberAdd({ peerUrls: [url(name)], replaces: id })
+    const fresh = it.cluster.join(name)
+    await it.until(`${name} votes`, () => votes(fresh))
+    it.lose(old)
+    await it.until(`${old.name} stops`, () => old.removed)
+    await it.fill(fresh, 50)
+  }
+  away.start()
+  await it.until('it follows a leader that it did not know', () => away.running?.status().leader !== undefined)
+})
+
+story('a server moves: its address changes for the others when that is agreed', {}, async (it) => {
+  const leader = await it.leader()
+  const client = clientOf(it, leader)
+  const id = await idOf(it, 'S2')
+  // At its first start it says its address itself.
+  await it.simulation.sleep(1_000)
+  await client.memberUpdate({ id, peerUrls: [url('elsewhere')] })
+  for (const server of it.cluster.servers) {
+    await it.simulation.sleep(500)
+    assert.deepEqual((await members(it, server)).find((member) => member.id === id)?.peerUrls, [url('elsewhere')])
+  }
+  await client.memberUpdate({ id, peerUrls: [url('S2')] })
+})

@@ -1,0 +1,236 @@
+/**
+ * The member directory: peer addresses, names, and the member list for clients. It follows the replicated membership,
+ * and uses the bootstrap list until that is applied.
+ *
+ * After long downtime a server may not know the current leader. So an unknown, authenticated peer that was not removed
+ * is admitted as a guest, and can catch this server up.
+ */
+import type { Failure, MemberId } from '../../../platform/base/index.ts'
+import { failure } from '../../../platform/base/index.ts'
+import type { Links, Peer } from '../../../replication/transport/index.ts'
+import type { Membership, MemberView } from '../../../replication/replica/index.ts'
+import { memberMessage } from '../../../replication/replica/index.ts'
+import type { Member } from '../../../protocol/etcd/index.ts'
+import type { Address, Timer, World } from '../../../platform/world/index.ts'
+import { addressOfUrl } from '../../../platform/world/index.ts'
+import type { BootstrapMember, FirstMember, Identity } from './identity.ts'
+import { giveItsPlace } from './identity.ts'
+
+/** A further guest evicts the oldest. */
+const MAX_GUESTS = 8
+/** How long a removed member stays connected, so that it learns of its removal. */
+const FAREWELL_MS = 1_000
+
+export interface Directory {
+  /** Call with each newly applied membership. */
+  changed(membership: Membership): void
+  /** The ids of the members and guests to which this server keeps connections. */
+  readonly peers: readonly MemberId[]
+  readonly names: ReadonlyMap<MemberId, string>
+  nameOf(id: MemberId): string
+  /** The address at which this server connects to another member. */
+  addressOf(id: MemberId): Address | undefined
+  /** The member list for clients. */
+  list(): readonly Member[]
+  /** The entry of this server. It is undefined until the membership that contains it is applied here. */
+  readonly own: MemberView | undefined
+  /** Whether this member could be at this address. If not, an address is misconfigured. */
+  mayBeAt(address: Address, id: bigint | undefined): boolean
+  /** Whether the applied membership has this id, as a current or removed member. */
+  knows(id: MemberId): boolean
+  /** Admits an unknown peer that has proved the cluster key. Returns false if it must be rejected. */
+  admitGuest(id: MemberId): boolean
+  /** Updates the connections after another instance id has become known. See `Identity.peers`. */
+  setPeers(): void
+  close(): void
+}
+
+export type DirectoryContext = {
+  readonly world: World
+  readonly self: MemberId
+  readonly links: Pick<Links, 'setPeers'>
+  readonly scheme: string
+  /** Addresses to dial instead of those in the membership, by member name. */
+  readonly overrides: Readonly<Record<string, Address>>
+  /** The member list from the startup options. */
+  readonly given: readonly BootstrapMember[]
+  readonly identity: () => Identity
+}
+
+export function createDirectory({
+  world,
+  self,
+  links,
+  scheme,
+  overrides,
+  given,
+  identity,
+}: DirectoryContext): Directory {
+  let membership: Membership = { members: [], removed: new Set(), level: 0 }
+  let guests: readonly MemberId[] = []
+  let farewell: Timer | undefined
+  /** Removed members that stay connected until they learn of their removal. */
+  let parting: readonly Peer[] = []
+  let names = new Map<MemberId, string>()
+  let peers: readonly Peer[] = []
+
+  /** Fallback addresses of a member, from the startup options and the bootstrap list. */
+  const knownAddresses = (id: MemberId, name: string): readonly Address[] => [
+    ...given.filter((member) => member.name === name).map(({ address }) => address),
+    ...identity()
+      .bootstrap.filter((member) => member.id === id)
+      .map(({ address }) => address),
+  ]
+
+  const addressesOf = (id: MemberId, name: string, urls: readonly string[]): readonly Address[] => {
+    const override = overrides[name]
+    return override === undefined ? [...urls.map(addressOfUrl), ...knownAddresses(id, name)] : [override]
+  }
+
+  const peerOf = (id: MemberId, addresses: readonly Address[], agreed?: Uint8Array): Peer => {
+    const [address, ...alternatives] = addresses
+    return { id, address, alternatives, instance: identity().peers.get(id) ?? agreed }
+  }
+
+  /** A replacement may reuse a leaving member's name and address, which then refer to the replacement. */
+  const membersAsPeers = (): readonly Peer[] => {
+    const known = membership.members.map(({ id, name, peerUrls }) => addressesOf(id, name, peerUrls))
+    const taken = new Set(known.filter((_, at) => membership.members[at]?.leaves === false).flat())
+    return membership.members.map(({ id, instance, leaves }, at) => {
+      const addresses = known[at] ?? []
+      return peerOf(id, leaves ? addresses.filter((address) => !taken.has(address)) : addresses, instance)
+    })
+  }
+
+  /** Bootstrap members that are neither in the applied membership nor removed. */
+  const unknown = (ids: ReadonlySet<MemberId>): readonly FirstMember[] =>
+    // A membership that contains this server supersedes the bootstrap list.
+    ids.has(self) ? [] : identity().bootstrap.filter(({ id }) => !ids.has(id) && !membership.removed.has(id))
+
+  const compute = (): void => {
+    const ids = new Set(membership.members.map(({ id }) => id))
+    const first = unknown(ids)
+    guests = guests.filter((id) => !ids.has(id) && !membership.removed.has(id))
+    names = new Map([
+      ...identity().bootstrap.map(({ id, name }): [MemberId, string] => [id, name]),
+      ...membership.members.map(({ id, name }): [MemberId, string] => [id, name]),
+    ])
+    const now = [...membersAsPeers(), ...first.map(({ id, name }) => peerOf(id, addressesOf(id, name, [])))].filter(
+      ({ id }) => id !== self,
+    )
+    const added = guests
+      .filter((id) => now.every((peer) => peer.id !== id))
+      .map((id): Peer => ({ id, address: undefined, instance: identity().peers.get(id) }))
+    const all = [...now, ...added]
+    const gone = peers.filter(({ id }) => membership.removed.has(id) && all.every((peer) => peer.id !== id))
+    peers = all
+    if (gone.length > 0) part(gone)
+  }
+
+  const part = (gone: readonly Peer[]): void => {
+    parting = [...parting, ...gone]
+    farewell ??= world.clock.setTimer(FAREWELL_MS, () => {
+      farewell = undefined
+      parting = []
+      setPeers()
+    })
+  }
+
+  const setPeers = (): void => {
+    compute()
+    links.setPeers([...peers, ...parting], membership.removed)
+  }
+
+  return {
+    changed(next) {
+      membership = next
+      setPeers()
+    },
+    get peers() {
+      return peers.map(({ id }) => id)
+    },
+    get names() {
+      return names
+    },
+    // A leader may be known before any membership is applied here.
+    nameOf: (id) => names.get(id) ?? identity().bootstrap.find((first) => first.id === id)?.name ?? id.toString(16),
+    addressOf: (id) => peers.find((peer) => peer.id === id)?.address,
+    get own() {
+      return membership.members.find(({ id }) => id === self)
+    },
+    list() {
+      const url = (address: Address): string => `${scheme}://${address}`
+      const staying = membership.members.filter(({ role }) => role !== 'leaving')
+      if (staying.length === 0) {
+        return identity().bootstrap.map(({ id, name, address }) => ({
+          id,
+          name,
+          peerUrls: [url(address)],
+          clientUrls: [url(address)],
+          isLearner: false,
+          // A joining server is a future voter before its membership entry says so.
+          joining: id === self && identity().joined,
+        }))
+      }
+      return staying.map((view) => {
+        const message = memberMessage(view)
+        // Bootstrap members have no address in the membership until they publish one.
+        const [address] = message.peerUrls.length === 0 ? knownAddresses(view.id, view.name) : []
+        if (address === undefined) return message
+        const urls = [url(address)]
+        return Object.assign({}, message, { peerUrls: urls, clientUrls: urls })
+      })
+    },
+    mayBeAt(address, id) {
+      const view = membership.members.find((member) => member.id === id)
+      const first = identity().bootstrap.filter((member) => member.id === id)
+      // The member joined after the last change that was applied here.
+      if (view === undefined && first.length === 0) return true
+      const urls = view?.peerUrls ?? []
+      return urls.some((url) => addressOfUrl(url) === address) || first.some((member) => member.address === address)
+    },
+    knows: (id) => membership.removed.has(id) || membership.members.some((member) => member.id === id),
+    admitGuest(id) {
+      if (membership.removed.has(id) || id === self) return false
+      guests = [...guests.filter((one) => one !== id), id].slice(-MAX_GUESTS)
+      setPeers()
+      return true
+    },
+    setPeers,
+    close: () => farewell?.cancel(),
+  }
+}
+
+/** A warning if the member list in the startup options differs from the replicated membership. */
+export function disagreement(given: readonly BootstrapMember[], { members }: Membership): string | undefined {
+  if (given.length === 0 || members.length === 0) return undefined
+  const staying = members.filter(({ leaves }) => !leaves)
+  const differences = [
+    ...given.flatMap(({ name, address }) => {
+      const member = staying.find((one) => one.name === name)
+      if (member === undefined) return [`${name} is no member`]
+      const addresses = member.peerUrls.map(addressOfUrl)
+      return addresses.length === 0 || addresses.includes(address) ? [] : [`${name} is at ${addresses.join(', ')}`]
+    }),
+    ...staying.flatMap(({ name, id }) =>
+      given.some((one) => one.name === name) ? [] : [`${name === '' ? id.toString(16) : name} is a member too`],
+    ),
+  ]
+  if (differences.length === 0) return undefined
+  const told = `the list of servers that this one was given counts at its first start only, and differs from what the cluster has agreed on since: ${differences.join('; ')}`
+  const others = staying.filter(({ name }) => name !== given[0]?.name).flatMap(({ peerUrls }) => peerUrls.slice(0, 1))
+  if (given.length > 1 || others.length === 0) return told
+  return `${told}. From now on start it with --join ${others.map(addressOfUrl).join()} instead: should it lose its disk, it would begin a cluster of its own with this list`
+}
+
+/** If peers rejected this server because it lost its disk, returns an error with recovery commands. */
+export function afterLostDisk(reason: Failure, name: string, address: Address): Failure | undefined {
+  if (reason.code !== 'wrong-instance' || reason.details?.['by'] !== 'them') return undefined
+  return {
+    ...failure(
+      'wrong-instance',
+      `${name} has lost its disk: the other members know another instance of it, and accept nothing from this one`,
+    ),
+    hint: `Start it on its old directory where that still exists. Else stop it, and ${giveItsPlace(name, address)}`,
+  }
+}

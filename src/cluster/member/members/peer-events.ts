@@ -1,0 +1,89 @@
+/** Handles the events of peer connections. */
+import type { Failure, MemberId } from '../../../platform/base/index.ts'
+import { LEVELS, protocolOf, VERSION } from '../../../platform/base/index.ts'
+import type { LinksHandlers } from '../../../replication/transport/index.ts'
+import type { MemberState } from '../member.ts'
+import { leave } from './leaving.ts'
+
+export function linksHandlers(member: () => MemberState): LinksHandlers {
+  return {
+    onFrame(from, _lane, bytes) {
+      const { transport, stopper, groups, levels, listener, clocks, pastExchange } = member()
+      const frame = transport.decode(from, bytes)
+      if (frame?.type === 'stopping') stopper.peerStops(from)
+      else if (frame?.type === 'spaces' || frame?.type === 'causal') listener().onFrame(from, frame)
+      else if (frame?.type === 'version') levels.heardVersion(from, frame.version)
+      else if (frame?.type === 'clock') clocks.heard(from, frame.wallMs)
+      else if (frame?.type === 'pastKnown' || frame?.type === 'pastEvents') pastExchange.onFrame(from, frame)
+      else if (frame !== undefined) groups.onFrame(from, frame)
+    },
+    onUp(peer, lane, protocol) {
+      const { world, directory, transport, stopper, groups, levels, refused, listener, clocks, past, pastExchange } =
+        member()
+      refused.delete(peer)
+      stopper.peerIsBack(peer)
+      levels.heard(peer, protocol)
+      world.diagnostics.log('info', 'peer-up', { peer: directory.nameOf(peer), lane, protocol })
+      groups.onPeerUp(peer, lane)
+      if (lane === 'control' && protocol >= protocolOf(LEVELS.versions))
+        transport.send(peer, { type: 'version', version: VERSION })
+      listener().onUp(peer, lane)
+      if (lane !== 'control') return
+      clocks.onUp(peer)
+      pastExchange.onUp(peer, protocol)
+      past.tell({ type: 'back', server: directory.nameOf(peer) })
+    },
+    onDown(peer, lane, reason, heardMs) {
+      const { world, directory, groups, listener, past, pastExchange } = member()
+      world.diagnostics.log('info', 'peer-down', { peer: directory.nameOf(peer), lane, reason: reason?.message })
+      groups.onPeerDown(peer, lane)
+      listener().onDown(peer, lane)
+      if (lane !== 'control') return
+      pastExchange.onDown(peer)
+      past.tell({ type: 'away', server: directory.nameOf(peer), sinceMs: heardMs })
+    },
+    onDrain(peer, lane) {
+      if (lane !== 'bulk') return
+      member().groups.onBulkDrain(peer)
+      member().listener().onDrain(peer)
+    },
+    onInstance(peer, instance, done) {
+      const { identity } = member()
+      const peers = new Map([...identity.current.peers, [peer, instance]])
+      identity.change({ peers }, (saved) => done(saved.ok))
+    },
+    onStranger: (id) => member().directory.admitGuest(id),
+    onRemoved: () => leave(member(), 'removed'),
+    onChanged(by) {
+      // A server bootstrapped with others has no quorum alone, so the operator decides. One bootstrapped alone would
+      // lead an empty cluster: the unknown peer belongs to the cluster it had before losing its disk.
+      const { identity, directory } = member()
+      const { joined, bootstrap } = identity.current
+      if (!joined && bootstrap.length === 1 && !directory.knows(by)) leave(member(), 'lostDisk')
+    },
+    onRefused: (peer, reason) => onRefused(member(), peer, reason),
+  }
+}
+
+function onRefused(member: MemberState, peer: MemberId | undefined, reason: Failure): void {
+  const { world, directory } = member
+  const { code, message } = reason
+  const name = peer === undefined ? undefined : directory.nameOf(peer)
+  if (isOutdated(member, peer, reason)) return world.diagnostics.log('info', 'peer-elsewhere', { peer: name, message })
+  member.refusals++
+  if (peer !== undefined) member.refused.set(peer, code)
+  world.diagnostics.log('error', 'peer-refused', { peer: name, code, message })
+  // No event if the peer just has not learned of this member yet, or if this server is leaving and reports that itself.
+  if (reason.details?.['reason'] === 'unknown-member' || member.isLeaving) return
+  member.onEvent({ type: 'peer-refused', reason })
+}
+
+/**
+ * Whether a `wrong-member` rejection is due to stale membership: another member has legitimately taken over the peer's
+ * address. Only the dialling side decides this.
+ */
+function isOutdated({ directory }: MemberState, peer: MemberId | undefined, { details }: Failure): boolean {
+  const { reason, address, member } = { ...details }
+  if (reason !== 'wrong-member') return false
+  return peer === undefined || directory.mayBeAt(String(address), member as bigint | undefined)
+}

@@ -1,0 +1,77 @@
+/**
+ * Publishes this server's name, addresses and instance id to the membership after it joins, and after a restart that
+ * changed them. Addresses set by an operator are kept. A move stays flagged on disk until published, so it survives a
+ * crash.
+ */
+import type { MemberId } from '../../../platform/base/index.ts'
+import { equalBytes, ok } from '../../../platform/base/index.ts'
+import type { MemberView, Replica } from '../../../replication/replica/index.ts'
+import { encodeMemberChange } from '../../../protocol/wire/index.ts'
+import type { EndStep, Task, Tasks } from '../../../platform/tasks/index.ts'
+import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+
+/** Delay before rechecking that the membership has the published values. */
+const AGAIN_MS = 1_000
+
+export type Card = {
+  readonly id: MemberId
+  readonly name: string
+  readonly peerUrl: string
+  readonly clientUrl: string
+  readonly instance: Uint8Array
+  /** Whether the cluster may still have an earlier address of this server. */
+  readonly hasMoved: boolean
+}
+
+export type PublishingContext = {
+  readonly world: Pick<World, 'clock' | 'diagnostics'>
+  readonly tasks: Tasks
+  readonly card: Card
+  /** Returns this server's entry in the membership. */
+  readonly own: () => MemberView | undefined
+  readonly home: () => Pick<Replica, 'propose'> | undefined
+  readonly requestTimeoutMs: number
+  /** Called once the cluster has the new address. */
+  readonly onAddressKnown: () => void
+}
+
+/** Publishes what has changed, if anything. Wake the task whenever the membership or the leader has changed. */
+export function publishCard(context: PublishingContext): Task {
+  const { world, tasks, card, own, home, requestTimeoutMs, onAddressKnown } = context
+  let hasMoved = card.hasMoved
+
+  const wanted = (): Uint8Array | undefined => {
+    const entry = own()
+    if (entry === undefined || entry.role === 'leaving') return undefined
+    const { id, name, peerUrl, clientUrl, instance } = card
+    // After a restart the last published address may not be applied yet, so a moved server always publishes.
+    const tellsPeers = entry.peerUrls.length === 0 || hasMoved
+    const isSame =
+      entry.name === name &&
+      entry.clientUrls.join() === clientUrl &&
+      entry.instance !== undefined &&
+      equalBytes(entry.instance, instance)
+    if (isSame && !tellsPeers) return undefined
+    const known = entry.peerUrls.includes(peerUrl) ? entry.peerUrls : [peerUrl]
+    const peerUrls = tellsPeers ? known : []
+    return encodeMemberChange({ type: 'publish', id, name, peerUrls, clientUrls: [clientUrl], instance })
+  }
+
+  const step = (ended: EndStep): void => {
+    const change = wanted()
+    if (change === undefined) return ended(ok(), UNTIL_WOKEN)
+    const deadlineMs = world.clock.monotonicMs() + requestTimeoutMs
+    return home()?.propose({ kind: 'member', bytes: change, session: undefined, deadlineMs }, (result) => {
+      if (!result.ok) {
+        const { code, message } = result.error
+        world.diagnostics.log('warn', 'not-published', { code, message })
+      } else if (hasMoved) {
+        hasMoved = false
+        onAddressKnown()
+      }
+      ended(result, AGAIN_MS)
+    })
+  }
+  return tasks.begin({ name: 'publish-addresses', everyMs: UNTIL_WOKEN, step })
+}

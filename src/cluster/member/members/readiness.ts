@@ -1,0 +1,71 @@
+/**
+ * Server readiness. A rolling update proceeds once this server is ready, so it must be a caught-up voter, not just know
+ * a leader.
+ *
+ * A server can fall behind again (full disk, partition), so each probe starts a new check. Probes return the previous
+ * result at once, so a change shows on the second probe.
+ *
+ * No server is ready while the cluster mirrors an etcd, because it rejects all clients.
+ */
+import type { Replica } from '../../../replication/replica/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { Settings } from '../options.ts'
+
+/**
+ * How long a check stays valid, in election timeouts (which scale with network latency). A slower check means lagging.
+ */
+const RECENT = 2
+
+const JOINING = 'joining: it has no vote yet'
+
+/** The conditions of readiness: being a voter, and having applied all committed entries. */
+export type ReadyPart = 'vote' | 'data'
+
+export interface Readiness {
+  /** The reason the server is not ready, or undefined. `part` restricts the check to one condition. */
+  problem(part?: ReadyPart): string | undefined
+  /** Rechecks after a leader change. */
+  look(): void
+}
+
+/** `isJoining` tells whether this server is a learner awaiting promotion. */
+export function createReadiness(
+  world: World,
+  { requestTimeoutMs, electionTimeoutMs }: Pick<Settings, 'requestTimeoutMs' | 'electionTimeoutMs'>,
+  isJoining: () => boolean,
+  replica: Pick<Replica, 'status' | 'linearizable' | 'refusalOfClients'>,
+): Readiness {
+  const recentMs = RECENT * electionTimeoutMs
+  /** Start time of the check in flight. */
+  let askedMs: number | undefined
+  /** Start time of the last successful check. Undefined until the server has caught up. */
+  let caughtUpMs: number | undefined
+  const look = (): void => {
+    const nowMs = world.clock.monotonicMs()
+    // Without a leader, the server cannot tell how far behind it is.
+    if (replica.status().leader === undefined) caughtUpMs = undefined
+    else if (askedMs === undefined && (caughtUpMs === undefined || nowMs - caughtUpMs > recentMs)) ask(nowMs)
+  }
+  const ask = (nowMs: number): void => {
+    askedMs = nowMs
+    // A linearizable read completes once the commit index at its start is applied locally.
+    replica.linearizable(nowMs + requestTimeoutMs, ({ ok }) => {
+      askedMs = undefined
+      caughtUpMs = ok ? nowMs : undefined
+    })
+  }
+  const isLate = (): boolean => askedMs !== undefined && world.clock.monotonicMs() - askedMs > recentMs
+  look()
+  return {
+    look,
+    problem(part) {
+      if (part === 'vote') return isJoining() ? JOINING : undefined
+      if (replica.status().leader === undefined) return 'no leader'
+      if (part === undefined && isJoining()) return JOINING
+      const refusal = replica.refusalOfClients()
+      if (refusal !== undefined) return refusal.message
+      look()
+      return caughtUpMs === undefined || isLate() ? 'catching up' : undefined
+    },
+  }
+}

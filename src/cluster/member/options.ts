@@ -1,0 +1,192 @@
+/** Validates server options and applies defaults before anything is opened. */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { asBytes, err, failure, ok } from '../../platform/base/index.ts'
+import type { Address, TlsOptions } from '../../platform/world/index.ts'
+import { addressProblem, isHostName, isLoopback } from '../../platform/world/index.ts'
+import type { ServerSite } from '../../protocol/wire/index.ts'
+import { isPlaceName, isSpaceName, MAX_SPACE_PORTS } from '../../protocol/wire/index.ts'
+import { CLUSTER_KEY_BYTES } from './storage/cluster-key.ts'
+import { clusterIdOf, memberIdOf } from './members/identity.ts'
+import type { Beginning } from './members/identity.ts'
+import { BCRYPT_COST } from './users/passwords.ts'
+import type { ServerOptions } from './types.ts'
+
+export type Settings = {
+  readonly name: string
+  /** The advertised address. */
+  readonly address: Address
+  /** Bootstrap information from the `cluster` option, if given. */
+  readonly beginning: Beginning | undefined
+  /** Endpoints of the cluster to join. Empty if this server bootstraps one. */
+  readonly join: readonly Address[]
+  readonly peerTls: TlsOptions | undefined
+  readonly engine: 'lmdb' | 'memory'
+  readonly electionTimeoutMs: number
+  readonly heartbeatIntervalMs: number
+  readonly spareCopyDelayMs: number
+  readonly requestTimeoutMs: number
+  readonly replaceAfterMs: number
+  readonly site: ServerSite
+}
+
+const MIN_ELECTION_TIMEOUT_MS = 50
+/** Long enough that a machine upgrade or crash restart does not trigger re-replication. */
+const REPLACE_AFTER_MS = 600_000
+const SPARE_COPY_DELAY_MS = { usual: 5, most: 100 } as const
+
+/** Validates options and applies defaults. Errors: invalid-request (names the option), insecure-address. */
+export function settle(options: ServerOptions): Result<Settings> {
+  const wrong = problem(options) ?? loginProblem(options)
+  if (wrong !== undefined) return err(wrong)
+  const electionTimeoutMs = options.electionTimeoutMs ?? 1000
+  return ok({
+    name: options.name,
+    address: advertisedBy(options) ?? options.listen,
+    beginning: beginningOf(options),
+    join: options.join ?? [],
+    peerTls: peerTlsOf(options),
+    engine: options.engine ?? 'lmdb',
+    electionTimeoutMs,
+    heartbeatIntervalMs: options.heartbeatIntervalMs ?? Math.min(100, electionTimeoutMs / 5),
+    spareCopyDelayMs: options.spareCopyDelayMs ?? SPARE_COPY_DELAY_MS.usual,
+    requestTimeoutMs: options.requestTimeoutMs ?? 5000 + 2 * electionTimeoutMs,
+    replaceAfterMs: options.replaceAfterMs ?? REPLACE_AFTER_MS,
+    site: { zone: options.zone ?? '', machine: options.machine ?? '' },
+  })
+}
+
+/** The advertised address, if configured. */
+export function advertisedBy({ name, advertise, cluster }: ServerOptions): Address | undefined {
+  return advertise ?? cluster?.find((member) => member.name === name)?.address
+}
+
+/**
+ * TLS options for peer connections. Peers share the client port, so `peerTls` defaults to `tls` (without its allowed
+ * names), and only `tls` decides whether certificates are required.
+ */
+export function peerTlsOf({ tls, peerTls }: Pick<ServerOptions, 'tls' | 'peerTls'>): TlsOptions | undefined {
+  if (tls === undefined) return peerTls
+  const { allowedCommonNames: _, allowedHostNames: __, ...shared } = tls
+  return { ...(peerTls ?? shared), requestClientCert: tls.requestClientCert === true }
+}
+
+/**
+ * TLS options for clients. Allowed peer names are included, because members act as clients when joining and through the
+ * CLI.
+ */
+export function clientTlsOf({ tls, peerTls }: Pick<ServerOptions, 'tls' | 'peerTls'>): TlsOptions | undefined {
+  if (tls?.allowedCommonNames === undefined && tls?.allowedHostNames === undefined) return tls
+  return {
+    ...tls,
+    allowedCommonNames: [...(tls.allowedCommonNames ?? []), ...(peerTls?.allowedCommonNames ?? [])],
+    allowedHostNames: [...(tls.allowedHostNames ?? []), ...(peerTls?.allowedHostNames ?? [])],
+  }
+}
+
+function beginningOf({ cluster, clusterToken: token = '', name }: ServerOptions): Beginning | undefined {
+  if (cluster === undefined) return undefined
+  const id = clusterIdOf(token, cluster)
+  const members = cluster.map((member) => ({ ...member, id: memberIdOf(id, member.name) }))
+  return { cluster: id, member: memberIdOf(id, name), token, joined: false, members }
+}
+
+/** Validates the replication and placement options. */
+function copiesProblem(options: ServerOptions): string | undefined {
+  const { replaceAfterMs, spareCopyDelayMs: delayMs = 0, zone = '', machine = '' } = options
+  if (!(typeof delayMs === 'number' && delayMs >= 0 && delayMs <= SPARE_COPY_DELAY_MS.most))
+    return `spareCopyDelayMs is a number from 0 to ${SPARE_COPY_DELAY_MS.most}, not ${JSON.stringify(delayMs)}`
+  if (replaceAfterMs !== undefined && !(replaceAfterMs >= 1))
+    return `a server is replaced after at least 1 ms, not ${replaceAfterMs}`
+  const wrong = [zone, machine].find((name) => !isPlaceName(name))
+  if (wrong === undefined) return undefined
+  return `the name of a zone or machine has letters, digits, ".", "-" and "_", not ${JSON.stringify(wrong)}`
+}
+
+function hostsProblem({ httpHosts = [] }: ServerOptions): string | undefined {
+  if (!Array.isArray(httpHosts)) return 'the option httpHosts must be a list of names'
+  const wrong = httpHosts.find((host) => !isHostName(host))
+  if (wrong === undefined) return undefined
+  return `a host for plain HTTP is a name without scheme and port, such as skein.example.com, not ${JSON.stringify(wrong)}`
+}
+
+function loginProblem({ bcryptCost = BCRYPT_COST.usual, authTokenTtlMs = 1 }: ServerOptions): Failure | undefined {
+  const { least, most } = BCRYPT_COST
+  if (!(Number.isInteger(bcryptCost) && bcryptCost >= least && bcryptCost <= most))
+    return failure(
+      'invalid-request',
+      `the cost of bcrypt is a whole number from ${least} to ${most}, not ${bcryptCost}`,
+    )
+  if (authTokenTtlMs > 0) return undefined
+  return failure('invalid-request', `a login must last for more than 0 ms, not ${authTokenTtlMs}`)
+}
+
+function problem(options: ServerOptions): Failure | undefined {
+  const bad = (message: string): Failure => failure('invalid-request', message)
+  // Plain JavaScript callers may pass any type.
+  if (typeof options.name !== 'string' || options.name === '')
+    return bad('the option name must be a text: this server, as `cluster` names it')
+  if (typeof options.dataDirectory !== 'string' || options.dataDirectory === '')
+    return bad('the option dataDirectory must be the path of a directory')
+  if (typeof options.listen !== 'string') return bad('the option listen must be HOST:PORT')
+  if (options.cluster === undefined && options.join === undefined)
+    return bad('one of the options cluster and join must be given: a new cluster, or servers of the one to be joined')
+  if (options.cluster !== undefined && !Array.isArray(options.cluster))
+    return bad('the option cluster must be a list of { name, address }')
+  if (options.join !== undefined && (!Array.isArray(options.join) || options.join.length === 0))
+    return bad('the option join must be a list of HOST:PORT')
+  if (options.clusterKey !== undefined && asBytes(options.clusterKey) === undefined)
+    return bad(`the option clusterKey must be a Uint8Array of ${CLUSTER_KEY_BYTES} bytes`)
+  const list = options.cluster ?? []
+  const names = list.map((member) => member.name)
+  if (options.cluster !== undefined && !names.includes(options.name)) {
+    return bad(
+      `the cluster list names ${names.join(', ') || 'nobody'}, but not this server, ${JSON.stringify(options.name)}`,
+    )
+  }
+  if (new Set(names).size !== names.length) return bad(`the cluster list names a server twice: ${names.join(', ')}`)
+  const addresses = list.map(({ address }) => address)
+  if (new Set(addresses).size !== addresses.length)
+    return bad(`the cluster list has an address twice: ${addresses.join(', ')}`)
+  const others = [...(options.advertise === undefined ? [] : [options.advertise]), ...(options.join ?? [])]
+  const spacePorts = Object.entries(options.listenSpaces ?? {})
+  const unnamed = spacePorts.find(([name]) => !isSpaceName(name))
+  if (unnamed !== undefined) return bad(`listenSpaces: ${JSON.stringify(unnamed[0])} is no name of a space`)
+  if (spacePorts.length > MAX_SPACE_PORTS) return bad(`listenSpaces: at most ${MAX_SPACE_PORTS} spaces have a port`)
+  const listens = [options.listen, ...spacePorts.map(([, address]) => address)]
+  for (const address of [...listens, ...others, ...list.map((member) => member.address)]) {
+    const wrong = addressProblem(address)
+    if (wrong !== undefined) return bad(wrong)
+  }
+  if (options.clusterKey !== undefined && options.clusterKey.length !== CLUSTER_KEY_BYTES) {
+    return bad(`the cluster key must have ${CLUSTER_KEY_BYTES} bytes, this one has ${options.clusterKey.length}`)
+  }
+  const election = options.electionTimeoutMs ?? 1000
+  if (!(election >= MIN_ELECTION_TIMEOUT_MS))
+    return bad(`the election timeout must be at least ${MIN_ELECTION_TIMEOUT_MS} ms, not ${election}`)
+  const heartbeat = options.heartbeatIntervalMs ?? Math.min(100, election / 5)
+  if (!(heartbeat > 0 && heartbeat <= election / 5)) {
+    return bad(
+      `the heartbeat interval must be above 0 and at most a fifth of the election timeout (${election / 5} ms), not ${heartbeat}`,
+    )
+  }
+  if (options.corruptCheckMs !== undefined && !(options.corruptCheckMs >= 1))
+    return bad(`the interval of the comparison must be at least 1 ms, not ${options.corruptCheckMs}`)
+  const misnamed = copiesProblem(options) ?? hostsProblem(options)
+  if (misnamed !== undefined) return bad(misnamed)
+  const compaction = options.autoCompaction
+  if (compaction !== undefined) {
+    const keep = compaction.mode === 'periodic' ? compaction.retentionMs : compaction.revisions
+    if (!(keep >= 0)) return bad(`the retention of automatic compaction must be 0 or more, not ${keep}`)
+  }
+  const allowed = [options.tls, options.peerTls].flatMap((tls) => [tls?.allowedCommonNames, tls?.allowedHostNames])
+  if (allowed.some((list) => list !== undefined) && options.tls?.requestClientCert !== true)
+    return bad('allowed names of certificates need the option tls with requestClientCert: true')
+  const exposed = listens.find((address) => !isLoopback(address))
+  if (options.insecure !== true && options.tls === undefined && exposed !== undefined) {
+    return failure(
+      'insecure-address',
+      `${exposed} can be reached from other machines, and without TLS anybody there could read and write everything`,
+    )
+  }
+  return undefined
+}

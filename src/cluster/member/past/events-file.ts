@@ -1,0 +1,185 @@
+/**
+ * Persists the event history across restarts, in at most `MOST_BYTES`.
+ *
+ * The file is never fsynced, as no guarantee depends on it: a process kill loses nothing, a power failure a few
+ * seconds. Lines with a bad checksum are skipped. After a write error the server continues and retries later.
+ */
+import { strictText, utf8 } from '../../../platform/base/index.ts'
+import type { PastEvent } from '../../../protocol/wire/index.ts'
+import { decodePastEvent, encodePastEvent } from '../../../protocol/wire/index.ts'
+import type { DiskFile, World } from '../../../platform/world/index.ts'
+
+const FILE = 'past.events'
+const MOST_BYTES = 256 * 1024
+/** A full file is rewritten with the newest events, up to this size. */
+const KEPT_BYTES = MOST_BYTES / 2
+/** The first line holds the liveness heartbeat and is overwritten in place, so its size is fixed. */
+const FIRST_LINE_BYTES = 128
+const AGAIN_MS = 60_000
+const SUM_CHARS = 8
+
+/** The last liveness heartbeat of an incarnation. */
+export type LastSign = { readonly atMs: number; readonly hasStopped: boolean }
+export type KeptEvents = {
+  readonly events: readonly PastEvent[]
+  /** Some events were unreadable. */
+  readonly isDamaged: boolean
+  readonly lastSign: LastSign | undefined
+}
+
+export interface EventsFile {
+  add(events: readonly PastEvent[]): void
+  sign(last: LastSign): void
+  /** Calls back once pending writes have completed or failed. */
+  close(done: () => void): void
+}
+
+type EventsFileContext = {
+  readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics'>
+  readonly directory: string
+  /** All known events, for rewriting the file. */
+  readonly all: () => readonly PastEvent[]
+}
+
+export function openEventsFile(context: EventsFileContext, done: (kept: KeptEvents) => void): EventsFile {
+  const { world, directory, all } = context
+  const { clock, disk, diagnostics } = world
+  const path = `${directory}/${FILE}`
+  let file: DiskFile | undefined
+  let sizeBytes = 0
+  let unsaved: PastEvent[] = []
+  let sign: LastSign | undefined
+  /** The heartbeat currently in the file's first line. */
+  let signed: LastSign | undefined
+  let isAnew = false
+  let isBusy = true
+  let hasFailed = false
+  let againMs = 0
+  let whenClosed: (() => void) | undefined
+
+  const seal = (text: string): string => `${world.checksum(utf8(text)).toString(16).padStart(SUM_CHARS, '0')} ${text}`
+  const lineOf = (event: PastEvent): Uint8Array => utf8(`${seal(encodePastEvent(event))}\n`)
+  const firstLine = (): Uint8Array =>
+    utf8(`${(signed === undefined ? '' : seal(JSON.stringify(signed))).padEnd(FIRST_LINE_BYTES - 1)}\n`)
+  const unsealed = (line: string): string | undefined => {
+    const text = line.slice(SUM_CHARS + 1).trimEnd()
+    return line.length > SUM_CHARS && seal(text) === line.trimEnd() ? text : undefined
+  }
+
+  const failed = (message: string): void => {
+    // The retry rewrites the whole file, so pending events need not be queued.
+    isAnew = true
+    unsaved = []
+    againMs = clock.monotonicMs() + AGAIN_MS
+    if (!hasFailed) diagnostics.log('warn', 'past-not-saved', { message })
+    hasFailed = true
+  }
+
+  const write = (offset: number, parts: readonly Uint8Array[], then: () => void): void => {
+    isBusy = true
+    file?.write(offset, parts, (written) => {
+      isBusy = false
+      if (written.ok) then()
+      else failed(written.error.message)
+      next()
+    })
+  }
+
+  const writeAll = (): void => {
+    const lines: Uint8Array[] = []
+    let bytes = 0
+    for (const event of all().toReversed()) {
+      const line = lineOf(event)
+      if (bytes + line.length > KEPT_BYTES) break
+      bytes += line.length
+      lines.unshift(line)
+    }
+    unsaved = []
+    // Events that arrive during the rewrite are appended afterwards.
+    isAnew = false
+    // Always write the first line, or the first event would be parsed as the heartbeat.
+    write(0, [firstLine(), ...lines], () => {
+      hasFailed = false
+      sizeBytes = FIRST_LINE_BYTES + bytes
+      isBusy = true
+      // A crash before the truncate leaves old lines after the new ones, which is harmless.
+      file?.truncate(sizeBytes, () => {
+        isBusy = false
+        next()
+      })
+    })
+  }
+
+  const next = (): void => {
+    if (isBusy) return
+    const mayWrite = file !== undefined && clock.monotonicMs() >= againMs
+    if (mayWrite && isAnew) return writeAll()
+    if (mayWrite && unsaved.length > 0) {
+      const lines = unsaved.map(lineOf)
+      const bytes = lines.reduce((sum, line) => sum + line.length, 0)
+      if (sizeBytes + bytes > MOST_BYTES) return writeAll()
+      unsaved = []
+      return write(sizeBytes, lines, () => void (sizeBytes += bytes))
+    }
+    if (mayWrite && sign !== undefined) {
+      signed = sign
+      sign = undefined
+      return write(0, [firstLine()], () => undefined)
+    }
+    if (whenClosed === undefined) return
+    const tell = whenClosed
+    whenClosed = undefined
+    if (file === undefined) tell()
+    else file.close(tell)
+  }
+
+  disk.readWhole(path, 2 * MOST_BYTES, (read) => {
+    const lines = read.ok ? linesIn(read.value) : []
+    const texts = lines.map(unsealed)
+    const events = texts.slice(1).flatMap((text) => (text === undefined ? [] : (decodePastEvent(text) ?? [])))
+    sizeBytes = read.ok ? read.value.length : 0
+    isAnew = sizeBytes < FIRST_LINE_BYTES || texts.includes(undefined)
+    const isDamaged = texts.slice(1).includes(undefined)
+    signed = texts[0] === undefined ? undefined : asSign(texts[0])
+    done({ events, isDamaged, lastSign: signed })
+    disk.open(path, { create: true }, (opened) => {
+      isBusy = false
+      if (opened.ok) file = opened.value
+      else failed(opened.error.message)
+      next()
+    })
+  })
+
+  return {
+    add(events) {
+      // A pending rewrite includes all known events, so they need not be queued.
+      if (!isAnew) unsaved.push(...events)
+      next()
+    },
+    sign(last) {
+      sign = last
+      next()
+    },
+    close(then) {
+      whenClosed = then
+      next()
+    },
+  }
+}
+
+function linesIn(bytes: Uint8Array): readonly string[] {
+  const lines: string[] = []
+  for (let from = 0; from < bytes.length;) {
+    const at = bytes.indexOf(10, from)
+    const end = at < 0 ? bytes.length : at
+    lines.push(strictText(bytes.subarray(from, end)) ?? '')
+    from = end + 1
+  }
+  return lines
+}
+
+function asSign(text: string): LastSign | undefined {
+  // A newer version may have written another format.
+  const found = /^\{"atMs":(\d{1,15}),"hasStopped":(true|false)\}$/.exec(text)
+  return found === null ? undefined : { atMs: Number(found[1]), hasStopped: found[2] === 'true' }
+}

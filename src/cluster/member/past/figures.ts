@@ -1,0 +1,136 @@
+/**
+ * The metrics history, as ring buffers at three resolutions: 2 hours by 5 seconds, 2 days by minute, 90 days by hour.
+ *
+ * Time buckets ("steps") are numbered by the cluster's median clock. Each row stores its bucket number, which
+ * identifies stale rows.
+ */
+import type { PastFigure } from '../../../protocol/wire/index.ts'
+import { foldFigures, PAST_FIGURE_NAMES, PAST_FIGURES, PAST_STEPS } from '../../../protocol/wire/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { RowsFile } from './rows-file.ts'
+import { openRowsFile } from './rows-file.ts'
+
+const FILE = 'past.figures'
+/** Row layout: checksum, bucket number, incarnation of the last writer, then the values. */
+const STEP = 1
+const RUN = 2
+const FIRST = 3
+const CELLS = FIRST + PAST_FIGURE_NAMES.length
+const CELL_BYTES = 4
+const ROWS = PAST_STEPS.reduce((sum, { rows }) => sum + rows, 0)
+const RAN = FIRST + PAST_FIGURE_NAMES.indexOf('ranMs')
+const FOLDS = Object.values(PAST_FIGURES)
+/** A smaller backward clock step is treated as a correction: time holds still until the clock catches up. */
+const CORRECTION_MS = 10_000
+/**
+ * Tolerance for a row covering more time than its bucket has elapsed: a sample across a boundary counts for one bucket.
+ */
+const ACROSS_MS = 1_000
+/** Values serialized per chunk. */
+const PIECE = 500
+
+export type AskedFigures = {
+  readonly stepMs: number
+  readonly fromMs: number
+  readonly names: readonly PastFigure[]
+}
+
+export interface KeptFigures {
+  /** Adds a sample covering the time since the last one. Values are in `PAST_FIGURES` order; NaN means unknown. */
+  add(values: ArrayLike<number>): void
+  /** Yields the buckets since a time as JSON chunks, without the enclosing braces. */
+  tell(asked: AskedFigures): Generator<string, void, void>
+  close(done: () => void): void
+}
+
+type FiguresContext = {
+  readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
+  readonly directory: string
+  /** Permanent id of this server. Rows written by another are ignored. */
+  readonly owner: string
+  /** This server's incarnation. */
+  readonly run: number
+  /** The cluster's median wall time. */
+  readonly wallMs: () => number
+}
+
+export function createFigures({ world, directory, owner, run, wallMs }: FiguresContext): KeptFigures {
+  let isLoaded = false
+  const file: RowsFile = openRowsFile(
+    {
+      world,
+      path: `${directory}/${FILE}`,
+      rowBytes: CELLS * CELL_BYTES,
+      rows: ROWS,
+      owner: `figures 1 of ${owner}`,
+    },
+    () => {
+      // Rows from this or a later incarnation come from a copy of the directory that ran elsewhere.
+      for (let at = 0; at < whole.length; at += CELLS)
+        if ((whole[at + RUN] as number) >= run) whole.fill(0, at, at + CELLS)
+      isLoaded = true
+    },
+  )
+  const whole = new Uint32Array(file.bytes.buffer)
+  const cells = new Float32Array(file.bytes.buffer)
+  /** The last bucket written, per resolution. */
+  const present: (number | undefined)[] = []
+  let lastMs = Number.NEGATIVE_INFINITY
+
+  /**
+   * Whether the row holds an earlier part of this bucket. If it covers more than has elapsed, the clock was set back.
+   */
+  const goesOn = (at: number, step: number, passedMs: number): boolean =>
+    whole[at + STEP] === step && (cells[at + RAN] as number) <= passedMs + ACROSS_MS
+
+  return {
+    add(values) {
+      if (!isLoaded) return
+      const middleMs = wallMs() - (values[0] as number) / 2
+      const wasSetBack = middleMs < lastMs - CORRECTION_MS
+      lastMs = wasSetBack ? middleMs : Math.max(lastMs, middleMs)
+      let first = 0
+      for (const [i, { stepMs, rows }] of PAST_STEPS.entries()) {
+        const step = Math.floor(lastMs / stepMs)
+        const row = first + (step % rows)
+        const at = row * CELLS
+        const isPresent = present[i] === step && !wasSetBack
+        if (!isPresent && !goesOn(at, step, lastMs - step * stepMs)) cells.fill(Number.NaN, at + FIRST, at + CELLS)
+        present[i] = step
+        whole[at + STEP] = step
+        whole[at + RUN] = run
+        for (const [j, fold] of FOLDS.entries())
+          cells[at + FIRST + j] = foldFigures(fold, cells[at + FIRST + j] as number, values[j] as number)
+        file.changed(row)
+        first += rows
+      }
+    },
+    *tell({ stepMs, fromMs, names }) {
+      const place = PAST_STEPS.findIndex((one) => one.stepMs === stepMs)
+      const { rows } = PAST_STEPS[place] ?? PAST_STEPS[0]
+      const first = PAST_STEPS.slice(0, place).reduce((sum, one) => sum + one.rows, 0)
+      const last = Math.floor(wallMs() / stepMs)
+      const from = Math.min(last, Math.max(last - rows + 1, Math.floor(fromMs / stepMs)))
+      yield `"stepMs":${stepMs},"from":${from},"columns":{`
+      for (const [i, name] of names.entries()) {
+        const cell = FIRST + PAST_FIGURE_NAMES.indexOf(name)
+        let text = `${i === 0 ? '' : ','}"${name}":[`
+        for (let step = from; step <= last; step++) {
+          const at = (first + (step % rows)) * CELLS
+          text += `${step === from ? '' : ','}${whole[at + STEP] === step ? short(cells[at + cell] as number) : 'null'}`
+          if ((step - from) % PIECE < PIECE - 1) continue
+          yield text
+          text = ''
+        }
+        yield `${text}]`
+      }
+      yield '}'
+    },
+    close: file.close,
+  }
+}
+
+/** Rounds to four significant digits. */
+function short(value: number): string {
+  return Number.isNaN(value) ? 'null' : String(Number(value.toPrecision(4)))
+}

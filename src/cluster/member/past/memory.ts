@@ -1,0 +1,97 @@
+/**
+ * The in-memory event history of all servers. Peers compare the highest event number per incarnation (a version
+ * vector), so there must be no gap below it that a peer could fill.
+ */
+import type { PastEvent } from '../../../protocol/wire/index.ts'
+import type { KeptEvents } from './events-file.ts'
+
+const MOST_EVENTS = 2_000
+/** Cap on connection events, so that a flapping link cannot evict all others. */
+const MOST_OF_CONNECTIONS = 1_000
+
+export type KnownPast = {
+  /** The history is full, and events older than this are not wanted. */
+  readonly sinceMs: number
+  /** The highest event number of each incarnation. */
+  readonly runs: readonly { readonly run: string; readonly number: number }[]
+}
+
+export interface Memory {
+  add(event: PastEvent): void
+  /** Loads the persisted events. Call it before adding any others. */
+  restore(kept: KeptEvents): void
+  /** Merges a peer's events and returns the new ones. Each incarnation's events must arrive in order. */
+  hear(events: readonly PastEvent[]): readonly PastEvent[]
+  /** Returns all events, the oldest first. */
+  all(): readonly PastEvent[]
+  since(mark?: string): { readonly mark: string; readonly events: readonly PastEvent[] }
+  known(): KnownPast
+  missing(than: KnownPast): readonly PastEvent[]
+}
+
+/** An event and its local arrival index. */
+type Known = { readonly event: PastEvent; readonly place: number }
+
+const keyOf = ({ run, number }: PastEvent): string => `${run} ${number}`
+
+/** `run` identifies this incarnation. Cursors ("marks") are valid only within it. */
+export function createMemory(run: string): Memory {
+  const known: Known[] = []
+  let places = 0
+  /** The highest event number per incarnation, including evicted events. */
+  const newest = new Map<string, number>()
+  /** Events salvaged from a damaged file, to deduplicate when peers resend everything. */
+  let saved: ReadonlyMap<string, PastEvent> = new Map()
+
+  const note = ({ run: one, number }: PastEvent): void => {
+    newest.set(one, Math.max(number, newest.get(one) ?? 0))
+    const [oldestRun] = newest.keys()
+    if (newest.size > MOST_EVENTS && oldestRun !== undefined) newest.delete(oldestRun)
+  }
+  const add = (event: PastEvent): void => {
+    note(event)
+    let at = known.length
+    while (at > 0 && (known[at - 1] as Known).event.atMs > event.atMs) at--
+    known.splice(at, 0, { event, place: places++ })
+    if (known.length <= MOST_EVENTS) return
+    const isAboutConnection = ({ event: { type } }: Known): boolean => type === 'away' || type === 'back'
+    const hasMany = known.filter(isAboutConnection).length > MOST_OF_CONNECTIONS
+    known.splice(hasMany ? known.findIndex(isAboutConnection) : 0, 1)
+  }
+
+  return {
+    add,
+    restore({ events, isDamaged }) {
+      // After a crash the file may have an event twice.
+      const once = new Map(events.map((event) => [keyOf(event), event]))
+      for (const event of once.values()) add(event)
+      if (!isDamaged) return
+      // Reset the version vector, so that peers resend the events of the damaged lines.
+      newest.clear()
+      saved = once
+    },
+    hear(events) {
+      const added = events.filter((event) => event.number > (newest.get(event.run) ?? 0) && !saved.has(keyOf(event)))
+      for (const event of events) note(event)
+      for (const event of added) add(event)
+      return added
+    },
+    all: () => known.map(({ event }) => event),
+    since(mark) {
+      const [of, place] = mark?.split(':') ?? []
+      const first = of === run ? Number(place) : 0
+      const events = known.flatMap((one) => (one.place >= first ? [one.event] : []))
+      return { mark: `${run}:${places}`, events }
+    },
+    known: () => ({
+      sinceMs: known.length < MOST_EVENTS ? 0 : Math.max(0, known[0]?.event.atMs ?? 0),
+      runs: Array.from(newest, ([one, number]) => ({ run: one, number })),
+    }),
+    missing({ sinceMs, runs }) {
+      const has = new Map(runs.map((one) => [one.run, one.number]))
+      return known
+        .flatMap(({ event }) => (event.number > (has.get(event.run) ?? 0) && event.atMs >= sinceMs ? [event] : []))
+        .toSorted((one, other) => one.number - other.number)
+    },
+  }
+}

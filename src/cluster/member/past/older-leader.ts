@@ -1,0 +1,21 @@
+/**
+ * Records leadership on behalf of an older server that keeps no event history. Otherwise its term would be reported as
+ * an outage. Needed only during upgrades.
+ */
+import type { GroupId, MemberId, Term } from '../../../platform/base/index.ts'
+import { LEVELS } from '../../../platform/base/index.ts'
+import { HOME_GROUP } from '../groups/home-group.ts'
+import type { MemberState } from '../member.ts'
+
+/** Call whenever a local replica learns of a leader. */
+export function tellOfOlderLeader(
+  { past, levels, directory, self }: Pick<MemberState, 'past' | 'levels' | 'directory' | 'self'>,
+  group: GroupId,
+  leader: MemberId | undefined,
+  term: Term,
+): void {
+  if (leader === undefined || leader === self) return
+  const level = levels.ofGroup(HOME_GROUP).of(leader)
+  if (level !== undefined && level < LEVELS.events)
+    past.tellOfSpace(group, { type: 'follows', term, server: directory.nameOf(leader) })
+}

@@ -1,0 +1,15 @@
+/** The event history in the form that `health` turns into incidents. */
+import type { PastEvent, SpaceOfPast } from '../../../protocol/wire/index.ts'
+
+/** This server's view of the cluster's event history. */
+export type Remembered = {
+  /** A cursor that changes with each added event. */
+  readonly mark: string
+  readonly nowMs: number
+  readonly servers: readonly string[]
+  /** The servers to which this one has no connection. */
+  readonly silent: readonly string[]
+  /** The spaces that exist now, by their numbers. */
+  readonly spaces: ReadonlyMap<number, SpaceOfPast>
+  readonly events: readonly PastEvent[]
+}

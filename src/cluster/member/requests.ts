@@ -1,0 +1,178 @@
+/**
+ * The interface between the protocol handlers and a server's replicas. Every call completes by callback exactly once,
+ * possibly synchronously.
+ */
+import type { ClusterId, MemberId, Metric, Result, Term } from '../../platform/base/index.ts'
+import type { Failure, LeveledFunction } from '../../platform/base/index.ts'
+import type {
+  Answer,
+  Backup,
+  HashKind,
+  KeysHash,
+  ReadRequest,
+  WatchSink,
+  WatchStream,
+} from '../../replication/replica/index.ts'
+import type { AlarmMember, Member, RangeRequest } from '../../protocol/etcd/index.ts'
+import type { BackupFormat, ClientSession, FollowRecord } from '../../protocol/wire/index.ts'
+import type { TaskStatus } from '../../platform/tasks/index.ts'
+import type { LeaseRequests } from './requests/lease-requests.ts'
+import type { ReadyPart } from './members/readiness.ts'
+import type { ServerStatus } from './types.ts'
+import type { Credentials, Users } from './users/users.ts'
+
+export type WriteKind =
+  | 'put'
+  | 'deleteRange'
+  | 'txn'
+  | 'compact'
+  | 'do'
+  | 'alarm'
+  | 'leaseGrant'
+  | 'leaseRevoke'
+  | 'follow'
+  | 'restore'
+
+export type Write = {
+  readonly kind: WriteKind
+  /** The caller, for authorization. */
+  readonly by: Credentials
+  /** The client's validated message, stored unchanged in the Raft log. */
+  readonly bytes: Uint8Array
+  readonly session: ClientSession | undefined
+  /** Estimated database growth, for the quota. Default: 0. */
+  readonly costBytes?: number
+  /** Monotonic deadline, capped by the server's request timeout. Past it, the result is `timed-out`. */
+  readonly deadlineMs: number
+}
+
+export type Read = {
+  /** The caller, who needs read permission for the whole range. */
+  readonly by: Credentials
+  readonly request: ReadRequest
+  /** Reads local state without consulting the leader, like etcd's `serializable`. */
+  readonly serializable: boolean
+  /** Allows a lease read, which skips the leader's quorum round trip. */
+  readonly trustsClocks?: boolean
+  readonly deadlineMs: number
+  /** Identifies the connection, to bound the memory used by one client's reads. */
+  readonly client: object
+  /** Whether the client has cancelled. Polled between time slices of a long read. */
+  readonly cancelled: () => boolean
+  /** Whether the connection can take another response. If not, `callback` runs once it can. */
+  readonly hasRoom: (callback: () => void) => boolean
+}
+
+/** The callbacks of a watch stream. */
+export type Watching = WatchSink & {
+  /** Called when users or roles change. `refusal` returns an error for a key range that may no longer be watched. */
+  onRights(refusal: (keys: Pick<RangeRequest, 'key' | 'rangeEnd'>) => Failure | undefined): void
+  /** Cancels a watch whose keys moved to another shard. `reason` is sent to the client. */
+  onMoved?(watchId: number, reason: string): void
+}
+
+/** URLs are `http://HOST:PORT` or `https://HOST:PORT`. */
+export type MemberAsk =
+  /**
+   * Adds a member, promoted to voter once caught up unless `isLearner`. It replaces the member `replaces`, if given.
+   */
+  | {
+      readonly type: 'add'
+      readonly peerUrls: readonly string[]
+      readonly isLearner: boolean
+      readonly replaces: MemberId | undefined
+    }
+  | { readonly type: 'remove' | 'promote'; readonly id: MemberId }
+  | { readonly type: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
+
+export interface Requests {
+  readonly clusterId: ClusterId
+  readonly memberId: MemberId
+  /** Proves that this server has the cluster key. The nonce has KEY_NONCE_BYTES. */
+  proveKey(nonce: Uint8Array): Uint8Array
+  write(write: Write, done: (result: Result<Answer>) => void): void
+  read(read: Read, done: (result: Result<Answer>) => void): void
+  /** Authentication and authorization for this space. */
+  readonly users: Users
+  /** Authentication and authorization for cluster-wide operations, by the users of `default`. */
+  readonly clusterUsers: Users
+  /** Opens a stream for watches, which must be closed. */
+  watch(by: Credentials, sink: Watching): WatchStream
+  /** Read-only lease requests. The result is undefined if the lease does not exist. */
+  readonly leases: Pick<LeaseRequests, 'keepAlive' | 'timeToLive' | 'list'>
+  /** The minimum lease TTL in seconds. Shorter requests are raised to it. */
+  readonly minLeaseTtl: number
+  /** Calls `lost` whenever the leader has been unknown long enough that clients should fail over. */
+  onLeaderless(lost: () => void): () => void
+  /** Lists the members. With `linearizable`, a leader confirms first that the list is the newest. */
+  members(
+    linearizable: boolean,
+    deadlineMs: number,
+    done: (result: Result<{ readonly members: readonly Member[]; readonly revision: number }>) => void,
+  ): void
+  /** Changes the membership, from any server. Errors: the membership codes, and those of any write. */
+  changeMembers(
+    ask: MemberAsk,
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: (result: Result<Answer>) => void,
+  ): void
+  /** The active alarms in the local state. */
+  alarms(): readonly AlarmMember[]
+  status(): ServerStatus
+  /** The local replica's Raft term, for response headers. */
+  term(): Term
+  /** Returns the size of the database on disk, and how much of it is in use. */
+  storage(): { readonly sizeBytes: number; readonly inUseBytes: number }
+  /** Calls back once the versions compacted at `revision` are physically removed, or at shutdown. */
+  whenOldVersionsRemoved(revision: number, callback: () => void): void
+  /** The status of the background tasks. */
+  tasks(): readonly TaskStatus[]
+  isDiskFull(): boolean
+  /**
+   * Returns unused disk space of this server to the file system. Failures: too-many-requests, and those of the disk.
+   */
+  defragment(done: (result: Result<void>) => void): void
+  /**
+   * Opens a point-in-time backup, which the caller must close. It has every earlier acknowledged write, unless no
+   * leader is reachable. etcd's format omits data that etcd cannot hold. Errors: too-many-requests. No callback if the
+   * server stops first.
+   */
+  backup(format: BackupFormat, answer: (result: Result<Backup>) => void): void
+  /**
+   * Hashes the local keys at a revision (0: latest), with Skein's or etcd's algorithm. Errors: compacted,
+   * future-revision, too-many-requests.
+   */
+  hashKeys(kind: HashKind, revision: number, done: (result: Result<KeysHash>) => void): void
+  /** Says why clients are refused, because the cluster follows an etcd or the space is being restored. */
+  refusalOfClients(): Failure | undefined
+  /**
+   * The state of a migration from etcd: its record, the time in this phase, and the time since the mirroring process
+   * reported. Undefined once clients are served.
+   */
+  following(): { readonly record: FollowRecord; readonly lastsMs: number; readonly silentMs: number } | undefined
+  /** An error if the cluster feature level is too low to mirror an etcd. */
+  lacksFollowing(): Failure | undefined
+  /** Transfers leadership, and completes once the target leads. As in etcd, only the leader accepts this. */
+  moveLeader(to: MemberId, deadlineMs: number, done: (result: Result<void>) => void): void
+  /** The reason the server is not ready, or undefined. `part` restricts the check to one condition. */
+  problem(part?: ReadyPart): string | undefined
+  /**
+   * The highest feature level that every member has reported. A silent member counts as the cluster's current level.
+   */
+  commonLevel(): number
+  /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
+  awaitJob(queue: Uint8Array, wake: () => void): () => void
+  /** An error if the feature is above the cluster feature level. Never raises the level. */
+  lacks(name: LeveledFunction): Failure | undefined
+  /** Whether the cluster feature level supports lease holder names. */
+  keepsHolders(): boolean
+  /** The cluster time, or an error if the feature level does not support change timestamps. */
+  timeOfChanges(): Result<number>
+  /**
+   * Raises the cluster to this version's feature level, which excludes older servers. Errors: `unimplemented`, naming
+   * the servers to upgrade, and those of any write.
+   */
+  finishUpgrade(deadlineMs: number, done: (result: Result<void>) => void): void
+  metrics(): readonly Metric[]
+}

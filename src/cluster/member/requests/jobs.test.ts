@@ -1,0 +1,184 @@
+/** Queues whose servers choose the jobs: before and after an upgrade, with wrong clocks, and for idle workers. */
+import assert from 'node:assert/strict'
+import { KNOWN_LEVEL } from '../../../platform/base/index.ts'
+import { codecs, connectClient, type Client } from '../../../client/index.ts'
+import type { SimServer } from '../../../lab/index.ts'
+import { type Story, story } from '../scenario.testkit.ts'
+
+const HOUR = 3_600_000
+const OLDER = { server: { beginsAsOlder: true } }
+
+/** A client, and how often it has made each call. */
+function clientOf(it: Story, name: string): { readonly client: Client; readonly calls: Map<string, number> } {
+  const calls = new Map<string, number>()
+  const client = connectClient(it.simulation.process(name).world, {
+    endpoints: it.cluster.servers.map(({ address }) => address),
+    onCall: ({ method }) => void calls.set(method, (calls.get(method) ?? 0) + 1),
+  })
+  return { client, calls }
+}
+
+async function atLevel(it: Story, level: number): Promise<void> {
+  await it.until(`the level is ${level}`, () =>
+    it.cluster.servers.every((server) => server.running?.status().level === level),
+  )
+}
+
+/** The value of the next job, which is completed, or undefined if there is none now. */
+async function doNext(client: Client): Promise<string | undefined> {
+  const job = await client.queue('mails', codecs.text).tryTake()
+  await job?.complete()
+  return job?.value
+}
+
+story('a queue works before its cluster is upgraded for good, and after it', OLDER, async (it) => {
+  await it.leader()
+  const before = clientOf(it, 'before')
+  const queue = before.client.queue('mails', codecs.text)
+  for (const value of ['a', 'b', 'c', 'd']) await queue.push(value)
+  assert.equal(await doNext(before.client), 'a')
+  assert.equal(await doNext(before.client), 'b')
+  assert.deepEqual([before.calls.get('v1.Store/Do'), it.cluster.servers[0]?.running?.status().level], [1, 0])
+  await before.client.maintenance.finishUpgrade()
+  await atLevel(it, KNOWN_LEVEL)
+  const after = clientOf(it, 'after')
+  // The members have yet to tell each other their clocks, and until then workers choose by themselves.
+  assert.equal(await doNext(after.client), 'c')
+  await it.simulation.sleep(2_000)
+  const taken = after.calls.get('KV/Txn') ?? 0
+  assert.equal(await doNext(after.client), 'd')
+  assert.equal(await doNext(after.client), undefined)
+  // Only the completion is a plain transaction.
+  assert.equal(after.calls.get('KV/Txn'), taken + 1)
+  before.client.close()
+  after.client.close()
+})
+
+story('a leader whose clock is an hour ahead begins no job early and holds none up', {}, async (it) => {
+  const leader = await it.leader()
+  await atLevel(it, KNOWN_LEVEL)
+  const { client } = clientOf(it, 'worker')
+  const queue = client.queue('mails', codecs.text)
+  await it.simulation.sleep(2_000)
+  const clockOf = (server: SimServer) => server.process.clock
+  clockOf(leader).jumpWall(HOUR)
+  await queue.push('later', { delayMs: 3_000 })
+  const beganMs = it.simulation.nowMs
+  assert.equal(await doNext(client), undefined)
+  const job = await queue.take()
+  const waitedMs = it.simulation.nowMs - beganMs
+  assert.ok(waitedMs >= 2_900 && waitedMs < 3_500, `after ${waitedMs} ms`)
+  await job.complete()
+
+  // The next leader goes on from the same time.
+  const [next] = (await it.followers()) as [SimServer]
+  clockOf(leader).jumpWall(-HOUR)
+  clockOf(next).jumpWall(-HOUR)
+  assert.equal(await it.moveLeader(leader, next), 'ok')
+  await it.leader()
+  await queue.push('again', { delayMs: 500 })
+  const againMs = it.simulation.nowMs
+  await (await queue.take()).complete()
+  assert.ok(it.simulation.nowMs - againMs < 1_500, `after ${it.simulation.nowMs - againMs} ms`)
+  client.close()
+})
+
+story('a job that is done while the cluster has no leader is not done again', {}, async (it) => {
+  await it.leader()
+  await atLevel(it, KNOWN_LEVEL)
+  await it.simulation.sleep(2_000)
+  const { client } = clientOf(it, 'worker')
+  const queue = client.queue('mails', codecs.text)
+  await queue.push('mail', { attempts: 1 })
+  const most = it.cluster.servers.slice(1)
+  const failed: string[] = []
+  let begun = 0
+  const worker = queue.work(
+    async () => {
+      begun++
+      for (const server of most) server.crash()
+    },
+    {
+      ttlSeconds: 60,
+      onError(_error, id) {
+        if (id !== undefined) failed.push(id)
+      },
+    },
+  )
+  await it.until('the job is begun', () => begun === 1)
+  await it.simulation.sleep(10_000)
+  for (const server of most) server.start()
+  await it.leader()
+  await it.simulation.sleep(10_000)
+  assert.deepEqual([begun, failed], [1, []])
+  assert.deepEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 0, dead: 0 })
+  await worker.stop()
+  client.close()
+})
+
+story('a job wakes one of many idle workers', {}, async (it) => {
+  await it.leader()
+  await atLevel(it, KNOWN_LEVEL)
+  await it.simulation.sleep(2_000)
+  const workers = Array.from({ length: 10 }, (_, i) => clientOf(it, `worker ${i}`))
+  let done = 0
+  for (const { client } of workers) client.queue('mails', codecs.text).work(async () => void done++)
+  const { client } = clientOf(it, 'pusher')
+  await it.simulation.sleep(3_000)
+  const asked = (): number => workers.reduce((sum, { calls }) => sum + (calls.get('v1.Store/Do') ?? 0), 0)
+  const before = asked()
+  for (let i = 0; i < 20; i++) {
+    await client.queue('mails', codecs.text).push(`mail ${i}`)
+    await it.simulation.sleep(30)
+    assert.equal(done, i + 1, 'the job is begun at once')
+    await it.simulation.sleep(70)
+  }
+  assert.ok(asked() - before <= 3 * 20, `${asked() - before} questions for 20 jobs`)
+  for (const worker of workers) worker.client.close()
+  client.close()
+})
+
+for (const beginsAsOlder of [false, true])
+  story(
+    `a paused queue hands out nothing, ${beginsAsOlder ? 'if workers choose' : 'if servers choose'}`,
+    { server: { beginsAsOlder } },
+    async (it) => {
+      await it.leader()
+      if (!beginsAsOlder) await atLevel(it, KNOWN_LEVEL)
+      await it.simulation.sleep(2_000)
+      const [ann, bob] = [clientOf(it, 'ann'), clientOf(it, 'bob')]
+      const queue = ann.client.queue('mails', codecs.text)
+      for (const value of ['a', 'b', 'c', 'd', 'e', 'f']) await queue.push(value)
+      await queue.push('later', { delayMs: 1_000 })
+      // From now on bob knows a list of free jobs.
+      assert.equal(await doNext(bob.client), 'a')
+      await queue.pause()
+      assert.equal(await doNext(bob.client), undefined)
+      let isTaken = false
+      const waiting = bob.client
+        .queue('mails', codecs.text)
+        .take()
+        .then((job) => {
+          isTaken = true
+          return job
+        })
+      await it.simulation.sleep(5_000)
+      await queue.push('g')
+      const callsMade = (): number => [...bob.calls.values()].reduce((sum, count) => sum + count, 0)
+      const before = callsMade()
+      await it.simulation.sleep(10_000)
+      assert.equal(isTaken, false)
+      assert.ok(callsMade() - before <= 5, `${callsMade() - before} calls while nothing could be had`)
+      const resumedMs = it.simulation.nowMs
+      await queue.resume()
+      const job = await waiting
+      assert.equal(job.value, 'b')
+      assert.ok(it.simulation.nowMs - resumedMs < 1_500)
+      await job.complete()
+      const rest = new Set<string>()
+      for (let next = await doNext(bob.client); next !== undefined; next = await doNext(bob.client)) rest.add(next)
+      assert.deepEqual(rest, new Set(['c', 'd', 'e', 'f', 'g', 'later']))
+      ann.client.close()
+      bob.client.close()
+    },
+  )

@@ -1,0 +1,227 @@
+/**
+ * Schedules range reads in time slices, so that a long read does not block others.
+ *
+ * All reads share one slice per turn. New reads run first, then long ones round-robin, at least one per turn. Memory is
+ * bounded: a read waits while its client has unread responses, each client runs one long read at a time, and if partial
+ * results grow too large, only the largest proceeds.
+ */
+import type { Result } from '../../../platform/base/index.ts'
+import { err, failure } from '../../../platform/base/index.ts'
+import type { Answer, Replica } from '../../../replication/replica/index.ts'
+import { misplacedRead } from '../../../replication/replica/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { Read } from '../requests.ts'
+import type { Users } from '../users/users.ts'
+
+/** Time budget for all reads of a turn, and the records read between clock checks. */
+const SLICE_MS = 5
+const RECORDS_PER_LOOK = 250
+/** A step limit is needed too, because the simulator's clock does not advance within a turn. */
+const LOOKS_PER_SLICE = 40
+/** Further concurrent reads are rejected. */
+const MAX_READS = 65_536
+/** Memory limit for all partial results. The last read may exceed it by up to mvcc's `MAX_RESPONSE_BYTES`. */
+const MAX_HELD_BYTES = 268_435_456
+
+export type ReadSource = Pick<Replica, 'bounds' | 'cuts'> & { readonly store: Pick<Replica['store'], 'read'> }
+
+type OpenRead = {
+  readonly read: Read
+  readonly done: (result: Result<Answer>) => void
+  deadlineMs: number
+  /** The read needs more than one step. Each client runs one such read at a time. */
+  isLong: boolean
+  store: ReadSource['store']
+  cursor: ReturnType<ReadSource['store']['read']>
+  heldBytes: number
+}
+
+type KeyReadsContext = {
+  readonly world: Pick<World, 'clock' | 'endOfTurn'>
+  readonly source: ReadSource
+  readonly users: Pick<Users, 'refusalOfRead'>
+  /** Caps a client's deadline by the request timeout, counted from now. */
+  readonly deadline: (asked: number) => number
+}
+
+export type KeyReads = KeyReadsContext & {
+  /** Range reads since startup. */
+  ranges: number
+  /** FIFO queue of reads that have not started. */
+  fresh: OpenRead[]
+  /** FIFO queue of partly completed reads. */
+  begun: OpenRead[]
+  /** Number of reads blocked on their client's unread responses or its running long read. */
+  parked: number
+  /** Per client, the long reads queued behind its running one. */
+  readonly later: Map<object, OpenRead[]>
+  heldBytes: number
+  /** Start time of this turn's first read, if any, and the steps left in the turn. */
+  sinceMs: number | undefined
+  looksLeft: number
+  isClosed: boolean
+  /** Continues queued reads at the end of a turn. */
+  readonly goOn: () => void
+}
+
+export function createKeyReads(context: KeyReadsContext): KeyReads {
+  const reads: KeyReads = {
+    ...context,
+    ranges: 0,
+    fresh: [],
+    begun: [],
+    parked: 0,
+    later: new Map(),
+    heldBytes: 0,
+    sinceMs: undefined,
+    looksLeft: LOOKS_PER_SLICE,
+    isClosed: false,
+    goOn: () => goOn(reads),
+  }
+  return reads
+}
+
+export function startKeyRead(
+  reads: KeyReads,
+  read: Read,
+  deadlineMs: number,
+  done: (result: Result<Answer>) => void,
+): void {
+  if (openKeyReads(reads) >= MAX_READS)
+    return done(err(failure('too-many-requests', `${MAX_READS} reads are under way at this server`)))
+  // Authorize range reads up front, so a forbidden one costs no work. Point reads are cheap, and are checked only at
+  // the end.
+  const refusal = isPoint(read) ? undefined : reads.users.refusalOfRead(read.by, read.request)
+  if (refusal !== undefined) return done(err(refusal))
+  reads.ranges++
+  const { store } = reads.source
+  const cursor = store.read(read.request)
+  return beginInTime(reads, { read, done, deadlineMs, isLong: false, store, cursor, heldBytes: 0 })
+}
+
+/** The number of queued and running reads. */
+export function openKeyReads({ fresh, begun, parked }: KeyReads): number {
+  return fresh.length + begun.length + parked
+}
+
+function holdsTooMuch({ heldBytes }: KeyReads): boolean {
+  return heldBytes > MAX_HELD_BYTES
+}
+
+/** Returns whether this turn has time for another step. */
+function hasTime(reads: KeyReads): boolean {
+  const { world, sinceMs } = reads
+  if (sinceMs !== undefined) return reads.looksLeft > 0 && world.clock.monotonicMs() - sinceMs < SLICE_MS
+  reads.sinceMs = world.clock.monotonicMs()
+  reads.looksLeft = LOOKS_PER_SLICE
+  world.endOfTurn(reads.goOn)
+  return true
+}
+
+function beginInTime(reads: KeyReads, job: OpenRead): void {
+  if (hasTime(reads)) begin(reads, job)
+  else reads.fresh.push(job)
+}
+
+/** Runs the read's first step, unless it must wait for its client or for memory. */
+function begin(reads: KeyReads, job: OpenRead): void {
+  if (!isPoint(job.read) && holdsTooMuch(reads)) return void reads.fresh.push(job)
+  const hasRoom = job.read.hasRoom(() => {
+    reads.parked--
+    // Restart the timeout: the read was only waiting for its client to consume responses.
+    job.deadlineMs = reads.deadline(job.read.deadlineMs)
+    beginInTime(reads, job)
+  })
+  if (hasRoom) advance(reads, job)
+  else reads.parked++
+}
+
+/** Runs one step of a read, and requeues it if unfinished. */
+function advance(reads: KeyReads, job: OpenRead): void {
+  const { read } = job
+  const result = look(reads, job)
+  hold(reads, job, result === undefined ? job.cursor.sizeBytes() : 0)
+  if (result === undefined) return goOnLater(reads, job)
+  // Recheck permission, which may have been revoked. An unauthorized user must not see other errors either.
+  const refusal = reads.users.refusalOfRead(read.by, read.request)
+  job.done(refusal === undefined ? result : err(refusal))
+  if (job.isLong) follow(reads, read.client)
+  return undefined
+}
+
+/** Does one step of the read. Returns the answer, or undefined if there is more to read. */
+function look(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
+  if (reads.isClosed) return err(failure('stopping', 'this server is shutting down'))
+  if (job.read.cancelled()) return err(failure('timed-out', 'the client has gone'))
+  const { store, bounds, cuts } = reads.source
+  // A split may have moved keys out of this shard since the read began, and they must not be reported as absent.
+  const misplaced = bounds === undefined ? undefined : misplacedRead({ bounds, cuts }, job.read.request)
+  if (misplaced !== undefined) return err(misplaced)
+  if (store !== job.store) {
+    // A Raft snapshot replaced the store: restart the read.
+    job.store = store
+    job.cursor = store.read(job.read.request)
+  }
+  reads.looksLeft--
+  if (job.cursor.step(RECORDS_PER_LOOK)) return job.cursor.result()
+  if (reads.world.clock.monotonicMs() <= job.deadlineMs) return undefined
+  return err(failure('timed-out', 'the range was not read before the deadline: ask for less, with a limit'))
+}
+
+function hold(reads: KeyReads, job: OpenRead, heldBytes: number): void {
+  reads.heldBytes += heldBytes - job.heldBytes
+  job.heldBytes = heldBytes
+}
+
+function goOnLater(reads: KeyReads, job: OpenRead): void {
+  const { client } = job.read
+  const others = reads.later.get(client)
+  if (others === undefined) {
+    reads.later.set(client, [])
+    job.isLong = true
+  }
+  if (job.isLong) return void reads.begun.push(job)
+  // Discard the partial result, so that the read holds no memory while it waits.
+  hold(reads, job, 0)
+  job.cursor = job.store.read(job.read.request)
+  reads.parked++
+  others?.push(job)
+  return undefined
+}
+
+/** Starts the client's next long read. */
+function follow(reads: KeyReads, client: object): void {
+  const next = reads.later.get(client)?.shift()
+  if (next === undefined) return void reads.later.delete(client)
+  reads.parked--
+  next.isLong = true
+  next.deadlineMs = reads.deadline(next.read.deadlineMs)
+  reads.fresh.push(next)
+  return undefined
+}
+
+function goOn(reads: KeyReads): void {
+  reads.sinceMs = undefined
+  if (reads.fresh.length + reads.begun.length === 0) return
+  const [longest] = reads.begun.splice(holdsTooMuch(reads) ? largest(reads.begun) : 0, 1)
+  hasTime(reads)
+  if (longest !== undefined) advance(reads, longest)
+  const first = reads.fresh
+  reads.fresh = []
+  let next = 0
+  while (next < first.length && hasTime(reads)) begin(reads, first[next++] as OpenRead)
+  reads.fresh = [...first.slice(next), ...reads.fresh]
+  next = 0
+  while (next < reads.begun.length && !holdsTooMuch(reads) && hasTime(reads))
+    advance(reads, reads.begun[next++] as OpenRead)
+  reads.begun = reads.begun.slice(next)
+}
+
+/** The index of the read with the largest partial result. */
+function largest(begun: readonly OpenRead[]): number {
+  return begun.reduce((most, job, at) => (job.heldBytes > (begun[most] as OpenRead).heldBytes ? at : most), 0)
+}
+
+function isPoint({ request }: Read): boolean {
+  return !('compare' in request || 'nowMs' in request) && request.rangeEnd.length === 0
+}

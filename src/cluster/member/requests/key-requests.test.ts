@@ -1,0 +1,234 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EMPTY, failure, err, ok, utf8 } from '../../../platform/base/index.ts'
+import { RANGE_DEFAULTS } from '../../../protocol/etcd/index.ts'
+import type { Read } from '../requests.ts'
+import { createKeyRequests, type Source } from './key-requests.ts'
+
+/** The longest turn that the laws allow. */
+const TURN_MS = 20
+/** What a range gathers with each look. */
+const BYTES_PER_LOOK = 1_048_576
+
+type RangeRequest = Exclude<Read['request'], { readonly compare: unknown }>
+
+const REQUEST: RangeRequest = { ...RANGE_DEFAULTS, key: utf8('a'), rangeEnd: utf8('z'), serializable: true }
+
+/** A world whose clock moves only where a look is said to take time, and a store of which each range takes `looks`. */
+function scene(requestTimeoutMs = 1_000_000): {
+  readonly read: (
+    looks: number,
+    done: (code: string) => void,
+    how?: Partial<Pick<Read, 'client' | 'cancelled' | 'hasRoom'>>,
+  ) => void
+  readonly close: () => void
+  readonly replaceStore: () => void
+  /** The store is that of a part of a wide space, which has only the keys before this one from now on. */
+  readonly keepUntil: (end: string) => void
+  /** Runs turns until nothing is asked for any more; how long each took. */
+  readonly turns: () => readonly number[]
+  /** The most that ranges have held together. */
+  readonly mostHeldBytes: () => number
+} {
+  let nowMs = 0
+  let heldBytes = 0
+  let mostHeldBytes = 0
+  let atEnd: (() => void)[] = []
+  const looksOf = new Map<Read['request'], number>()
+  const storeOf = (): Source['store'] => ({
+    read(request) {
+      const looks = looksOf.get(request) ?? 0
+      let left = looks
+      return {
+        sizeBytes: () => (looks - left) * BYTES_PER_LOOK,
+        step() {
+          nowMs += 1
+          heldBytes += BYTES_PER_LOOK
+          mostHeldBytes = Math.max(mostHeldBytes, heldBytes)
+          if (--left > 0) return false
+          heldBytes -= looks * BYTES_PER_LOOK
+          return true
+        },
+        result: () => ok({ body: new Uint8Array(0), revision: 1 }),
+      }
+    },
+  })
+  let store = storeOf()
+  let bounds: Source['bounds']
+  const source: Source = {
+    get store() {
+      return store
+    },
+    propose: (_request, answer) => answer(err(failure('internal', 'nothing is written here'))),
+    linearizable: (_deadlineMs, answer) => answer(ok()),
+    get bounds() {
+      return bounds
+    },
+    cuts: { highest: 0, gifts: [] },
+    watches: { open: () => assert.fail('nothing is watched here') },
+  }
+  const router = createKeyRequests(
+    {
+      clock: { monotonicMs: () => nowMs, wallMs: () => nowMs, setTimer: () => assert.fail('no timers here') },
+      endOfTurn: (callback) => void atEnd.push(callback),
+    },
+    requestTimeoutMs,
+    source,
+    { callerOf: () => ok(undefined), refusalOfRead: () => undefined },
+  )
+  return {
+    read(looks, done, { client = {}, cancelled = () => false, hasRoom = () => true } = {}) {
+      const request = { ...REQUEST }
+      looksOf.set(request, looks)
+      router.read(
+        {
+          by: { metadata: new Map() },
+          request,
+          serializable: true,
+          deadlineMs: 1_000_000,
+          client,
+          cancelled,
+          hasRoom,
+        },
+        (result) => done(result.ok ? 'ok' : result.error.code),
+      )
+    },
+    close: () => router.close(),
+    mostHeldBytes: () => mostHeldBytes,
+    replaceStore: () => (store = storeOf()),
+    keepUntil: (end) => (bounds = { start: EMPTY, end: utf8(end) }),
+    turns() {
+      const lengths: number[] = [nowMs]
+      while (atEnd.length > 0) {
+        const startMs = nowMs
+        const callbacks = atEnd
+        atEnd = []
+        for (const callback of callbacks) callback()
+        lengths.push(nowMs - startMs)
+      }
+      return lengths
+    },
+  }
+}
+
+test('a long read is refused if some of its keys leave the part meanwhile', () => {
+  const { read, keepUntil, turns } = scene()
+  const answers: string[] = []
+  keepUntil('z')
+  read(10, (code) => answers.push(code))
+  assert.deepEqual(answers, [])
+  keepUntil('m')
+  turns()
+  assert.deepEqual(answers, ['part-moved'])
+})
+
+test('a thousand long reads of one turn make no long turn, and all are answered', () => {
+  const { read, turns } = scene()
+  const answers: string[] = []
+  for (let i = 0; i < 1000; i++) read(10, (code) => answers.push(code))
+  const lengths = turns()
+  assert.deepEqual(
+    answers,
+    Array.from({ length: 1000 }, () => 'ok'),
+  )
+  assert.ok(Math.max(...lengths) <= TURN_MS, `a turn of ${Math.max(...lengths)} ms`)
+})
+
+test('short reads do not wait for the long ones that came before', () => {
+  const { read, turns } = scene()
+  const order: string[] = []
+  for (let i = 0; i < 20; i++) read(1000, () => order.push('long'))
+  for (let i = 0; i < 50; i++) read(1, () => order.push('short'))
+  turns()
+  assert.deepEqual(order, [...Array.from({ length: 50 }, () => 'short'), ...Array.from({ length: 20 }, () => 'long')])
+})
+
+test('a long read gets on while short ones come without end', () => {
+  const { read, turns } = scene()
+  const order: string[] = []
+  let more = 5000
+  const again = (): void => {
+    order.push('short')
+    if (more-- > 0) read(1, again)
+  }
+  read(1, again)
+  read(100, () => order.push('long'))
+  turns()
+  assert.ok(order.indexOf('long') < 1000, `after ${order.indexOf('long')} short ones`)
+})
+
+test('a read begins again where the state was replaced, and ends where the client or the server goes', () => {
+  const { read, turns, close, replaceStore } = scene()
+  const answers: string[] = []
+  read(100, (code) => answers.push(code))
+  replaceStore()
+  turns()
+  assert.deepEqual(answers, ['ok'])
+  read(100, (code) => answers.push(code), { cancelled: () => true })
+  read(100, (code) => answers.push(code))
+  close()
+  turns()
+  assert.deepEqual(answers, ['ok', 'timed-out', 'stopping'])
+})
+
+test('nothing is read for a client that has not taken its answers, until it has', () => {
+  const { read, turns } = scene()
+  const answers: string[] = []
+  let callback: (() => void) | undefined
+  const hasRoom = (later: () => void): boolean => {
+    if (callback !== undefined) return true
+    callback = later
+    return false
+  }
+  read(3, () => answers.push('lazy'), { hasRoom })
+  read(3, () => answers.push('quick'))
+  turns()
+  assert.deepEqual(answers, ['quick'])
+  callback?.()
+  turns()
+  assert.deepEqual(answers, ['quick', 'lazy'])
+})
+
+test('long ranges of one client are answered one after the other, as it takes them, however long that is', () => {
+  const { read, turns } = scene(300)
+  const client = {}
+  const answers: string[] = []
+  let unread = 0
+  let waiting: (() => void)[] = []
+  const hasRoom = (later: () => void): boolean => {
+    if (unread === 0) return true
+    waiting.push(later)
+    return false
+  }
+  const answered = (code: string): void => {
+    answers.push(code)
+    unread++
+  }
+  for (let i = 0; i < 5; i++) read(100, answered, { client, hasRoom })
+  read(100, () => answers.push('other'))
+  for (let i = 1; i <= 5; i++) {
+    turns()
+    assert.deepEqual([unread, answers.filter((code) => code === 'ok').length], [1, i])
+    // Somebody else keeps the server busy meanwhile.
+    for (let j = 0; j < 4; j++) read(90, () => {})
+    turns()
+    unread = 0
+    const told = waiting
+    waiting = []
+    for (const tell of told) tell()
+  }
+  assert.equal(answers.length, 6)
+})
+
+test('ranges that hold too much together are finished one after the other, and short reads go on', () => {
+  const { read, turns, mostHeldBytes } = scene()
+  const order: string[] = []
+  // Three thousand megabytes together.
+  for (let i = 0; i < 50; i++) read(60, () => order.push('long'))
+  const again = (more: number): void => read(1, () => void (order.push('short'), more > 0 && again(more - 1)))
+  again(100)
+  turns()
+  assert.equal(order.filter((each) => each === 'long').length, 50)
+  assert.ok(order.indexOf('long') > 50, `after ${order.indexOf('long')} short ones`)
+  assert.ok(mostHeldBytes() <= (256 + 64) * BYTES_PER_LOOK, `${mostHeldBytes() / BYTES_PER_LOOK} MiB`)
+})

@@ -1,0 +1,75 @@
+/** Key reads, writes and watches: authenticates the caller and enforces the requested read consistency. */
+import type { Result } from '../../../platform/base/index.ts'
+import type { Answer, Replica, WatchSink, WatchStream } from '../../../replication/replica/index.ts'
+import type { CommandUser } from '../../../protocol/wire/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { Read, Write } from '../requests.ts'
+import type { Users } from '../users/users.ts'
+import { createKeyReads, openKeyReads, startKeyRead } from './key-reads.ts'
+
+/** Retries of a write whose auth revision became stale before it was applied. */
+const MAX_JUDGED_AGAIN = 3
+
+export interface KeyRequests {
+  write(write: Write, done: (result: Result<Answer>) => void): void
+  read(read: Read, done: (result: Result<Answer>) => void): void
+  watch(sink: WatchSink): WatchStream
+  /** Range reads since startup, and the number queued or running. */
+  stats(): { readonly ranges: number; readonly open: number }
+  /** Fails reads in progress, because the store is about to close. */
+  close(): void
+}
+
+export type Source = Pick<Replica, 'propose' | 'linearizable' | 'bounds' | 'cuts'> & {
+  readonly store: Pick<Replica['store'], 'read'>
+  readonly watches: Pick<Replica['watches'], 'open'>
+}
+
+export function createKeyRequests(
+  world: Pick<World, 'clock' | 'endOfTurn'>,
+  requestTimeoutMs: number,
+  replica: Source,
+  users: Pick<Users, 'callerOf' | 'refusalOfRead'>,
+): KeyRequests {
+  const deadline = (asked: number): number => Math.min(asked, world.clock.monotonicMs() + requestTimeoutMs)
+  const reads = createKeyReads({ world, source: replica, users, deadline })
+
+  return {
+    write(write, done) {
+      const { kind, bytes, session, by } = write
+      const deadlineMs = deadline(write.deadlineMs)
+      const propose = (attemptsLeft: number): void => {
+        const caller = users.callerOf(by)
+        if (!caller.ok) return done(caller)
+        const user = caller.value
+        if (user === undefined) return replica.propose({ kind, bytes, session, deadlineMs }, done)
+        return replica.propose({ kind, bytes, session, user, deadlineMs }, (result) => {
+          // Users or roles changed after the proposal, so the write had no effect. Retry with the new auth revision.
+          const isOld = !result.ok && result.error.details?.['etcd'] === 'ErrAuthOldRevision'
+          if (isOld && attemptsLeft > 0 && !isSame(users.callerOf(by), user)) propose(attemptsLeft - 1)
+          else done(result)
+        })
+      }
+      propose(MAX_JUDGED_AGAIN)
+    },
+    read(read, done) {
+      const deadlineMs = deadline(read.deadlineMs)
+      if (read.serializable) return startKeyRead(reads, read, deadlineMs, done)
+      const start = (confirmed: Result<void>): void => {
+        if (confirmed.ok) startKeyRead(reads, read, deadlineMs, done)
+        else done(confirmed)
+      }
+      replica.linearizable(deadlineMs, start, read.trustsClocks)
+    },
+    watch: (sink) => replica.watches.open(sink),
+    stats: () => ({ ranges: reads.ranges, open: openKeyReads(reads) }),
+    close() {
+      reads.isClosed = true
+    },
+  }
+}
+
+/** Whether the caller's auth revision is unchanged, as for a token bound to one revision. A retry is then futile. */
+function isSame(now: ReturnType<Users['callerOf']>, before: CommandUser): boolean {
+  return now.ok && now.value?.revision === before.revision
+}

@@ -1,0 +1,39 @@
+/** Tells whether a write would grow the stored keys and values. A full shard still accepts writes that do not. */
+import type { Replica } from '../../../replication/replica/index.ts'
+import type { RequestOp } from '../../../protocol/etcd/index.ts'
+import { decodeDoRequest, decodeKeyValue, decodePutRequest, decodeTxnRequest } from '../../../protocol/etcd/index.ts'
+import type { Write } from '../requests.ts'
+
+type Store = Pick<Replica['store'], 'valueAt' | 'revision'>
+
+export function makesLarger(store: Store, { kind, bytes }: Pick<Write, 'kind' | 'bytes'>): boolean {
+  if (kind === 'put') {
+    const put = decodePutRequest(bytes)
+    return !put.ok || growthOf(store, [{ type: 'put', put: put.value }]) > 0
+  }
+  if (kind !== 'txn' && kind !== 'do') return true
+  const request = kind === 'do' ? decodeDoRequest(bytes) : decodeTxnRequest(bytes)
+  return !request.ok || growthOf(store, [{ type: 'txn', txn: request.value }]) > 0
+}
+
+/** An upper bound on the bytes added. Range deletes are not credited, as that would require a scan. */
+function growthOf(store: Store, operations: readonly RequestOp[]): number {
+  return operations.reduce((sum, operation) => {
+    if (operation.type === 'txn') {
+      const { success, failure } = operation.txn
+      return sum + Math.max(growthOf(store, success), growthOf(store, failure))
+    }
+    if (operation.type === 'put') {
+      const { key, value, ignoreValue } = operation.put
+      return ignoreValue ? sum : sum + key.length + value.length - sizeOf(store, key)
+    }
+    const isOneKey = operation.type === 'deleteRange' && operation.deleteRange.rangeEnd.length === 0
+    return isOneKey ? sum - sizeOf(store, operation.deleteRange.key) : sum
+  }, 0)
+}
+
+function sizeOf(store: Store, key: Uint8Array): number {
+  const stored = store.valueAt(key, store.revision)
+  const found = stored && decodeKeyValue(stored)
+  return found?.ok === true ? key.length + found.value.value.length : 0
+}

@@ -1,0 +1,28 @@
+/** What a server answers about leases whose grant it has not applied yet. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ok } from '../../../platform/base/index.ts'
+import { createSimulation } from '../../../lab/index.ts'
+import { createLeaseRequests, type LeaseSource } from './lease-requests.ts'
+
+test('a server that has not applied the grant of a lease yet waits for it, so that it knows the name', () => {
+  const { world } = createSimulation({ seed: 'lease-requests' }).process('a')
+  let isApplied = false
+  const source: LeaseSource = {
+    askLease: (_ask, _deadlineMs, done) => done(ok({ grantedTtl: 60, remainingMs: 59_000 })),
+    linearizable(_deadlineMs, done) {
+      isApplied = true
+      done(ok())
+    },
+    store: {
+      revision: 1,
+      leases: { has: () => isApplied, holderOf: () => (isApplied ? 'shop' : undefined) } as never,
+    },
+  }
+  const requests = createLeaseRequests(world, 1_000, source, { refusalOfLease: () => undefined })
+  const question = { by: {} as never, id: 6n, keys: false, deadlineMs: 1_000, cancelled: () => false }
+  const names: unknown[] = []
+  for (let i = 0; i < 2; i++) requests.timeToLive(question, (told) => names.push(told.ok && told.value?.holder))
+  assert.deepEqual(names, ['shop', 'shop'])
+  requests.close()
+})

@@ -1,0 +1,183 @@
+/**
+ * Read-only lease requests. Only the leader tracks expiry, so keep-alives and TTL queries go to it. Lists of leases and
+ * attached keys are linearizable local reads, done in time slices.
+ */
+import type { Failure, Result } from '../../../platform/base/index.ts'
+import { err, failure, ok } from '../../../platform/base/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { Credentials, Users } from '../users/users.ts'
+
+export type LeaseQuestion = {
+  /** The caller, who needs permission for all keys attached to the lease. */
+  readonly by: Credentials
+  readonly id: bigint
+  readonly deadlineMs: number
+  /** Whether the client has cancelled. Polled between time slices. */
+  readonly cancelled: () => boolean
+}
+
+/** `grantedTtl` is in seconds. `keys` is in order, and empty unless the keys were asked for. */
+export type LeaseInfo = {
+  readonly grantedTtl: number
+  readonly remainingMs: number
+  readonly keys: readonly Uint8Array[]
+  /** The lease holder's name, if the client gave one. */
+  readonly holder: string | undefined
+  readonly revision: number
+}
+
+export type LeaseList = {
+  readonly leases: readonly { readonly id: bigint; readonly holder: string | undefined }[]
+  readonly revision: number
+}
+
+/** The number of leases or keys that one turn reads, for all lists together. */
+const ITEMS_PER_TURN = 2_000
+const MAX_LISTS = 1_000
+const MAX_KEYS_BYTES = 33_554_432
+
+export type LeaseSource = Pick<Replica, 'askLease' | 'linearizable'> & {
+  readonly store: Pick<Replica['store'], 'leases' | 'revision'>
+}
+
+export interface LeaseRequests {
+  keepAlive(question: LeaseQuestion, done: (result: Result<{ readonly ttl: number } | undefined>) => void): void
+  timeToLive(
+    question: LeaseQuestion & { readonly keys: boolean },
+    done: (result: Result<LeaseInfo | undefined>) => void,
+  ): void
+  list(question: Omit<LeaseQuestion, 'id'>, done: (result: Result<LeaseList>) => void): void
+  close(): void
+}
+
+/** `step` reads a slice, and returns undefined if there is more. */
+type LeaseReading = { readonly step: () => Result<void> | undefined; readonly done: (result: Result<void>) => void }
+
+export function createLeaseRequests(
+  world: Pick<World, 'clock' | 'endOfTurn'>,
+  requestTimeoutMs: number,
+  source: LeaseSource,
+  users: Pick<Users, 'refusalOfLease'>,
+): LeaseRequests {
+  let jobs: LeaseReading[] = []
+  let isScheduled = false
+  let isClosed = false
+
+  const deadline = (asked: number): number => Math.min(asked, world.clock.monotonicMs() + requestTimeoutMs)
+
+  const schedule = (): void => {
+    if (isScheduled || jobs.length === 0) return
+    isScheduled = true
+    world.endOfTurn(turn)
+  }
+
+  /** Runs one slice of the job that has waited longest. */
+  const turn = (): void => {
+    isScheduled = false
+    const job = jobs.shift()
+    if (job === undefined) return
+    const result = isClosed ? err(failure('stopping', 'this server is shutting down')) : job.step()
+    if (result === undefined) jobs.push(job)
+    else job.done(result)
+    schedule()
+  }
+
+  const start = (job: LeaseReading): void => {
+    if (jobs.length >= MAX_LISTS)
+      return job.done(err(failure('too-many-requests', `${MAX_LISTS} lists of leases are under way at this server`)))
+    jobs.push(job)
+    schedule()
+  }
+
+  const gone = (question: Omit<LeaseQuestion, 'id'>, deadlineMs: number): Result<void> | undefined => {
+    if (question.cancelled()) return err(failure('timed-out', 'the client has gone'))
+    if (world.clock.monotonicMs() <= deadlineMs) return undefined
+    return err(failure('timed-out', 'the list was not read before the deadline'))
+  }
+
+  const readKeys = (
+    question: LeaseQuestion,
+    deadlineMs: number,
+    keys: Uint8Array[],
+    done: (result: Result<void>) => void,
+  ): void => {
+    let sizeBytes = 0
+    start({
+      done,
+      step() {
+        const mayBeMore = source.store.leases.visitKeys(question.id, keys.at(-1), ITEMS_PER_TURN, (key) => {
+          keys.push(key)
+          sizeBytes += key.length + 8
+        })
+        if (sizeBytes > MAX_KEYS_BYTES)
+          return err(failure('request-too-large', `the keys of the lease have more than ${MAX_KEYS_BYTES} bytes`))
+        return mayBeMore ? gone(question, deadlineMs) : ok()
+      },
+    })
+  }
+
+  return {
+    keepAlive(question, done) {
+      const refusal = users.refusalOfLease(question.by, question.id, 'write')
+      if (refusal !== undefined) return done(err(refusal))
+      source.askLease({ lease: question.id, renew: true }, deadline(question.deadlineMs), (result) => {
+        if (!result.ok) done(result)
+        else done(ok(result.value && { ttl: result.value.grantedTtl }))
+      })
+    },
+    timeToLive(question, done) {
+      const deadlineMs = deadline(question.deadlineMs)
+      source.askLease({ lease: question.id, renew: false }, deadlineMs, (result) => {
+        if (!result.ok) return done(result)
+        const times = result.value
+        if (times === undefined) return done(ok(undefined))
+        const tell = (keys: readonly Uint8Array[]): void =>
+          done(
+            ok({ ...times, keys, holder: source.store.leases.holderOf(question.id), revision: source.store.revision }),
+          )
+        // The leader knows the lease, but its grant, which has the holder's name, may not be applied here yet.
+        if (!question.keys && !source.store.leases.has(question.id))
+          return source.linearizable(deadlineMs, () => tell([]))
+        if (!question.keys) return tell([])
+        // The linearizable barrier makes every previously attached key visible locally.
+        source.linearizable(deadlineMs, (confirmed) => {
+          if (!confirmed.ok) return done(confirmed)
+          const refusal = users.refusalOfLease(question.by, question.id, 'read')
+          if (refusal !== undefined) return done(err(refusal))
+          const keys: Uint8Array[] = []
+          readKeys(question, deadlineMs, keys, (read) => {
+            if (!read.ok) done(read)
+            else if (source.store.leases.has(question.id)) tell(keys)
+            else done(ok(undefined))
+          })
+        })
+      })
+    },
+    list(question, done) {
+      const deadlineMs = deadline(question.deadlineMs)
+      source.linearizable(deadlineMs, (confirmed) => {
+        if (!confirmed.ok) return done(confirmed)
+        const leases: { id: bigint; holder: string | undefined }[] = []
+        start({
+          done: (read) => done(read.ok ? ok({ leases, revision: source.store.revision }) : read),
+          step() {
+            let refusal: Failure | undefined
+            const mayBeMore = source.store.leases.visit(leases.at(-1)?.id, ITEMS_PER_TURN, ({ id }) => {
+              leases.push({ id, holder: source.store.leases.holderOf(id) })
+              refusal ??= users.refusalOfLease(question.by, id, 'read')
+            })
+            if (refusal !== undefined) return err(refusal)
+            return mayBeMore ? gone(question, deadlineMs) : ok()
+          },
+        })
+      })
+    },
+    close() {
+      isClosed = true
+      const left = jobs
+      jobs = []
+      for (const job of left) job.done(err(failure('stopping', 'this server is shutting down')))
+    },
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * A deletion of so many keys that it is applied over many turns, with waits for the disk between them: whoever looks at
+ * the state meanwhile, or gets a copy of it, sees all of it or nothing.
+ */
+import assert from 'node:assert/strict'
+import { crc32, spaceId, utf8 } from '../../../platform/base/index.ts'
+import { connectClient } from '../../../client/index.ts'
+import type { Client } from '../../../client/index.ts'
+import type { SimServer } from '../../../lab/index.ts'
+import { openStore } from '../../../storage/mvcc/index.ts'
+import { createBackupDecoder } from '../../../protocol/wire/index.ts'
+import { PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
+import { createOrderedEngine } from '../../../../test/support/ordered-engine.ts'
+import { SMALL, type Story, story } from '../scenario.testkit.ts'
+
+const KEYS = 1_500
+const PREFIX = { key: utf8('many/'), rangeEnd: utf8('many0') }
+/** Applying waits for a checkpoint after every slice. */
+const WAITING = { tuning: { ...SMALL.tuning, maxOverlayBytes: 40_000, checkpointBytes: 20_000 } }
+
+async function filled(it: Story, server: SimServer): Promise<Client> {
+  const client = connectClient(it.simulation.process('client').world, {
+    endpoints: [server.address],
+    timeoutMs: 30_000,
+  })
+  await client.grantLease(3_600, { id: 7n })
+  for (let from = 0; from < KEYS; from += 100) {
+    const success = Array.from({ length: 100 }, (_, i) => ({
+      type: 'put' as const,
+      put: { ...PUT_DEFAULTS, key: utf8(`many/${from + i}`), value: utf8('x'), lease: from % 200 === 0 ? 7n : 0n },
+    }))
+    await client.txn({ compare: [], success, failure: [] })
+  }
+  return client
+}
+
+/** Begins to delete them all; returns once this server has applied a part of it. */
+async function begunToDelete(it: Story, client: Client, server: SimServer): Promise<{ done: Promise<string> }> {
+  const status = (): [applied: number, commit: number] => {
+    const { appliedIndex, commitIndex } = server.running?.status() ?? { appliedIndex: 0, commitIndex: 0 }
+    return [appliedIndex, commitIndex]
+  }
+  const done = client.deleteRange(PREFIX).then(
+    ({ deleted }) => `${deleted}`,
+    (error: unknown) => String(error),
+  )
+  const commits = status()[1]
+  await it.until('it is committed', () => status()[1] > commits)
+  await it.simulation.sleep(1)
+  const [applied, commit] = status()
+  assert.ok(applied < commit, 'it takes several turns')
+  return { done }
+}
+
+type Parts = AsyncIterable<{ readonly bytes: Uint8Array }>
+
+/** What a new cluster would have from a backup. */
+async function restored(parts: Parts): Promise<{ engine: ReturnType<typeof createOrderedEngine>; records: number }> {
+  const engine = createOrderedEngine()
+  let records = 0
+  const decoder = createBackupDecoder(
+    { checksum: crc32 },
+    {
+      onHeader: () => undefined,
+      onPairs(pairs) {
+        for (const { key, value } of pairs) engine.writer.put(key.slice(), value.slice())
+        records += pairs.length
+      },
+    },
+  )
+  for await (const { bytes } of parts) assert.equal(decoder.push(bytes), undefined)
+  assert.ok(decoder.finish().ok)
+  return { engine, records }
+}
+
+async function keysIn(parts: Parts): Promise<number> {
+  const store = openStore((await restored(parts)).engine, spaceId(1))
+  assert.ok(store.isWhole())
+  let keys = 0
+  store.leases.visitKeys(7n, undefined, KEYS, () => void keys++)
+  return keys
+}
+
+story(
+  'a backup that is asked for while many keys are deleted is of the time before or after',
+  {
+    servers: 1,
+    server: WAITING,
+  },
+  async (it) => {
+    const server = await it.leader()
+    const client = await filled(it, server)
+    assert.equal(await keysIn(client.maintenance.snapshot()), 800)
+    const { done } = await begunToDelete(it, client, server)
+    const keys = await keysIn(client.maintenance.snapshot())
+    assert.ok([0, 800].includes(keys), `${keys} keys of a lease that had 800`)
+    assert.equal(await done, `${KEYS}`)
+    client.close()
+  },
+)
+
+story(
+  'a server that loses power while it deletes many keys takes back what it did, and does it again',
+  {
+    server: WAITING,
+  },
+  async (it) => {
+    const leader = await it.leader()
+    const client = await filled(it, leader)
+    const [follower] = (await it.followers()) as [SimServer]
+    const { done } = await begunToDelete(it, client, follower)
+    await it.simulation.sleep(4)
+    follower.crash()
+    assert.equal(await done, `${KEYS}`)
+    follower.start()
+    await it.until('it has caught up', () => follower.running?.status().revision === leader.running?.status().revision)
+    assert.equal(it.count('takes-back-unfinished-write'), 1)
+    client.close()
+  },
+)
+
+story(
+  'a physical compaction is answered when the old versions are gone, though writes never stop',
+  {
+    servers: 1,
+    server: WAITING,
+  },
+  async (it) => {
+    const server = await it.leader()
+    const client = connectClient(it.simulation.process('client').world, {
+      endpoints: [server.address],
+      timeoutMs: 30_000,
+    })
+    const records = async (): Promise<number> => (await restored(client.maintenance.snapshot())).records
+    const writers = { areOver: false }
+    const writing = Array.from({ length: 20 }, async (_, writer) => {
+      while (!writers.areOver) await client.put(`busy${writer}`, 'x')
+    })
+    for (const physical of [false, true]) {
+      await it.fill(server, 1_500)
+      // Each version has two records.
+      assert.ok((await records()) > 3_000)
+      await client.compact(server.running?.status().revision ?? 0, { physical })
+      const left = await records()
+      // 500 keys were filled; what the writers add meanwhile is little.
+      assert.ok(physical ? left < 2_000 : left > 2_000, `${left} records are left, physical: ${physical}`)
+    }
+    writers.areOver = true
+    await Promise.all(writing)
+    client.close()
+  },
+)

@@ -1,0 +1,92 @@
+/** Maintenance requests: disk usage, defragmentation, backups, hashes, readiness and feature levels. */
+import { err, LEVELS, NEWEST_FUNCTION, ok } from '../../../platform/base/index.ts'
+import { openBackup, openEtcdSnapshot, settingsOf } from '../../../replication/replica/index.ts'
+import { HOME_GROUP } from '../groups/home-group.ts'
+import type { MemberState } from '../member.ts'
+import type { Readiness } from '../members/readiness.ts'
+import type { Requests } from '../requests.ts'
+import type { ServedSpace } from '../space-copy.ts'
+
+export type MaintenanceRequests = Pick<
+  Requests,
+  | 'alarms'
+  | 'storage'
+  | 'isDiskFull'
+  | 'whenOldVersionsRemoved'
+  | 'defragment'
+  | 'backup'
+  | 'hashKeys'
+  | 'problem'
+  | 'commonLevel'
+  | 'lacks'
+  | 'timeOfChanges'
+  | 'keepsHolders'
+  | 'finishUpgrade'
+  | 'refusalOfClients'
+  | 'following'
+  | 'lacksFollowing'
+>
+
+export function createMaintenanceRequests(
+  { world, settings, storage, self, levels, groups }: MemberState,
+  { clusterId, space: number, replica }: ServedSpace,
+  readiness: Readiness,
+): MaintenanceRequests {
+  const { engine } = storage
+  return {
+    alarms: () => replica.alarms(),
+    storage: () => storage.sizes(),
+    isDiskFull: () => storage.isFull(),
+    whenOldVersionsRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
+    hashKeys: (kind, revision, done) => replica.hashKeys(kind, revision, done),
+    problem: (part) => readiness.problem(part),
+    refusalOfClients: () => replica.refusalOfClients(),
+    following() {
+      const record = replica.following()
+      if (record === undefined || record.phase === 'open') return undefined
+      const ageMs = (ms: number): number => (ms === 0 ? 0 : Math.max(0, Math.round(replica.timeMs() - ms)))
+      return { record, lastsMs: ageMs(record.sinceMs), silentMs: ageMs(record.heardMs) }
+    },
+    lacksFollowing: () => (levels.current >= LEVELS.follow ? undefined : levels.lacking('follow')),
+    commonLevel: () => levels.common,
+    lacks: (name) => (levels.current >= LEVELS[name] ? undefined : levels.lacking(name)),
+    keepsHolders: () => levels.current >= LEVELS.times,
+    timeOfChanges: () => (levels.current >= LEVELS.times ? ok(replica.timeMs()) : err(levels.lacking('times'))),
+    finishUpgrade: (deadlineMs, done) => levels.need(NEWEST_FUNCTION, deadlineMs, done),
+    defragment(done) {
+      const before = engine.stats().diskBytes
+      engine.defragment((result) => {
+        const why = result.ok ? {} : { code: result.error.code, message: result.error.message }
+        world.diagnostics.log('info', 'defragmented', { before, after: engine.stats().diskBytes, ...why })
+        done(result)
+      })
+    },
+    backup(format, done) {
+      // Wait for partly applied writes to finish, or the backup would restore them half done.
+      const open = (): void =>
+        replica.whenWhole(() => {
+          // Half of a restore would pass for a complete backup.
+          const refusal = replica.refusalOfClients()
+          if (refusal?.code === 'restoring') return done(err(refusal))
+          const listed = groups
+            .get(HOME_GROUP)
+            ?.spaces()
+            .find((one) => one.number === replica.group)
+          return done(
+            format === 'etcd'
+              ? openEtcdSnapshot(world, engine, number)
+              : openBackup(
+                  world,
+                  engine,
+                  { group: replica.group, space: number, self },
+                  clusterId,
+                  listed && settingsOf(listed),
+                ),
+          )
+        })
+      // Try a linearizable barrier, so that the backup has all acknowledged writes. Proceed even if it fails: after
+      // permanent quorum loss, this replica may be all that is left.
+      replica.linearizable(world.clock.monotonicMs() + settings.requestTimeoutMs, open)
+    },
+  }
+}

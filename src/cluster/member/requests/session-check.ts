@@ -1,0 +1,41 @@
+/**
+ * Rejects writes with stale client sessions, which deduplicate retries. A session id embeds the space's generation and
+ * a log index. With another generation, a deleted space of the same name may already have applied the write. An index
+ * that the log never reached means that the space was restored from a backup.
+ */
+import type { ClusterId, Failure } from '../../../platform/base/index.ts'
+import { failure } from '../../../platform/base/index.ts'
+import type { Engine } from '../../../storage/engine/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import { lifeInSessionId, positionInSessionId } from '../../../protocol/wire/index.ts'
+import type { ClientSession } from '../../../protocol/wire/index.ts'
+
+export type SessionCheck = (
+  session: ClientSession | undefined,
+  deadlineMs: number,
+  done: (refusal: Failure | undefined) => void,
+) => void
+
+export function createSessionCheck(
+  engine: Pick<Engine, 'appliedIndex'>,
+  replica: Pick<Replica, 'group' | 'linearizable'>,
+  life: ClusterId,
+): SessionCheck {
+  return (session, deadlineMs, done) => {
+    const named = session === undefined ? undefined : lifeInSessionId(session.id)
+    if (session === undefined || named === undefined) return done(undefined)
+    if (named !== life) return done(stale('it was opened in another space, or in an earlier one of the same name'))
+    const position = positionInSessionId(session.id) ?? 0
+    const isReached = (): boolean => position <= engine.appliedIndex(replica.group)
+    if (isReached()) return done(undefined)
+    // The client got this index from another server. This one may be lagging, so catch up before deciding.
+    return replica.linearizable(deadlineMs, (confirmed) => {
+      if (!confirmed.ok) done(failure('no-leader', confirmed.error.message))
+      else done(isReached() ? undefined : stale(`the log has never had the position ${position}`))
+    })
+  }
+}
+
+function stale(why: string): Failure {
+  return failure('session-stale', `this session is not one of this space: ${why}`)
+}

@@ -1,0 +1,23 @@
+/** The view of a local space replica that the APIs need. */
+import type { ClusterId, MemberId, SpaceId } from '../../platform/base/index.ts'
+import type { Replica } from '../../replication/replica/index.ts'
+import type { Leaderless } from './groups/leaderless.ts'
+
+export type ServedSpace = {
+  readonly name: string
+  /** The cluster id in this space's response headers. */
+  readonly clusterId: ClusterId
+  readonly space: SpaceId
+  readonly replica: Replica
+  readonly leaderless: Leaderless
+  /** Maps a replica id to its server. In the home group the two ids are equal. */
+  readonly serverOf: (copy: MemberId) => MemberId | undefined
+  /** Maps a server to its replica's id. */
+  readonly copyAt: (server: MemberId) => MemberId | undefined
+  /** The space's size as reported by its leader, or undefined until measured. */
+  readonly sizeBytes: () => number | undefined
+  /** Shards only: whether one partition key holds nearly all data, so that no split can help. */
+  readonly hasFullFolder?: () => boolean
+  /** Whether this replica is a learner awaiting promotion. */
+  readonly isJoining: () => boolean
+}

@@ -1,0 +1,77 @@
+/**
+ * Stores the cluster key in the data directory. S3 access keys, auth tokens and offline-client tokens derive from it,
+ * so it must survive restarts. A standalone server generates one at first start; servers that join later are given that
+ * file.
+ */
+import type { Failure, Result } from '../../../platform/base/index.ts'
+import { equalBytes, err, failure, fromHex, ok, text, toHex, utf8 } from '../../../platform/base/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+
+export const CLUSTER_KEY_BYTES = 32
+/** `skein keygen` writes the same format. */
+const FILE = 'cluster-key'
+const MAX_FILE_BYTES = 4096
+
+export type ClusterKey = {
+  readonly key: Uint8Array
+  /** The key was just generated, and must be persisted before the server serves requests. */
+  readonly isNew: boolean
+  /** A warning for the operator, if any. */
+  readonly warning?: string
+}
+
+/**
+ * Picks the configured key, else the stored one, else generates one for a standalone server. Errors: those of the disk,
+ * identity-damaged (unreadable key), invalid-request (no key in a multi-member cluster).
+ */
+export function findClusterKey(
+  { disk, random }: Pick<World, 'disk' | 'random'>,
+  directory: string,
+  { given, isAlone }: { readonly given: Uint8Array | undefined; readonly isAlone: boolean },
+  done: (result: Result<ClusterKey>) => void,
+): void {
+  const path = `${directory}/${FILE}`
+  disk.readWhole(path, MAX_FILE_BYTES, (read) => {
+    if (!read.ok && read.error.code !== 'not-found') return done(given === undefined ? read : ok(asGiven(given)))
+    const kept = read.ok ? fromHex(text(read.value).trim()) : undefined
+    if (given !== undefined) return done(ok(asGiven(given, kept === undefined ? undefined : { path, kept })))
+    if (kept?.length === CLUSTER_KEY_BYTES) return done(ok({ key: kept, isNew: false }))
+    if (read.ok) return done(err(damaged(path)))
+    if (!isAlone) return done(err(keyMissing()))
+    return done(ok({ key: random.bytes(CLUSTER_KEY_BYTES), isNew: true }))
+  })
+}
+
+/** Persists a new key, readable only by its owner. */
+export function keepClusterKey(
+  { disk }: Pick<World, 'disk'>,
+  directory: string,
+  key: Uint8Array,
+  done: (saved: Result<void>) => void,
+): void {
+  disk.replace(`${directory}/${FILE}`, [utf8(`${toHex(key)}\n`)], done)
+}
+
+/** The error for a server of a multi-member cluster that has no key. */
+export function keyMissing(): Failure {
+  return {
+    ...failure('invalid-request', 'a server of a cluster with others needs the option clusterKey'),
+    hint: `Give it the key of the others. One that began alone keeps it in its data directory, in the file ${FILE}.`,
+  }
+}
+
+/** A configured key wins. The stored one is left in place, so credentials derived from it can be recovered. */
+function asGiven(key: Uint8Array, file?: { readonly path: string; readonly kept: Uint8Array }): ClusterKey {
+  if (file === undefined || equalBytes(file.kept, key)) return { key, isNew: false }
+  const warning =
+    `${file.path} has another cluster key than the one that was given, which counts: access keys, logins and tokens of devices ` +
+    'that were made with the kept key are refused. Give the key in that file to all servers to use them again, or delete the file.'
+  return { key, isNew: false, warning }
+}
+
+function damaged(path: string): Failure {
+  return {
+    ...failure('identity-damaged', `${path} must have the cluster key, which is ${2 * CLUSTER_KEY_BYTES} hex digits`),
+    hint: 'Restore that file from a copy. Or delete it: the server draws a new key, and access keys, logins and tokens of devices have to be made anew.',
+  }
+}

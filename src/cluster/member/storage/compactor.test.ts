@@ -1,0 +1,90 @@
+/** Automatic compaction on simulated time: what is compacted when, and by whom. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { failure } from '../../../platform/base/index.ts'
+import { createSimulation } from '../../../lab/index.ts'
+import { yieldMacrotask } from '../../../platform/world/node/index.ts'
+import type { AutoCompaction } from './compactor.ts'
+import { startCompactor } from './compactor.ts'
+
+const MINUTE_MS = 60_000
+
+type Told = { readonly atMin: number; readonly revision: number }
+
+/** One revision a second; looks at what was compacted after so many minutes. */
+async function run(
+  options: AutoCompaction,
+  minutes: number,
+  how: { readonly leads?: (atMs: number) => boolean; readonly fails?: (atMs: number) => boolean } = {},
+): Promise<Told[]> {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  const { world } = simulation.process('S1')
+  const compacted: Told[] = []
+  await simulation.runAsync(
+    async () => {
+      const stop = startCompactor(world, options, {
+        leads: () => how.leads?.(simulation.nowMs) ?? true,
+        revision: () => 1 + Math.floor(simulation.nowMs / 1_000),
+        compact(revision, done) {
+          if (how.fails?.(simulation.nowMs) === true) return done(failure('no-leader', 'nobody leads'))
+          compacted.push({ atMin: Math.round(simulation.nowMs / MINUTE_MS), revision })
+          done(undefined)
+        },
+      })
+      await simulation.sleep(minutes * MINUTE_MS)
+      stop()
+    },
+    { untilMs: (minutes + 1) * MINUTE_MS, maxEvents: 1_000_000 },
+  )
+  return compacted
+}
+
+test('periodic: keeps the changes of the retention, and compacts as often', async () => {
+  const told = await run({ mode: 'periodic', retentionMs: 10 * MINUTE_MS }, 35)
+  assert.deepEqual(
+    told.map(({ atMin }) => atMin),
+    [10, 20, 30],
+  )
+  for (const { atMin, revision } of told) {
+    // Never younger than the retention, and older by no more than a look.
+    const ageMin = atMin - (revision - 1) / 60
+    assert.ok(ageMin >= 9.99 && ageMin <= 11.1, `at ${atMin} min: ${ageMin} min`)
+  }
+})
+
+test('periodic: more than an hour is kept, and every hour some of it compacted', async () => {
+  const told = await run({ mode: 'periodic', retentionMs: 150 * MINUTE_MS }, 300)
+  assert.deepEqual(
+    told.map(({ atMin }) => atMin),
+    [150, 210, 270],
+  )
+  for (const { atMin, revision } of told) assert.ok(atMin - (revision - 1) / 60 >= 149.9, `at ${atMin} min`)
+})
+
+test('periodic: only who leads compacts, and one that begins to lead does so for all the time before', async () => {
+  const retention: AutoCompaction = { mode: 'periodic', retentionMs: 10 * MINUTE_MS }
+  assert.deepEqual(await run(retention, 60, { leads: () => false }), [])
+  const told = await run(retention, 30, { leads: (atMs) => atMs > 24.5 * MINUTE_MS })
+  assert.deepEqual(
+    told.map(({ atMin }) => atMin),
+    [25],
+  )
+})
+
+test('periodic: what failed is tried again at the next look', async () => {
+  const retention: AutoCompaction = { mode: 'periodic', retentionMs: 10 * MINUTE_MS }
+  const told = await run(retention, 24, { fails: (atMs) => atMs < 12.5 * MINUTE_MS })
+  assert.deepEqual(
+    told.map(({ atMin }) => atMin),
+    [13, 23],
+  )
+})
+
+test('revision: keeps so many, every five minutes', async () => {
+  const told = await run({ mode: 'revision', revisions: 400 }, 21)
+  assert.deepEqual(told, [
+    { atMin: 10, revision: 1 + 600 - 400 },
+    { atMin: 15, revision: 1 + 900 - 400 },
+    { atMin: 20, revision: 1 + 1200 - 400 },
+  ])
+})

@@ -1,0 +1,91 @@
+/**
+ * Auto-compaction. `periodic` retains `retentionMs` of history: it samples the revision ten times per interval, and
+ * compacts every `retentionMs` or every hour if that is shorter. `revision` retains the last `revisions`, checked every
+ * five minutes. All servers sample, only the leader proposes. It uses the monotonic clock, so wall clock jumps compact
+ * nothing. Source: etcd 3.4 `etcdserver/api/v3compactor` (periodic.go, revision.go).
+ */
+import type { Failure } from '../../../platform/base/index.ts'
+import type { Timer, World } from '../../../platform/world/index.ts'
+
+export type AutoCompaction =
+  | { readonly mode: 'periodic'; readonly retentionMs: number }
+  | { readonly mode: 'revision'; readonly revisions: number }
+
+export type CompactorHost = {
+  readonly leads: () => boolean
+  readonly revision: () => number
+  /** Compacts history before `revision`. Also succeeds if it was already compacted. */
+  readonly compact: (revision: number, done: (problem: Failure | undefined) => void) => void
+}
+
+const HOUR_MS = 3_600_000
+/** Revision samples per interval. */
+const LOOKS = 10
+const REVISION_LOOK_MS = 300_000
+
+/** Compacts regularly until the returned function is called. */
+export function startCompactor(world: World, options: AutoCompaction, host: CompactorHost): () => void {
+  const run =
+    options.mode === 'periodic' ? periodic(world, options.retentionMs, host) : byRevision(options.revisions, host)
+  let timer: Timer | undefined
+  const again = (): void => {
+    timer = world.clock.setTimer(run.everyMs, () => {
+      run.look((revision, kept) => {
+        host.compact(revision, (problem) => {
+          const why = problem === undefined ? {} : { code: problem.code, message: problem.message }
+          world.diagnostics.log(problem === undefined ? 'info' : 'warn', 'auto-compaction', { revision, ...why })
+          if (problem === undefined) kept()
+        })
+      })
+      again()
+    })
+  }
+  again()
+  return () => timer?.cancel()
+}
+
+type Run = {
+  readonly everyMs: number
+  /** Calls `compact` if a compaction is due. `compact` calls `done` on success. */
+  readonly look: (compact: (revision: number, done: () => void) => void) => void
+}
+
+function periodic(world: World, retentionMs: number, { leads, revision }: CompactorHost): Run {
+  const intervalMs = Math.min(retentionMs, HOUR_MS)
+  const everyMs = intervalMs / LOOKS
+  /** Number of revision samples that span `retentionMs`. */
+  const kept = Math.floor(retentionMs / everyMs) + 1
+  let revisions: number[] = [revision()]
+  let lastMs = world.clock.monotonicMs()
+  /** The first compaction waits for a full retention period. */
+  let waitMs = retentionMs
+  return {
+    everyMs,
+    look(compact) {
+      const [oldest = 0] = revisions
+      const nowMs = world.clock.monotonicMs()
+      // Tolerate a timer that fires slightly early.
+      const isDue = nowMs - lastMs >= waitMs - everyMs / 2
+      revisions = [...revisions, revision()].slice(-kept)
+      if (!isDue || !leads()) return
+      compact(oldest, () => {
+        lastMs = nowMs
+        waitMs = intervalMs
+      })
+    },
+  }
+}
+
+function byRevision(keep: number, { leads, revision }: CompactorHost): Run {
+  let before = 0
+  return {
+    everyMs: REVISION_LOOK_MS,
+    look(compact) {
+      const to = revision() - keep
+      if (!leads() || to <= 0 || to === before) return
+      compact(to, () => {
+        before = to
+      })
+    },
+  }
+}

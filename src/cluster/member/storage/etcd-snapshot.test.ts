@@ -1,0 +1,65 @@
+/** A snapshot in etcd's format has what a backup has. Real etcds take it in `test/compatibility/etcd/etcd-files.long.test.ts`. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { compareBytes, concatBytes, crc32, toHex } from '../../../platform/base/index.ts'
+import type { Client } from '../../../client/index.ts'
+import { codecs, connectClient } from '../../../client/index.ts'
+import { createSimCluster, createSimulation } from '../../../lab/index.ts'
+import { replicaPrefix } from '../../../storage/mvcc/index.ts'
+import { backupOfEtcd } from '../../../replication/replica/index.ts'
+import type { BackupPair } from '../../../protocol/wire/index.ts'
+import { createBackupDecoder, openBolt } from '../../../protocol/wire/index.ts'
+import { yieldMacrotask } from '../../../platform/world/node/index.ts'
+import { HOME_SPACE } from '../groups/home-group.ts'
+
+async function received(client: Client, format: 'skein' | 'etcd'): Promise<Uint8Array> {
+  const parts: Uint8Array[] = []
+  for await (const { bytes } of client.maintenance.snapshot(undefined, format)) parts.push(bytes)
+  return concatBytes(parts)
+}
+
+/** The records of keys, versions and leases in a backup. What belongs to one server is left out. */
+function recordsIn(backup: Uint8Array): readonly string[] {
+  const own = toHex(replicaPrefix(HOME_SPACE))
+  const records: string[] = []
+  const onPairs = (pairs: readonly BackupPair[]): void => {
+    for (const { key, value } of pairs) if (!toHex(key).startsWith(own)) records.push(`${toHex(key)} ${toHex(value)}`)
+  }
+  const decoder = createBackupDecoder({ checksum: crc32 }, { onPairs })
+  assert.equal(decoder.push(backup), undefined)
+  assert.ok(decoder.finish().ok)
+  return records
+}
+
+function fromEtcd(file: Uint8Array): Uint8Array {
+  const db = openBolt({ sizeBytes: file.length - 32, read: (at, length) => file.slice(at, at + length) })
+  const sorter = (): Parameters<typeof backupOfEtcd>[1]['versions'] => {
+    const pairs: BackupPair[] = []
+    return {
+      add: (key, value) => pairs.push({ key: key.slice(), value: value.slice() }),
+      sorted: function* () {
+        yield* pairs.sort((a, b) => compareBytes(a.key, b.key))
+      },
+    }
+  }
+  return concatBytes(Array.from(backupOfEtcd(db, { versions: sorter(), attached: sorter() }, { checksum: crc32 })))
+}
+
+test('what goes out in the format of etcd and comes in again has the same records', async () => {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  const { endpoints } = createSimCluster(simulation, 3)
+  await simulation.runAsync(async () => {
+    await simulation.sleep(3_000)
+    const client = connectClient(simulation.process('client').world, { endpoints })
+    const lease = await client.grantLease(600, { keepAlive: false })
+    for (let i = 0; i < 300; i++) await client.put(`key${i % 70}`, 'x'.repeat(i * 7))
+    await client.put(Uint8Array.of(0, 0, 255), 'odd', { lease })
+    await client.delete('key5')
+    await client.put('big', 'y'.repeat(900_000))
+    const { op } = client.with({ codec: codecs.text })
+    await client.writeMany([op.put('a', '1'), op.put('b', '2')])
+    const backup = recordsIn(await received(client, 'skein'))
+    assert.deepEqual(recordsIn(fromEtcd(await received(client, 'etcd'))), backup)
+    client.close()
+  })
+})

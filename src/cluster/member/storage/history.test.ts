@@ -1,0 +1,186 @@
+/** History that goes by itself: how much, in which order, and what writes notice of it. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { codeOf } from '../../../platform/base/refusals.testkit.ts'
+import type { Client } from '../../../client/index.ts'
+import { connectClient } from '../../../client/index.ts'
+import { createHistory } from './history.ts'
+import type { Story } from '../scenario.testkit.ts'
+import { SMALL, story } from '../scenario.testkit.ts'
+
+const LIMIT_BYTES = 1_000_000
+const MINUTE_MS = 60_000
+
+/** A store whose revisions take 100 bytes each, `liveBytes` of which are no history. */
+function open({ revision = 1, liveBytes = 0, leads = true, minutesAgo = 0, mostRevisions = Infinity } = {}) {
+  const state = { nowMs: 0, leads, liveBytes }
+  const store = { revision, compactedRevision: -1, addedBytes: 0 }
+  const steps: number[] = []
+  const timers: { readonly atMs: number; readonly act: () => void }[] = []
+  const usedBytes = (): number => state.liveBytes + 100 * (store.revision - Math.max(1, store.compactedRevision))
+  const clock = {
+    monotonicMs: () => state.nowMs,
+    setTimer(ms: number, act: () => void) {
+      timers.push({ atMs: state.nowMs + ms, act })
+      return { cancel() {} }
+    },
+  }
+  const logged: string[] = []
+  const diagnostics = { log: (_level: string, event: string) => void logged.push(event) }
+  const history = createHistory({ clock, diagnostics } as never, {
+    limitBytes: LIMIT_BYTES,
+    mostRevisions,
+    leads: () => state.leads,
+    store: () => store,
+    usedBytes,
+    compact(to, done) {
+      steps.push(to)
+      store.compactedRevision = to
+      done(undefined)
+    },
+    whenRemoved: (_revision, callback) => callback(),
+  })
+  const pass = (ms: number): void => {
+    for (const endMs = state.nowMs + ms; state.nowMs < endMs;) {
+      state.nowMs += 1_000
+      for (const timer of timers.splice(0))
+        if (timer.atMs <= state.nowMs) timer.act()
+        else timers.push(timer)
+    }
+  }
+  const write = (count: number): void => {
+    store.revision += count
+    store.addedBytes += count * 100
+  }
+  pass(minutesAgo * MINUTE_MS)
+  return { history, store, steps, state, logged, usedBytes, pass, write }
+}
+
+test('nothing goes below half of the quota; above it the older half goes, as often as needed', () => {
+  const { store, steps, logged, pass, write } = open()
+  write(4_999)
+  pass(3 * MINUTE_MS)
+  assert.deepEqual(steps, [])
+  write(1_000)
+  pass(10_000)
+  assert.deepEqual(steps, [2_501])
+  assert.deepEqual(logged, ['history-cleared'])
+  assert.equal(store.revision - store.compactedRevision, 3_499)
+})
+
+test('a space with a limit for old changes removes them although there is room, and never those of the last minute', () => {
+  const { store, steps, pass, write } = open({ minutesAgo: 2, mostRevisions: 1_000 })
+  write(999)
+  pass(2 * MINUTE_MS)
+  assert.deepEqual(steps, [])
+  write(10)
+  pass(30_000)
+  assert.deepEqual(steps, [], 'listings may still read at these revisions')
+  pass(MINUTE_MS)
+  assert.deepEqual(steps, [1_010])
+  write(500)
+  pass(2 * MINUTE_MS)
+  assert.equal(store.revision - store.compactedRevision, 500)
+})
+
+test('what is younger than a minute stays until three quarters are used', () => {
+  const { steps, pass, write } = open({ minutesAgo: 2 })
+  write(7_000)
+  pass(30_000)
+  assert.deepEqual(steps, [], 'watches that were interrupted go on from there')
+  write(1_000)
+  pass(5_000)
+  assert.ok((steps[0] ?? 0) > 0)
+})
+
+test('a store that is full of history when this version opens it is cleared, step by step', () => {
+  const { steps, usedBytes, pass } = open({ revision: 9_900 })
+  pass(10_000)
+  assert.deepEqual(steps, [4_951])
+  assert.ok(usedBytes() < LIMIT_BYTES / 2)
+})
+
+test('if keys and values alone take most of the quota, history is not compacted again for each write', () => {
+  const { steps, usedBytes, state, pass, write } = open({ liveBytes: 800_000 })
+  write(1_000)
+  pass(MINUTE_MS)
+  assert.equal(usedBytes(), 800_000)
+  const count = steps.length
+  assert.ok(count < 12)
+  for (let i = 0; i < 100; i++) {
+    write(1)
+    pass(5_000)
+  }
+  assert.equal(steps.length, count)
+  state.liveBytes = 0
+})
+
+test('before a write is refused, also the little goes that was deleted since the last step', () => {
+  const { history, steps, pass, write } = open({ liveBytes: 950_000 })
+  write(100)
+  pass(MINUTE_MS)
+  const count = steps.length
+  write(1)
+  assert.equal(history.makeRoom(), false)
+  assert.equal(history.makeRoom(true), true)
+  assert.equal(steps.length, count + 1)
+  assert.equal(history.makeRoom(true), false, 'nothing is left that could go')
+})
+
+test('another server acts if the leader does not, at once if writes wait there', () => {
+  const { history, steps, pass, write } = open({ leads: false })
+  write(8_000)
+  pass(10_000)
+  assert.deepEqual(steps, [])
+  pass(20_000)
+  assert.equal(steps.length, 1)
+  write(5_000)
+  assert.equal(history.makeRoom(), true)
+  assert.equal(steps.length > 1, true)
+})
+
+const QUOTA_BYTES = 200_000
+const VALUE = 'x'.repeat(1_000)
+
+function clientOf(it: Story): Client {
+  const { world } = it.simulation.process('operator')
+  return connectClient(world, { endpoints: it.cluster.endpoints, timeoutMs: 10_000 })
+}
+
+/** Writes one key again and again, some at once. Returns 'ok', or the first other code. */
+async function overwrite(client: Client, count: number): Promise<string> {
+  for (let i = 0; i < count; i += 20) {
+    const codes = await Promise.all(Array.from({ length: 20 }, () => codeOf(client.put('now', VALUE))))
+    const other = codes.find((code) => code !== 'ok')
+    if (other !== undefined) return other
+  }
+  return 'ok'
+}
+
+story(
+  'one key can be written for ever, in each space, and the log says what went',
+  { server: { ...SMALL, quotaBytes: QUOTA_BYTES } },
+  async (it) => {
+    await it.leader()
+    const client = clientOf(it)
+    assert.equal(await overwrite(client, 500), 'ok')
+    assert.ok(it.count('history-cleared') > 0)
+    await client.spaces.create('orders')
+    assert.equal(await overwrite(client.space('orders'), 500), 'ok')
+    assert.equal(await overwrite(client, 300), 'ok')
+    assert.deepEqual(await client.maintenance.alarms(), [])
+    client.close()
+  },
+)
+
+story(
+  'a retention of 0 keeps everything, until the quota is reached',
+  { server: { ...SMALL, quotaBytes: QUOTA_BYTES, autoCompaction: { mode: 'periodic', retentionMs: 0 } } },
+  async (it) => {
+    await it.leader()
+    const client = clientOf(it)
+    assert.equal(await overwrite(client, 1_000), 'quota-exceeded')
+    assert.equal((await client.range({ key: 'now', revision: 2 })).kvs[0]?.value.length, VALUE.length)
+    client.close()
+  },
+)

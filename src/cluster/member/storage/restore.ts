@@ -1,0 +1,329 @@
+/**
+ * Makes the data directory of one server of a new cluster from a backup. The engine and the log begin at the backup's
+ * position, as if the server had been sent a snapshot. All servers of the new cluster are made from the same file. The
+ * new cluster has another id than the old one, so their members can never mix.
+ *
+ * The whole file is checked before anything is made. The identity's place is reserved first and filled last, so that no
+ * server starts on the result of an interrupted restore. Source: etcd 3.4 `clientv3/snapshot/v3_snapshot.go`.
+ */
+import type { Failure, Result } from '../../../platform/base/index.ts'
+import { err, failure, groupId, logIndex, ok, spaceId, term } from '../../../platform/base/index.ts'
+import type { Engine, EngineRestore } from '../../../storage/engine/index.ts'
+import { openEngine } from '../../../storage/engine/index.ts'
+import { openLog } from '../../../storage/wal/index.ts'
+import type { Config } from '../../../raft/index.ts'
+import { encodeConfig } from '../../../raft/index.ts'
+import { clusterLevelIn, createRestored, restoredInterval } from '../../../replication/replica/index.ts'
+import type { BackupEnd, BackupHeader, BackupPair } from '../../../protocol/wire/index.ts'
+import { createBackupDecoder } from '../../../protocol/wire/index.ts'
+import type { DirectoryLock, Timer, World } from '../../../platform/world/index.ts'
+import { LOST_AND_FOUND } from '../../../platform/world/index.ts'
+import { HOME_GROUP, HOME_SPACE } from '../groups/home-group.ts'
+import type { BootstrapMember, Identity } from '../members/identity.ts'
+import { clusterIdOf, memberIdOf, reserveIdentity, saveIdentity } from '../members/identity.ts'
+import { LIMITS } from '../limits.ts'
+
+const READ_BYTES = 1024 * 1024
+/** How often to check whether the engine's disk is full. */
+const LOOK_MS = 1_000
+
+export type BackupSummary = BackupHeader & BackupEnd
+
+export type RestoreOptions = {
+  /** A file that `skein backup` has written. */
+  readonly file: string
+  /** The new data directory. It must be empty, or not exist. */
+  readonly dataDirectory: string
+  readonly name: string
+  readonly cluster: readonly BootstrapMember[]
+  readonly clusterToken?: string
+  readonly engine?: 'lmdb' | 'memory'
+  /**
+   * Raises the revision by this number and compacts everything before it, so that clients of the old cluster never see
+   * a revision twice.
+   */
+  readonly bumpRevision?: number
+  /**
+   * Whether the new cluster is to follow the etcd whose snapshot this is, and refuses clients until it takes its place.
+   */
+  readonly follows?: boolean
+}
+
+type Reader = {
+  readonly onHeader?: (header: BackupHeader) => void
+  /** Called with the next records. It must call `room` when there is room for more. */
+  readonly onPairs?: (pairs: readonly BackupPair[], room: () => void) => void
+}
+
+/** Reads a backup to its end. Failures: backup-damaged, data-newer, and the disk's. */
+export function readBackup(
+  world: World,
+  path: string,
+  reader: Reader,
+  done: (result: Result<BackupSummary>) => void,
+): void {
+  let header: BackupHeader | undefined
+  let gathered: BackupPair[] = []
+  const decoder = createBackupDecoder(world, {
+    onHeader(found) {
+      header = found
+      reader.onHeader?.(found)
+    },
+    onPairs: (pairs) => gathered.push(...pairs),
+  })
+  const named = (error: ReturnType<typeof failure>): ReturnType<typeof failure> => ({
+    ...error,
+    message: `${path}: ${error.message}`,
+  })
+  world.disk.open(path, { create: false }, (opened) => {
+    if (!opened.ok) return done(opened)
+    const file = opened.value
+    const end = (result: Result<BackupSummary>): void => file.close(() => done(result))
+    const step = (offset: number): void =>
+      file.read(offset, READ_BYTES, (read) => {
+        if (!read.ok) return end(read)
+        if (read.value.length === 0) {
+          const whole = decoder.finish()
+          if (!whole.ok) return end(err(named(whole.error)))
+          return end(ok({ ...(header as BackupHeader), ...whole.value }))
+        }
+        const problem = decoder.push(read.value)
+        if (problem !== undefined) return end(err(named(problem)))
+        const next = (): void => step(offset + read.value.length)
+        const pairs = gathered
+        gathered = []
+        if (reader.onPairs === undefined || pairs.length === 0) return next()
+        return reader.onPairs(pairs, next)
+      })
+    return step(0)
+  })
+}
+
+/**
+ * Makes the data directory. Failures: those of `readBackup`; invalid-request, already-exists. After a failure the
+ * directory is of no use.
+ */
+export function restoreServer(
+  world: World,
+  options: RestoreOptions,
+  done: (result: Result<BackupSummary>) => void,
+): void {
+  const { dataDirectory: directory, name, cluster: members } = options
+  const cluster = clusterIdOf(options.clusterToken ?? '', members)
+  const self = memberIdOf(cluster, name)
+  if (members.every((member) => member.name !== name))
+    return done(err(failure('invalid-request', `the cluster list does not name ${JSON.stringify(name)}`)))
+  refuseUsed(world, directory, (unused) => {
+    if (!unused.ok) return done(unused)
+    let clusterLevel = 0
+    const onPairs: Reader['onPairs'] = (pairs, room) => {
+      for (const pair of pairs) clusterLevel = clusterLevelIn(HOME_SPACE, pair) ?? clusterLevel
+      room()
+    }
+    return readBackup(world, options.file, { onPairs }, (checked) => {
+      if (!checked.ok) return done(checked)
+      // A backup of a wide space has the number of the home group, and that of no space.
+      if (checked.value.group !== HOME_GROUP || checked.value.space !== HOME_SPACE) {
+        const text = `${options.file} is of one space of a cluster, not of default`
+        const hint = 'Restore it into a cluster that runs: skein restore FILE --space NAME'
+        return done(err({ ...failure('invalid-request', text), hint }))
+      }
+      if (checked.value.clusterId === cluster) {
+        const text = 'the new cluster would have the id of the one that was backed up: give it another --cluster-token'
+        return done(err(failure('invalid-request', text)))
+      }
+      const level = Math.max(checked.value.level, clusterLevel)
+      return make(world, options, { ...checked.value, level }, { cluster, self }, done)
+    })
+  })
+}
+
+/** Fails if there is anything in the directory. It need not exist. */
+function refuseUsed(world: World, directory: string, done: (result: Result<void>) => void): void {
+  world.disk.list(directory, (names) => {
+    if (!names.ok) return done(names.error.code === 'not-found' ? ok() : names)
+    const first = names.value.find((name) => name !== LOST_AND_FOUND)
+    if (first === undefined) return done(ok())
+    return done(err(failure('already-exists', `${directory} is not empty: it has ${first}`)))
+  })
+}
+
+function make(
+  world: World,
+  options: RestoreOptions,
+  backup: BackupSummary,
+  { cluster, self }: { readonly cluster: ReturnType<typeof clusterIdOf>; readonly self: ReturnType<typeof memberIdOf> },
+  told: (result: Result<BackupSummary>) => void,
+): void {
+  let lock: DirectoryLock | undefined
+  const done = (result: Result<BackupSummary>): void => {
+    lock?.release()
+    told(result)
+  }
+  const { dataDirectory: directory } = options
+  const group = groupId(backup.group)
+  const index = logIndex(backup.index)
+  const members = options.cluster.map((member) => ({ ...member, id: memberIdOf(cluster, member.name) }))
+  const config: Config = {
+    voters: members.map(({ id }) => id).sort((a, b) => (a < b ? -1 : 1)),
+    votersOutgoing: [],
+    learners: [],
+    learnersNext: [],
+    autoLeave: false,
+    ...(backup.level > 0 && { level: backup.level }),
+  }
+  const bump = options.bumpRevision ?? 0
+  const compactedAt = bump > 0 ? backup.revision + bump : undefined
+  const revision = compactedAt ?? backup.revision
+
+  const finish = (result: Result<unknown>): void => {
+    if (!result.ok) return done(result)
+    const identity: Identity = {
+      cluster,
+      member: self,
+      token: options.clusterToken ?? '',
+      joined: false,
+      name: options.name,
+      instance: world.random.bytes(16),
+      // The server raises this number when it starts.
+      incarnation: 0n,
+      founded: true,
+      address: members.find(({ id }) => id === self)?.address ?? '',
+      hasMoved: false,
+      removed: false,
+      lostDisk: false,
+      level: backup.level,
+      bootstrap: members,
+      peers: new Map(),
+      peerLevels: new Map(),
+    }
+    return saveIdentity(world, directory, identity, (saved) =>
+      done(saved.ok ? ok({ ...backup, revision, compactedRevision: compactedAt ?? backup.compactedRevision }) : saved),
+    )
+  }
+
+  const beginLog = (): void => {
+    const bounds = {
+      segmentBytes: LIMITS.segmentBytes,
+      markerDelayMs: LIMITS.markerDelayMs,
+      fullRetryMs: LIMITS.fullRetryMs,
+    }
+    let onFull = nothing
+    openLog(world, { directory: `${directory}/log`, ...bounds, onFull: () => onFull() }, (log) => {
+      if (!log.ok) return done(log)
+      const base = { index, term: term(backup.term), config: encodeConfig(config) }
+      const hardState = { term: base.term, vote: undefined, commit: index }
+      const text = `there is no space left for ${directory}/log`
+      onFull = () => world.endOfTurn(() => log.value.close(() => done(err(failure('disk-full', text)))))
+      return log.value.append([{ group, base, hardState }], () => log.value.close(() => finish(ok())))
+    })
+  }
+
+  const { checkpointBytes, checkpointDelayMs, maxOverlayBytes } = LIMITS
+  const nothing = (): void => undefined
+  const hooks = { onPressure: nothing, onDurable: nothing }
+  const makeEngine = (): void => {
+    const engineOptions = {
+      directory: `${directory}/engine`,
+      checkpointBytes,
+      checkpointDelayMs,
+      maxOverlayBytes,
+      ...hooks,
+    }
+    return openEngine(options.engine ?? 'lmdb', world, engineOptions, (opened) => {
+      if (!opened.ok) return done(opened)
+      const engine = opened.value
+      const interval = restoredInterval(spaceId(backup.space))
+      const staged: EngineRestore = engine.openRestore(group, interval.start, interval.end)
+      let hasRoom = true
+      let refusal: Failure | undefined
+      const follows = options.follows === true
+      const as = { space: spaceId(backup.space), term: term(backup.term), config, members, compactedAt, follows }
+      const restored = createRestored(as, ({ key, value }) => {
+        // The engine keeps the arrays that it is given, so it gets copies instead of views of the whole file.
+        hasRoom = staged.add(key.slice(), value.slice())
+      })
+      const fill = (take: (pair: BackupPair) => void, then: () => void): void => {
+        const onPairs: Reader['onPairs'] = (pairs, room) => {
+          // After an error the rest is only read.
+          if (refusal === undefined) for (const pair of pairs) take(pair)
+          if (hasRoom || refusal !== undefined) return room()
+          return unlessFull(
+            world,
+            engine,
+            (over) => staged.onDrain(() => over(undefined)),
+            (why) => {
+              refusal = why
+              hasRoom = true
+              room()
+            },
+          )
+        }
+        readBackup(world, options.file, { onPairs }, (read) => {
+          const problem = read.ok ? refusal : read.error
+          if (problem === undefined) return then()
+          staged.abort()
+          return engine.close(() => done(err(problem)))
+        })
+      }
+      const commit = (): void =>
+        unlessFull(
+          world,
+          engine,
+          (over) => staged.commit(index, (committed) => over(committed.ok ? undefined : committed.error)),
+          (why) =>
+            engine.close((closed) => {
+              if (why !== undefined) return done(err(why))
+              return closed.ok ? beginLog() : done(closed)
+            }),
+        )
+      return fill(restored.take, () => {
+        restored.finish()
+        if (restored.hasLater) fill(restored.takeLater, commit)
+        else commit()
+      })
+    })
+  }
+  world.disk.makeDirectory(directory, (made) => {
+    if (!made.ok) return done(made)
+    return world.disk.lock(directory, (locked) => {
+      if (!locked.ok) return done(locked)
+      lock = locked.value
+      // Another restore, or a server, may have begun in the directory while the backup was read.
+      return refuseUsed(world, directory, (unused) => {
+        if (!unused.ok) return done(unused)
+        return reserveIdentity(world, directory, (reserved) => (reserved.ok ? makeEngine() : done(reserved)))
+      })
+    })
+  })
+}
+
+/**
+ * Calls `then` with an error if the disk is full. The engine would wait for space, which is right for a server, but
+ * then the person who restores would get no answer.
+ */
+function unlessFull(
+  world: World,
+  engine: Engine,
+  wait: (over: (refusal: Failure | undefined) => void) => void,
+  then: (refusal: Failure | undefined) => void,
+): void {
+  let isOver = false
+  let timer: Timer | undefined
+  const end = (refusal: Failure | undefined): void => {
+    if (isOver) return
+    isOver = true
+    timer?.cancel()
+    then(refusal)
+  }
+  const look = (): void => {
+    timer = world.clock.setTimer(LOOK_MS, () =>
+      engine.checkpoint((result) => {
+        if (!result.ok) end(result.error)
+        else if (!isOver) look()
+      }),
+    )
+  }
+  look()
+  wait(end)
+}

@@ -1,0 +1,73 @@
+import assert from 'node:assert/strict'
+import { createHmac } from 'node:crypto'
+import { test } from 'node:test'
+import { clusterId, ok, utf8 } from '../../../platform/base/index.ts'
+import { openNodeWorld } from '../../../platform/world/node/index.ts'
+import { createJwtTokens, openJwtSigner } from './jwt.ts'
+import type { Tokens } from './tokens.ts'
+
+const SECRET = utf8('a secret of the operator')
+const own: Tokens = { issue: () => ok('own'), holderOf: () => undefined }
+
+function rig(life?: bigint) {
+  const world = openNodeWorld({ onFail: assert.ifError })
+  const signer = openJwtSigner(world, { signMethod: 'HS256', privateKey: SECRET })
+  assert.ok(signer.ok)
+  const it = { nowMs: 1_000_000_500 }
+  const clock = { ...world.clock, wallMs: () => it.nowMs }
+  const tokens = createJwtTokens({ clock }, signer.value, life === undefined ? undefined : clusterId(life), own)
+  return Object.assign(it, { tokens })
+}
+
+/** A token as another program with the key would make it. */
+function tokenOf(claims: object, header: object = { alg: 'HS256' }): string {
+  const [head, body] = [header, claims].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
+  return `${head}.${body}.${createHmac('sha256', SECRET).update(`${head}.${body}`).digest('base64url')}`
+}
+
+test('tokens of others are taken from their beginning to their end, with nothing that is not understood', () => {
+  const it = rig()
+  const ann = { username: 'ann', revision: 7 }
+  const taken = (claims: object, header?: object): boolean =>
+    it.tokens.holderOf(tokenOf(claims, header))?.name === 'ann'
+  assert.deepEqual(it.tokens.holderOf(tokenOf(ann)), { name: 'ann', passwordRevision: undefined, revision: 7 })
+  assert.ok(taken({ ...ann, exp: 1_000_001, iat: 1_000_000, nbf: 999_999, aud: 'whoever' }))
+  assert.ok(!taken({ ...ann, exp: 1_000_000 }))
+  assert.ok(!taken({ ...ann, nbf: 1_000_001 }))
+  assert.ok(!taken({ ...ann, exp: 'never' }))
+  assert.ok(!taken({ username: 'ann' }))
+  assert.ok(!taken(ann, { alg: 'HS384' }))
+  assert.ok(!taken(ann, { alg: 'HS256', crit: ['x'] }))
+  for (const garbage of ['.', 'a.b', '..', 'a.b.c.d', `${tokenOf(ann)}x`, `${tokenOf(ann)}.`, 'é.é.é'])
+    assert.equal(it.tokens.holderOf(garbage), undefined, garbage)
+
+  const later = tokenOf({ ...ann, exp: 1_000_002, nbf: 1_000_001 })
+  assert.equal(it.tokens.holderOf(later), undefined)
+  it.nowMs += 1_000
+  assert.equal(it.tokens.holderOf(later)?.name, 'ann')
+  it.nowMs += 1_000
+  assert.equal(it.tokens.holderOf(later), undefined)
+})
+
+test('a token counts for one space', () => {
+  const [home, orders, carts] = [rig(), rig(5n), rig(6n)]
+  const holder = { name: 'ann', passwordRevision: 1, revision: 3 }
+  for (const from of [home, orders, carts]) {
+    const issued = from.tokens.issue(holder)
+    assert.ok(issued.ok)
+    for (const to of [home, orders, carts])
+      assert.equal(to.tokens.holderOf(issued.value)?.name, to === from ? 'ann' : undefined)
+  }
+})
+
+test('keys that do not fit are refused with the reason', () => {
+  const world = openNodeWorld({ onFail: assert.ifError })
+  const why = (signMethod: string, privateKey?: Uint8Array): string => {
+    const opened = openJwtSigner(world, { signMethod, ...(privateKey && { privateKey }) })
+    return opened.ok ? 'ok' : opened.error.message
+  }
+  assert.equal(why('HS512', SECRET), 'ok')
+  assert.match(why('none'), /there is no signature method "none"/)
+  assert.match(why('RS256'), /a private or a public key is needed/)
+  assert.match(why('RS256', SECRET), /the private key cannot be read/)
+})

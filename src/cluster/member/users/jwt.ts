@@ -1,0 +1,134 @@
+/**
+ * Logins as JSON Web Tokens (RFC 7519), as with etcd's `--auth-token jwt`. They are signed with keys that the operator
+ * chooses, so that other programs can check tokens, or issue them. As in etcd, a token names the revision of users and
+ * roles, and with the next change of those its user has to log in anew.
+ *
+ * The tokens of `default` have etcd's claims only. Each other space has users of its own, so its tokens name it.
+ */
+import type { ClusterId, Result } from '../../../platform/base/index.ts'
+import { err, failure, fromBase64, ok, strictText, toBase64, utf8 } from '../../../platform/base/index.ts'
+import type { Signer, World } from '../../../platform/world/index.ts'
+import type { Holder, Tokens } from './tokens.ts'
+import type { JwtOptions } from '../types.ts'
+
+/** The default of etcd. */
+const TTL_MS = 300_000
+/** The most tokens that are remembered as checked. Others are checked again with each call. */
+const MAX_CHECKED = 20_000
+
+export type JwtSigner = Signer & { readonly method: string; readonly ttlMs: number }
+
+type Claims = { readonly username: string; readonly revision: number; readonly exp?: number; readonly space?: string }
+type Checked = { readonly holder: Holder; readonly fromMs: number; readonly untilMs: number }
+
+const ONLY_PUBLIC = err(
+  failure('authentication-failed', 'this server has only the public key: log in where tokens are issued', {
+    etcd: 'ErrVerifyOnly',
+  }),
+)
+
+/** Reads the keys. Failures: invalid-request, if they do not fit. */
+export function openJwtSigner(
+  { openSigner }: Pick<World, 'openSigner'>,
+  { signMethod, privateKey, publicKey, ttlMs = TTL_MS }: JwtOptions,
+): Result<JwtSigner> {
+  if (openSigner === undefined) return err(failure('invalid-request', 'tokens cannot be signed with keys here'))
+  if (!(ttlMs > 0)) return err(failure('invalid-request', `a login must last for more than 0 ms, not ${ttlMs}`))
+  const keys = { ...(privateKey && { privateKey }), ...(publicKey && { publicKey }) }
+  const signer = openSigner({ method: signMethod, ...keys })
+  return signer.ok ? ok({ ...signer.value, method: signMethod, ttlMs }) : signer
+}
+
+/**
+ * Issues JSON Web Tokens, and accepts Skein's own tokens as well. Servers use those among themselves to speak for
+ * clients, and a cluster may change from one kind to the other server by server. `life` is undefined for the space
+ * `default`.
+ */
+export function createJwtTokens(
+  { clock }: Pick<World, 'clock'>,
+  signer: JwtSigner,
+  life: ClusterId | undefined,
+  own: Tokens,
+): Tokens {
+  const space = life?.toString(16)
+  const checked = new Map<string, Checked>()
+  const check = (token: string): Checked | undefined => {
+    const claims = openToken(signer, token)
+    if (claims === undefined || claims['space'] !== space) return undefined
+    const { username: name, revision, exp, iat, nbf } = claims
+    if (typeof name !== 'string' || !isTime(revision)) return undefined
+    const [until, ...since] = [exp ?? Number.POSITIVE_INFINITY, iat ?? 0, nbf ?? 0]
+    if (typeof until !== 'number' || !since.every(isTime)) return undefined
+    const holder = { name, passwordRevision: undefined, revision }
+    return { holder, fromMs: Math.max(...since) * 1_000, untilMs: until * 1_000 }
+  }
+
+  return {
+    issue({ name, revision }) {
+      if (signer.sign === undefined) return ONLY_PUBLIC
+      const exp = Math.floor((clock.wallMs() + signer.ttlMs) / 1_000)
+      const claims: Claims = { username: name, revision, exp, ...(space !== undefined && { space }) }
+      const body = `${encodePart({ alg: signer.method, typ: 'JWT' })}.${encodePart(claims)}`
+      return ok(`${body}.${toBase64Url(signer.sign(utf8(body)))}`)
+    },
+    holderOf(token) {
+      if (!token.includes('.')) return own.holderOf(token)
+      const known = checked.get(token) ?? check(token)
+      if (known === undefined) return undefined
+      const nowMs = clock.wallMs()
+      if (nowMs >= known.untilMs) checked.delete(token)
+      else if (!checked.has(token)) {
+        if (checked.size >= MAX_CHECKED) for (const oldest of checked.keys()) if (checked.delete(oldest)) break
+        checked.set(token, known)
+      }
+      return nowMs >= known.fromMs && nowMs < known.untilMs ? known.holder : undefined
+    },
+  }
+}
+
+/**
+ * Returns the claims of a token with a valid signature. Only the server's own method counts, because a forged token
+ * could name a weaker one.
+ */
+function openToken(signer: JwtSigner, token: string): Readonly<Record<string, unknown>> | undefined {
+  const [head = '', body = '', signature = '', ...more] = token.split('.')
+  const parts = [decodePart(head), decodePart(body)]
+  const code = fromBase64Url(signature)
+  const [header, claims] = parts
+  if (header === undefined || claims === undefined || code === undefined || more.length > 0) return undefined
+  // According to RFC 7515, section 4.1.11, a token must be refused if `crit` names a header that is not understood.
+  // Skein understands none.
+  if (header['alg'] !== signer.method || header['crit'] !== undefined) return undefined
+  return signer.verify(utf8(`${head}.${body}`), code) ? claims : undefined
+}
+
+function encodePart(value: object): string {
+  return toBase64Url(utf8(JSON.stringify(value)))
+}
+
+function decodePart(part: string): Readonly<Record<string, unknown>> | undefined {
+  const bytes = fromBase64Url(part)
+  const json = bytes && strictText(bytes)
+  if (json === undefined) return undefined
+  try {
+    const value = JSON.parse(json) as unknown
+    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function isTime(value: unknown): value is number {
+  return typeof value === 'number' && value >= 0
+}
+
+/** Encodes as base64url without padding (RFC 4648, section 5). */
+function toBase64Url(bytes: Uint8Array): string {
+  return toBase64(bytes).replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '')
+}
+
+function fromBase64Url(text: string): Uint8Array | undefined {
+  if (!/^[\w-]*$/.test(text)) return undefined
+  const plain = text.replaceAll('-', '+').replaceAll('_', '/')
+  return fromBase64(plain.padEnd(Math.ceil(plain.length / 4) * 4, '='))
+}

@@ -1,0 +1,250 @@
+/**
+ * Recognises the user who makes a call, and decides what that user may do in one space. Every request to the space
+ * comes with the credentials of its call, and only `callerOf` reads them.
+ */
+import type { Failure, Result } from '../../../platform/base/index.ts'
+import { err, failure, ok, utf8 } from '../../../platform/base/index.ts'
+import type { Answer, Auth, Replica } from '../../../replication/replica/index.ts'
+import { NO_USER_NAMED, refusalOfLeaseUse, refusalOfRead, refusalOfRoot } from '../../../replication/replica/index.ts'
+import type { AuthChange, ClientSession, CommandUser } from '../../../protocol/wire/index.ts'
+import type { RangeRequest, TxnRequest } from '../../../protocol/etcd/index.ts'
+import { encodeAuthChange, PASSED_ON_METADATA } from '../../../protocol/wire/index.ts'
+import type { Levels } from '../members/levels.ts'
+import type { Passwords } from './passwords.ts'
+import type { Holder, Tokens } from './tokens.ts'
+
+/** What a call says about its caller. Every call on the port has these fields. */
+export type Credentials = {
+  readonly metadata: ReadonlyMap<string, string>
+  /** The name in the client's certificate, if the server requires one. */
+  readonly commonName?: string | undefined
+}
+
+/** `user` allows anybody with a valid login, and `root` only the user root. */
+export type Access = 'user' | 'root'
+
+/** The caller, with the revision of users and roles at which it was recognised. */
+export type Caller = Holder & CommandUser
+
+export type UserChange = {
+  readonly change: AuthChange
+  /** The new password, if the change has one. Only its hash goes into the log. */
+  readonly password: string | undefined
+  readonly by: Credentials
+  readonly session: ClientSession | undefined
+}
+
+export type Looked = { readonly auth: Auth; readonly caller: Caller | undefined }
+
+type Keys = Pick<RangeRequest, 'key' | 'rangeEnd'>
+
+export interface Users {
+  /**
+   * Returns the caller. Returns undefined if the call names nobody, or while authentication is not enabled. Failures:
+   * the token is not valid, or has ended.
+   */
+  callerOf(by: Credentials): Result<Caller | undefined>
+  /** Says why the caller may not do this. Returns undefined if it is allowed. */
+  refusal(access: Access, by: Credentials): Failure | undefined
+  refusalOfRead(by: Credentials, request: Keys | TxnRequest): Failure | undefined
+  refusalOfLease(by: Credentials, lease: bigint, right: 'read' | 'write'): Failure | undefined
+  /**
+   * Says why a caller may not go on reading these keys after users or roles have changed. The age of the login does not
+   * matter here, but its password must still be the user's.
+   */
+  refusalToGoOn(caller: Caller | undefined, keys: Keys): Failure | undefined
+  /**
+   * Says why an earlier login is not valid any more, whatever its age: the user was deleted, or has another password.
+   */
+  refusalOfLogin(caller: Caller | undefined): Failure | undefined
+  /**
+   * Exchanges a password for a token. A server that is cut off from the others uses the users that it last knew, so
+   * that its clients can use what works there: serializable reads, and available spaces.
+   */
+  login(name: string, password: string, deadlineMs: number, done: (result: Result<string>) => void): void
+  change(asked: UserChange, deadlineMs: number, done: (result: Result<Answer>) => void): void
+  /** Reads the newest users and roles, and calls back with them and the caller. */
+  look(by: Credentials, deadlineMs: number, done: (result: Result<Looked>) => void): void
+}
+
+export type UsersContext = {
+  readonly replica: Pick<Replica, 'auth' | 'store' | 'linearizable' | 'propose' | 'status'>
+  readonly tokens: Tokens
+  readonly passwords: Passwords
+  readonly levels: Pick<Levels, 'need'>
+  /** The latest time for an answer to a request with this deadline. */
+  readonly limit: (deadlineMs: number) => number
+}
+
+const NOBODY: Result<undefined> = { ok: true, value: undefined }
+const INVALID_TOKEN = failure('authentication-failed', 'the token has ended: log in again', {
+  etcd: 'ErrInvalidAuthToken',
+})
+const OLD_TOKEN = failure('authentication-failed', 'the password has changed since the login: log in again', {
+  etcd: 'ErrAuthOldRevision',
+})
+const LOGIN_FAILED = failure('authentication-failed', 'there is no such user with this password', {
+  etcd: 'ErrAuthFailed',
+})
+const NO_PASSWORD = failure('authentication-failed', 'the user has no password', { etcd: 'ErrNoPasswordUser' })
+const NOT_ENABLED = failure('invalid-request', 'authentication is not enabled', { etcd: 'ErrAuthNotEnabled' })
+
+/** bcrypt ignores everything behind these bytes, so the rest of a longer password would protect nothing. */
+const MAX_PASSWORD_BYTES = 72
+const PASSWORD_TOO_LONG = failure('invalid-request', `a password has at most ${MAX_PASSWORD_BYTES} bytes`, {
+  etcd: 'ErrPasswordTooLong',
+})
+
+export function createUsers({ replica, tokens, passwords, levels, limit }: UsersContext): Users {
+  const isCurrent = ({ name, passwordRevision }: Holder): boolean =>
+    passwordRevision === undefined || replica.auth.user(name)?.passwordRevision === passwordRevision
+
+  const refusalOfLogin: Users['refusalOfLogin'] = (caller) =>
+    replica.auth.isEnabled && caller !== undefined && !isCurrent(caller) ? INVALID_TOKEN : undefined
+
+  /**
+   * Users that another server has recognised by their certificate, which only that server sees. It sends a token for
+   * them. The client does not know that token, so an open stream cannot get a new one. So the token lasts as long as
+   * its call, by whose metadata the user is found here.
+   */
+  const vouched = new WeakMap<Credentials['metadata'], Holder>()
+
+  const holderOf = (metadata: Credentials['metadata'], token: string): Holder | undefined => {
+    const holder = vouched.get(metadata) ?? tokens.holderOf(token.replace(/^bearer /i, ''))
+    const isVouched = holder?.passwordRevision === undefined && holder?.revision === undefined
+    if (holder !== undefined && isVouched && metadata.has(PASSED_ON_METADATA)) vouched.set(metadata, holder)
+    return holder
+  }
+
+  const callerOf: Users['callerOf'] = ({ metadata, commonName }) => {
+    const { isEnabled, revision } = replica.auth
+    if (!isEnabled) return NOBODY
+    const token = metadata.get('token') ?? metadata.get('authorization')
+    if (token === undefined) {
+      // If another server has passed the call on, the certificate is that server's, which sends a token for its client.
+      if (commonName === undefined || commonName === '' || metadata.has(PASSED_ON_METADATA)) return NOBODY
+      return ok({ name: commonName, passwordRevision: undefined, revision })
+    }
+    const holder = holderOf(metadata, token)
+    if (holder === undefined || !isCurrent(holder)) return err(INVALID_TOKEN)
+    const { name, passwordRevision, revision: issuedAt } = holder
+    if (issuedAt === undefined) return ok({ name, passwordRevision, revision })
+    const now = replica.auth.user(name)?.passwordRevision
+    return now !== undefined && now > issuedAt
+      ? err(OLD_TOKEN)
+      : ok({ name, passwordRevision: now, revision: issuedAt })
+  }
+
+  const state = (): { readonly auth: Auth; readonly leases: Replica['store']['leases'] } => ({
+    auth: replica.auth,
+    leases: replica.store.leases,
+  })
+  /** Returns a function that judges a call by its caller. While authentication is not enabled, it allows everything. */
+  const asking =
+    <Rest extends readonly unknown[]>(judge: (caller: Caller | undefined, ...rest: Rest) => Failure | undefined) =>
+    (by: Credentials, ...rest: Rest): Failure | undefined => {
+      if (!replica.auth.isEnabled) return undefined
+      const caller = callerOf(by)
+      return caller.ok ? judge(caller.value, ...rest) : caller.error
+    }
+  const refusalOf = asking((caller: Caller | undefined, access: Access) =>
+    access === 'root' ? refusalOfRoot(replica.auth, caller) : caller === undefined ? NO_USER_NAMED : undefined,
+  )
+
+  const issue = (name: string, password: string, done: (result: Result<string>) => void): void => {
+    const { auth } = replica
+    if (!auth.isEnabled) return done(err(NOT_ENABLED))
+    const user = auth.user(name)
+    if (user?.passwordHash === '') return done(err(NO_PASSWORD))
+    return passwords.check(password, user?.passwordHash, (checked) => {
+      if (!checked.ok) return done(checked)
+      // The password was changed while this one was checked, so the new password counts.
+      if (replica.auth.user(name)?.passwordRevision !== user?.passwordRevision) return issue(name, password, done)
+      if (!checked.value || user === undefined) return done(err(LOGIN_FAILED))
+      return done(tokens.issue({ name, passwordRevision: user.passwordRevision, revision: replica.auth.revision }))
+    })
+  }
+
+  const withHash = (
+    { change, password, by }: UserChange,
+    deadlineMs: number,
+    done: (result: Result<AuthChange>) => void,
+  ): void => {
+    if (password === undefined) return done(ok(change))
+    // Hashing is expensive, so the password is hashed only if the log will probably accept the change.
+    return replica.linearizable(limit(deadlineMs), (confirmed) => {
+      const refusal = confirmed.ok ? refusalOf(by, 'root') : confirmed.error
+      if (refusal !== undefined) return done(err(refusal))
+      return passwords.hash(password, (hashed) =>
+        done(hashed.ok ? ok({ ...change, passwordHash: hashed.value }) : hashed),
+      )
+    })
+  }
+
+  return {
+    callerOf,
+    refusal: (access, by) => refusalOf(by, access),
+    refusalOfRead: asking((caller, request: Keys | TxnRequest) => refusalOfRead(state(), caller, request)),
+    refusalOfLease: asking((caller, lease: bigint, right: 'read' | 'write') =>
+      refusalOfLeaseUse(state(), caller, lease, right),
+    ),
+    refusalToGoOn: (caller, keys) =>
+      refusalOfLogin(caller) ??
+      refusalOfRead(state(), caller && { name: caller.name, revision: replica.auth.revision }, keys),
+    refusalOfLogin,
+    login(givenName, givenPassword, deadlineMs, done) {
+      const [name, password] = [withoutMark(givenName), withoutMark(givenPassword)]
+      const askLeader = (reason = ''): void =>
+        replica.linearizable(limit(deadlineMs), (confirmed) => {
+          if (confirmed.ok) return issue(name, password, done)
+          const { error } = confirmed
+          return done(err({ ...error, message: `${error.message}${reason}` }))
+        })
+      if (replica.status().leader !== undefined) return askLeader()
+      return issue(name, password, (result) => {
+        if (result.ok || result.error.code === 'too-many-requests') return done(result)
+        // The user or the password may be newer than what this server knows. Other servers may know them, so this is
+        // not a final answer.
+        return askLeader(`; as far as this server knows, ${result.error.message}`)
+      })
+    },
+    change(given, deadlineMs, done) {
+      const asked = plain(given)
+      // Only new passwords are refused. Users of earlier versions may have longer ones, and can still log in with them.
+      if (utf8(asked.password ?? '').length > MAX_PASSWORD_BYTES) return done(err(PASSWORD_TOO_LONG))
+      levels.need('auth', limit(deadlineMs), (allowed) => {
+        if (!allowed.ok) return done(allowed)
+        return withHash(asked, deadlineMs, (change) => {
+          if (!change.ok) return done(change)
+          const caller = callerOf(asked.by)
+          if (!caller.ok) return done(caller)
+          const bytes = encodeAuthChange(change.value)
+          const request = { kind: 'auth', bytes, session: asked.session, user: caller.value } as const
+          return replica.propose({ ...request, deadlineMs: limit(deadlineMs) }, done)
+        })
+      })
+    },
+    look(by, deadlineMs, done) {
+      replica.linearizable(limit(deadlineMs), (confirmed) => {
+        if (!confirmed.ok) return done(confirmed)
+        const caller = callerOf(by)
+        return done(caller.ok ? ok({ auth: replica.auth, caller: caller.value }) : caller)
+      })
+    },
+  }
+}
+
+/**
+ * Version 0.2.0 drops the mark U+FEFF at the beginning of texts, in the log as well. So that all members of a cluster
+ * that is being upgraded have the same users, no name and no password begins with it.
+ */
+const withoutMark = (text: string): string => text.replace(/^\uFEFF+/, '')
+
+function plain({ change, password, ...rest }: UserChange): UserChange {
+  const { user, role } = change
+  const names = {
+    ...(user !== undefined && { user: withoutMark(user) }),
+    ...(role !== undefined && { role: withoutMark(role) }),
+  }
+  return { ...rest, change: { ...change, ...names }, password: password && withoutMark(password) }
+}

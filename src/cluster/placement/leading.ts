@@ -1,0 +1,78 @@
+/**
+ * Leader placement, as a pure function. A space with a preferred zone is led from there if possible. Otherwise leaders
+ * are spread evenly, because a leader handles every write of its space.
+ */
+import type { GroupId, MemberId } from '../../platform/base/index.ts'
+
+export type LedSpace = {
+  readonly space: GroupId
+  readonly leader: MemberId
+  /** Other servers with an up-to-date replica, which could lead immediately. */
+  readonly others: readonly MemberId[]
+  /** Servers in the space's preferred leader zone. Undefined if there is no preference. */
+  readonly wished?: readonly MemberId[] | undefined
+}
+
+export type HandOver = {
+  readonly space: GroupId
+  readonly from: MemberId
+  readonly to: MemberId
+  readonly why: 'zone' | 'balance'
+}
+
+/**
+ * Returns the next leader transfer, if any. Deterministic, so servers with the same view agree. It converges, because a
+ * leader moves to its preferred zone once and never leaves it for balance.
+ */
+export function planHandOver(servers: readonly MemberId[], spaces: readonly LedSpace[]): HandOver | undefined {
+  const led = new Map(servers.map((server): [MemberId, LedSpace[]] => [server, []]))
+  for (const space of spaces) led.get(space.leader)?.push(space)
+  return planReturn(led, spaces) ?? planBalance(led)
+}
+
+/** The spaces that each reachable server leads. */
+type Led = ReadonlyMap<MemberId, readonly LedSpace[]>
+
+/** Moves one space's leadership to its preferred zone, to the server there that leads the fewest spaces. */
+function planReturn(led: Led, spaces: readonly LedSpace[]): HandOver | undefined {
+  for (const { space, leader, others, wished } of spaces) {
+    if (wished === undefined || wished.includes(leader) || !led.has(leader)) continue
+    let best: MemberId | undefined
+    for (const to of others)
+      if (wished.includes(to) && countOf(led, to) < (best === undefined ? AWAY : countOf(led, best))) best = to
+    if (best !== undefined) return { space, from: leader, to: best, why: 'zone' }
+  }
+  return undefined
+}
+
+/**
+ * Plans a leader transfer if a server leads at least two more spaces than one that could take over. If the two share no
+ * space, leadership moves through intermediate servers along the shortest path.
+ */
+function planBalance(led: Led): HandOver | undefined {
+  const fullestFirst = [...led.keys()].sort((a, b) => countOf(led, b) - countOf(led, a) || (a < b ? -1 : 1))
+  for (const fullest of fullestFirst) {
+    const most = countOf(led, fullest) - 2
+    const reached = new Set([fullest])
+    // Breadth-first search: a Set iterates in insertion order, even while it grows.
+    for (const from of reached) {
+      let best: HandOver | undefined
+      for (const space of led.get(from) ?? []) {
+        for (const to of heirsOf(space)) {
+          if (countOf(led, to) < countOf(led, best?.to ?? from) && countOf(led, to) <= most)
+            best = { space: space.space, from, to, why: 'balance' }
+          if (led.has(to)) reached.add(to)
+        }
+      }
+      if (best !== undefined) return best
+    }
+  }
+  return undefined
+}
+
+/** Candidates for a leader transfer. A leader in its preferred zone may only move within that zone. */
+const heirsOf = ({ leader, others, wished }: LedSpace): readonly MemberId[] =>
+  wished?.includes(leader) === true ? others.filter((one) => wished.includes(one)) : others
+
+const AWAY = Number.POSITIVE_INFINITY
+const countOf = (led: Led, server: MemberId): number => led.get(server)?.length ?? AWAY

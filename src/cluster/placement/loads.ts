@@ -1,0 +1,53 @@
+/** Tracks each server's replica count and free capacity while several moves are planned together. */
+import type { GroupId, MemberId } from '../../platform/base/index.ts'
+import type { SpaceCopy, SpaceRecord } from '../../protocol/wire/index.ts'
+
+/** Disk capacity as reported by the servers. */
+export type Room = {
+  /** The server's free bytes; Infinity if it has not reported. */
+  readonly of: (server: MemberId) => number
+  readonly sizeOf: (space: GroupId) => number
+}
+
+export type Loads = {
+  /** The server's replica count once all moves are done. */
+  readonly of: (server: MemberId) => number
+  /** Number of replicas leaving the server. */
+  readonly leaving: (server: MemberId) => number
+  /** Whether the server has capacity for `times` the space's size, on top of its incoming replicas. */
+  readonly fits: (server: MemberId, space: GroupId, times?: number) => boolean
+  /** Whether the server has capacity for the space, ignoring its incoming replicas. */
+  readonly mayFit: (server: MemberId, space: GroupId) => boolean
+  /** Updates the counts when a space's replica list changes. */
+  readonly replace: (space: GroupId, before: readonly SpaceCopy[], after: readonly SpaceCopy[]) => void
+}
+
+const ENDLESS: Room = { of: () => Number.POSITIVE_INFINITY, sizeOf: () => 0 }
+
+export function createLoads(
+  spaces: readonly Pick<SpaceRecord, 'number' | 'copies'>[],
+  { of: roomOf, sizeOf }: Room = ENDLESS,
+): Loads {
+  const counts = new Map<MemberId, number>()
+  const coming = new Map<MemberId, number>()
+  const leaving = new Map<MemberId, number>()
+  const add = (to: Map<MemberId, number>, server: MemberId, amount: number): void =>
+    void to.set(server, (to.get(server) ?? 0) + amount)
+  const count = (space: GroupId, copies: readonly SpaceCopy[], by: number): void => {
+    for (const { state, server } of copies) {
+      add(state === 'leaving' ? leaving : counts, server, by)
+      if (state === 'joining') add(coming, server, by * sizeOf(space))
+    }
+  }
+  for (const { number, copies } of spaces) count(number, copies, 1)
+  return {
+    of: (server) => counts.get(server) ?? 0,
+    leaving: (server) => leaving.get(server) ?? 0,
+    fits: (server, space, times = 1) => roomOf(server) - (coming.get(server) ?? 0) >= times * sizeOf(space),
+    mayFit: (server, space) => roomOf(server) >= sizeOf(space),
+    replace(space, before, after) {
+      count(space, before, -1)
+      count(space, after, 1)
+    },
+  }
+}

@@ -1,0 +1,239 @@
+/** Where copies are put and which of them move, for clusters that are described and not started. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { MemberId } from '../../platform/base/index.ts'
+import { groupId, memberId } from '../../platform/base/index.ts'
+import type { SpaceCopy, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { Site } from './choosing.ts'
+import { placeNew } from './choosing.ts'
+import type { PlacementContext } from './plan.ts'
+import { planMove, planMoves } from './plan.ts'
+
+const site = (server: number, more: Partial<Site> = {}): Site => ({
+  server: memberId(BigInt(server)),
+  awayMs: 0,
+  isDrained: false,
+  isFull: false,
+  zone: '',
+  machine: '',
+  ...more,
+})
+
+/** A space whose copies are on these servers. */
+const space = (number: number, servers: readonly number[], more: Partial<SpaceRecord> = {}): SpaceRecord => {
+  const copies = servers.map((server): SpaceCopy => {
+    const id = memberId(BigInt(number * 100 + server))
+    return { id, server: memberId(BigInt(server)), state: 'stays', reason: 'created' }
+  })
+  const founders = copies.map(({ id }) => id)
+  return { number: groupId(number), name: `s${number}`, wanted: servers.length, version: 1, copies, founders, ...more }
+}
+
+function context(sites: readonly Site[], spaces: readonly SpaceRecord[]): PlacementContext {
+  let drawn = 9_000n
+  return { sites, spaces, replaceAfterMs: 600_000, ageMs: () => 0, isLed: () => true, drawId: () => memberId(++drawn) }
+}
+
+/** Applies each plan as if it were carried out at once. Returns the moves as `from>to reason`. */
+function settle(first: PlacementContext): {
+  readonly moves: readonly string[]
+  readonly spaces: readonly SpaceRecord[]
+} {
+  let { spaces } = first
+  const moves: string[] = []
+  for (;;) {
+    const plan = planMove({ ...first, spaces })
+    if (plan === undefined) return { moves, spaces }
+    assert.ok(moves.length < 1_000, 'the moves come to an end')
+    const serversOf = (state: string): readonly MemberId[] =>
+      plan.copies.flatMap((copy) => (copy.state === state ? [copy.server] : []))
+    moves.push(`${serversOf('leaving').join()}>${serversOf('joining').join()} ${plan.copies.at(-1)?.reason}`)
+    const copies = plan.copies
+      .filter(({ state }) => state !== 'leaving')
+      .map((copy): SpaceCopy => Object.assign({}, copy, { state: 'stays' }))
+    const changed = { ...plan.space, copies }
+    spaces = spaces.map((one) => (one === plan.space ? changed : one))
+  }
+}
+
+const loadOf = (spaces: readonly SpaceRecord[], server: number): number =>
+  spaces.filter(({ copies }) => copies.some((copy) => copy.server === BigInt(server))).length
+
+test('copies of a new space stand in different zones and on different machines', () => {
+  const zones = ['a', 'a', 'a', 'b', 'b', 'c']
+  const sites = zones.map((zone, at) => site(at + 1, { zone }))
+  const placed = placeNew(3, sites, [])
+  assert.deepEqual(new Set(placed.map((server) => zones[Number(server) - 1])), new Set(['a', 'b', 'c']))
+  const machines = [site(1, { machine: 'x' }), site(2, { machine: 'x' }), site(3, { machine: 'y' })]
+  assert.deepEqual(new Set(placeNew(2, machines, [])), new Set([1n, 3n]))
+})
+
+test('nothing moves while a server is away for a short time, and its copies do after the limit', () => {
+  const spaces = [space(2, [1, 2, 3])]
+  const sites = (awayMs: number): readonly Site[] => [site(1), site(2), site(3, { awayMs }), site(4)]
+  assert.deepEqual(settle(context(sites(599_000), spaces)).moves, [])
+  assert.deepEqual(settle(context(sites(601_000), spaces)).moves, ['3>4 away'])
+  assert.deepEqual(settle({ ...context(sites(601_000), spaces), replaceAfterMs: Infinity }).moves, [])
+})
+
+test('a server that is away keeps its copies if no other can take them, and one that is drained does not', () => {
+  const spaces = [space(2, [1, 2, 3])]
+  assert.deepEqual(settle(context([site(1), site(2), site(3, { awayMs: 1e9 })], spaces)).moves, [])
+  const drained = settle(context([site(1), site(2), site(3, { isDrained: true })], spaces))
+  assert.equal(drained.spaces[0]?.copies.length, 2)
+  const last = settle(context([site(1, { isDrained: true })], [space(2, [1])]))
+  assert.deepEqual(last.moves, [], 'the last copy never goes')
+})
+
+test('new servers get copies until none has a quarter more than another, and then nothing moves', () => {
+  const spaces = Array.from({ length: 20 }, (_, i) => space(i + 2, [1, 2, 3]))
+  const settled = settle(
+    context(
+      [1, 2, 3, 4, 5, 6].map((server) => site(server)),
+      spaces,
+    ),
+  )
+  const loads = [1, 2, 3, 4, 5, 6].map((server) => loadOf(settled.spaces, server))
+  assert.equal(
+    loads.reduce((sum, load) => sum + load),
+    60,
+  )
+  assert.ok(Math.max(...loads) < 1.25 * (Math.min(...loads) + 1), loads.join())
+  // A copy moves for balance once in an hour, so there are no more moves than copies that had to go.
+  assert.ok(settled.moves.length <= 30, `${settled.moves.length} moves`)
+})
+
+test('copies that stand in one zone move apart, and rest then', () => {
+  const sites = ['a', 'a', 'a', 'b', 'c'].map((zone, i) => site(i + 1, { zone }))
+  const { moves, spaces } = settle(context(sites, [space(2, [1, 2, 3])]))
+  assert.deepEqual(
+    moves.map((move) => move.slice(move.indexOf(' ') + 1)),
+    ['apart', 'apart'],
+  )
+  const zones = spaces[0]?.copies.map(({ server }) => sites.find((one) => one.server === server)?.zone)
+  assert.deepEqual(zones?.toSorted(), ['a', 'b', 'c'])
+  // A server whose place is not known is no reason to move.
+  const unknown = [...['a', 'a', 'a'].map((zone, i) => site(i + 1, { zone })), site(4)]
+  assert.deepEqual(settle(context(unknown, [space(2, [1, 2, 3])])).moves, [])
+})
+
+test('no copy moves for balance out of the zone from which its space is to be led, if it is the last one there', () => {
+  const sites = ['a', 'b', 'c', 'd'].map((zone, i) => site(i + 1, { zone }))
+  const movesWith = (more: Partial<SpaceRecord>): readonly string[] => {
+    const spaces = Array.from({ length: 8 }, (_, i) => space(i + 2, [1, 2, 3], more))
+    return settle(context(sites, spaces)).moves.map((move) => move.slice(0, move.indexOf('>')))
+  }
+  assert.deepEqual(new Set(movesWith({})), new Set(['1', '2', '3']))
+  assert.deepEqual(new Set(movesWith({ leadZone: 'a' })), new Set(['2', '3']))
+})
+
+/** One server is drained. Each space has 10 bytes, and the servers have this much room. */
+const draining = (spaces: readonly SpaceRecord[], room: readonly number[]): PlacementContext => ({
+  ...context(
+    room.map((_, at) => site(at + 1, { isDrained: at === 0 })),
+    spaces,
+  ),
+  mayReturn: true,
+  room: { of: (server) => room[Number(server) - 1] ?? 0, sizeOf: () => 10 },
+})
+
+test('a copy goes to a server that has room for it and for all others that are on their way there', () => {
+  const spaces = [2, 3, 4].map((number) => space(number, [1, 2, 3]))
+  const joining = (most: readonly number[]): readonly (readonly bigint[])[] =>
+    planMoves(draining(spaces, most), 9).map(({ copies }) =>
+      copies.flatMap(({ server, state }) => (state === 'joining' ? [server] : [])),
+    )
+  assert.deepEqual(joining([0, 0, 0, 100, 9]), [[4n], [4n], [4n]])
+  assert.deepEqual(joining([0, 0, 0, 10, 20]), [[4n], [5n], [5n]])
+  // The third one waits, because it is not certain yet that the others need all of the room.
+  assert.deepEqual(joining([0, 0, 0, 10, 10]), [[4n], [5n]])
+  // Nobody will ever have room, so the space has fewer copies.
+  assert.deepEqual(joining([0, 0, 0, 9, 9]), [[], [], []])
+})
+
+test('a drained server does not wait for a copy that cannot be filled', () => {
+  const copies = space(2, [1, 2, 3, 4]).copies.map((copy, at): SpaceCopy =>
+    at === 0 || at === 3
+      ? Object.assign(copy, { state: at === 0 ? 'leaving' : 'joining', reason: 'drained' } as const)
+      : copy,
+  )
+  const plan = (more: Partial<Site>, ageMs: number): readonly string[] | undefined => {
+    const sites = [site(1, { isDrained: true }), site(2), site(3), site(4, more)]
+    const moving = space(2, [1, 2, 3], { copies })
+    return planMove({ ...context(sites, [moving]), ageMs: () => ageMs })?.copies.map(({ state }) => state)
+  }
+  const without = ['leaving', 'stays', 'stays', 'leaving']
+  assert.deepEqual(
+    [plan({}, 1e6), plan({ isFull: true }, 1_000), plan({ awayMs: 30_000 }, 1e6)],
+    [undefined, undefined, undefined],
+  )
+  assert.deepEqual([plan({ isFull: true }, 1e6), plan({ awayMs: 70_000 }, 1e6)], [without, without])
+})
+
+test('draining servers never leaves files on one disk because the others have no room', () => {
+  const stays = (server: number): SpaceCopy => space(2, [server]).copies[0] as SpaceCopy
+  const plan = (copies: readonly SpaceCopy[], drained: Partial<Site>, other: Partial<Site>): string => {
+    const sites = [site(1, { isDrained: true, ...drained }), site(2), site(3, other)]
+    const of = (server: bigint): number => (server === 3n && other.isFull === true ? 0 : 1e6)
+    const given = { ...context(sites, [space(2, [1, 2, 3], { copies })]), ageMs: () => 1e6, mayReturn: true }
+    const next = planMove({ ...given, room: { of, sizeOf: () => 10 } })
+    return next?.copies.map(({ server, state }) => `${server} ${state}`).join() ?? 'waits'
+  }
+  const both = [stays(1), stays(2)]
+  assert.equal(plan(both, {}, { isFull: true }), 'waits')
+  assert.equal(plan(both, {}, {}), '1 leaving,2 stays,3 joining')
+  // This server cannot reach the third one, which may be well all the same.
+  assert.equal(plan(both, {}, { awayMs: 70_000 }), 'waits')
+  // There is no other server that could have a second copy, or nothing to be had from the drained one.
+  assert.equal(plan(both, {}, { isDrained: true }), '1 leaving,2 stays')
+  assert.equal(plan(both, { awayMs: 70_000 }, { isFull: true }), '1 leaving,2 stays')
+  const moving: readonly SpaceCopy[] = [
+    { ...stays(1), state: 'leaving', reason: 'drained' },
+    stays(2),
+    { ...stays(3), state: 'joining', reason: 'drained' },
+  ]
+  assert.equal(plan(moving, {}, { isFull: true }), 'waits')
+  assert.equal(plan(moving, {}, { awayMs: 70_000 }), 'waits')
+  assert.equal(plan(moving, { awayMs: 70_000 }, { isFull: true }), '1 leaving,2 stays,3 leaving')
+})
+
+test('no copy moves for balance in a space that nobody leads', () => {
+  const spaces = Array.from({ length: 8 }, (_, at) => space(at + 2, [1, 2]))
+  const given = context([site(1), site(2), site(3)], spaces)
+  assert.ok(planMoves(given, 99).length > 0)
+  assert.deepEqual(planMoves({ ...given, isLed: () => false }, 99), [])
+})
+
+test('a dead server gets its copies made again while others move for balance', () => {
+  const moving = Array.from({ length: 8 }, (_, at) => {
+    const made = space(at + 2, [1, 2, 3])
+    const copies = [...made.copies, ...space(at + 50, [4]).copies].map((copy, i): SpaceCopy =>
+      i < 2 ? copy : Object.assign(copy, { state: i === 2 ? 'leaving' : 'joining', reason: 'balance' } as const),
+    )
+    return { ...made, copies }
+  })
+  const waiting = [20, 21, 22].map((number) => space(number, [1, 2, 5]))
+  const plans = (more: Partial<Site>): readonly string[] =>
+    planMoves(context([site(1), site(2), site(3), site(4), site(5, more)], [...moving, ...waiting]), 99).map(
+      ({ copies }) => copies.at(-1)?.reason ?? '',
+    )
+  assert.deepEqual(plans({ awayMs: 1e9 }), ['away', 'away'])
+  assert.deepEqual(plans({ isDrained: true }), [])
+})
+
+test('a full disk gives a few copies at a time to one with plenty of room, and two small ones exchange none', () => {
+  const spaces = Array.from({ length: 8 }, (_, at) => space(at + 2, [1, 2, 3]))
+  const plans = (room: readonly number[]): readonly string[] => {
+    const sites = room.map((bytes, at) => site(at + 1, { isFull: bytes === 0 }))
+    const of = (server: bigint): number => room[Number(server) - 1] ?? 0
+    const plan = planMoves({ ...context(sites, spaces), mayReturn: true, room: { of, sizeOf: () => 10 } }, 99)
+    return plan.map(
+      ({ copies }) => `${copies.find(({ state }) => state === 'leaving')?.server} ${copies.at(-1)?.reason}`,
+    )
+  }
+  assert.deepEqual(
+    plans([0, 1e6, 1e6, 1e6]).filter((move) => move === '1 full'),
+    Array.from({ length: 4 }, () => '1 full'),
+  )
+  assert.deepEqual(plans([0, 100, 100, 100]), [])
+})

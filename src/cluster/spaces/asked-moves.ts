@@ -1,0 +1,176 @@
+/**
+ * Answers what a person asks about the places of copies: to have more or fewer of them, to move one, and to free a
+ * server of them.
+ */
+import type { Done, Failure, MemberId, Result } from '../../platform/base/index.ts'
+import { err, failure, memberId, ok } from '../../platform/base/index.ts'
+import type { Replica } from '../../replication/replica/index.ts'
+import { spaceNameOf } from '../../replication/replica/index.ts'
+import type { ClientSession, SpaceChange, SpaceCopy, SpaceRecord, SpaceView } from '../../protocol/wire/index.ts'
+import { encodeSpaceChange, MAX_SPACE_COPIES } from '../../protocol/wire/index.ts'
+import type { MemberState } from '../member/index.ts'
+import { forgetCopies } from './lost-copies.ts'
+import { drawCopyId, planAsked } from '../placement/index.ts'
+import { isConnected } from './views.ts'
+import type { Site } from '../placement/index.ts'
+
+export interface SpaceMoves {
+  /**
+   * Changes how many copies there should be. They are added or removed afterwards. Failures:
+   * space-unknown, invalid-request.
+   */
+  resize(
+    ask: { readonly name: string; readonly copies: number },
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Done<SpaceView>,
+  ): void
+  /** Resizes the space only if its record is still this one. Failures: config-change-refused, and those of any write. */
+  resizeFrom(record: SpaceRecord, wanted: number, deadlineMs: number, done: Done<SpaceView>): void
+  /** Begins to move a copy. Failures: space-unknown, invalid-request, member-not-found, config-change-refused. */
+  move(
+    ask: { readonly name: string; readonly from: bigint; readonly to: bigint },
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Done<SpaceView>,
+  ): void
+  /**
+   * Makes all copies leave the member, or with `undo` lets copies come to it again. Answers with all spaces, also the
+   * one for files. With `diskLost` no copy of an available space there is waited for. Failures: member-not-found, and
+   * invalid-request if a server answers whose disk is said to be lost.
+   */
+  drain(
+    ask: { readonly member: bigint; readonly undo: boolean; readonly diskLost: boolean },
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Done<readonly SpaceView[]>,
+  ): void
+}
+
+/** Writes a change to the catalogue, and answers with the space after the change. */
+export type ChangeCatalogue = (
+  asked: SpaceChange,
+  session: ClientSession | undefined,
+  deadlineMs: number,
+  done: Done<SpaceView>,
+) => void
+
+/**
+ * Chooses servers for copies and writes them to the catalogue. If one of them leaves the cluster at this moment, the
+ * leader refuses the change, and others are chosen.
+ */
+export function choosingServers<T>(attempt: (done: Done<T>) => void, done: Done<T>): void {
+  attempt((made) => (!made.ok && made.error.code === 'member-not-found' ? attempt(done) : done(made)))
+}
+
+export type SpaceMovesContext = {
+  readonly member: MemberState
+  readonly home: Replica
+  readonly sites: () => readonly Site[]
+  readonly change: ChangeCatalogue
+  readonly list: (deadlineMs: number, done: Done<readonly SpaceView[]>) => void
+}
+
+export function createSpaceMoves({ member, home, sites, change, list }: SpaceMovesContext): SpaceMoves {
+  const { world, settings, directory, levels } = member
+  const limit = (deadlineMs: number): number =>
+    Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
+
+  /** Computes the space's new copies from the newest catalogue. */
+  const replace = (
+    name: string,
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Done<SpaceView>,
+    plan: (space: SpaceRecord) => Result<Pick<SpaceRecord, 'wanted' | 'copies'>>,
+  ): void =>
+    levels.need('spaces', deadlineMs, (allowed) => {
+      if (!allowed.ok) return done(allowed)
+      const attempt = (told: typeof done): void =>
+        home.linearizable(limit(deadlineMs), (fresh) => {
+          if (!fresh.ok) return told(fresh)
+          const space = home.spaces().find((one) => one.name === name)
+          if (space === undefined) return told(err(partsOf(name, home.spaces()) ?? unplaced(name)))
+          const planned = plan(space)
+          if (!planned.ok) return told(planned)
+          const { wanted, copies } = planned.value
+          const { number, version } = space
+          return change({ type: 'place', number, version, wanted, copies }, session, deadlineMs, told)
+        })
+      return choosingServers(attempt, done)
+    })
+
+  const planMove = ({ wanted, copies, name }: SpaceRecord, from: MemberId, to: MemberId): Result<AskedPlan> => {
+    const [old, next] = [from, to].map((id) => directory.nameOf(id))
+    const site = sites().find(({ server }) => server === to)
+    if (site === undefined) return err(failure('member-not-found', `${next} is no member that can have copies`))
+    if (site.isDrained) return err(failure('invalid-request', `${next} is drained: skein drain ${next} --undo`))
+    if (site.awayMs > 0) return err(failure('invalid-request', `${next} cannot be reached, so no copy can move there`))
+    const isDone = (copy: SpaceCopy): boolean => copy.server === to && copy.state !== 'leaving'
+    if (copies.some(isDone) && copies.every(({ server, state }) => server !== from || state === 'leaving'))
+      return ok({ wanted, copies })
+    const planned = planAsked(copies, from, to, () => drawCopyId(world))
+    if (planned !== undefined) return ok({ wanted, copies: planned })
+    const why = copies.some(({ server }) => server === to) ? `one on ${next} already` : `none on ${old} that stays`
+    return err(failure('invalid-request', `space ${name} has ${why}: skein space list shows its copies`))
+  }
+
+  return {
+    resize({ name, copies: wanted }, session, deadlineMs, done) {
+      const refusal = refuseNumber(wanted)
+      if (refusal !== undefined) return done(refusal)
+      return replace(name, session, deadlineMs, done, ({ copies }) => ok({ wanted, copies }))
+    },
+    resizeFrom: ({ number, version, copies }, wanted, deadlineMs, done) =>
+      change({ type: 'place', number, version, wanted, copies }, undefined, deadlineMs, done),
+    move: ({ name, from, to }, session, deadlineMs, done) =>
+      replace(name, session, deadlineMs, done, (space) => planMove(space, memberId(from), memberId(to))),
+    drain({ member: id, undo, diskLost }, session, deadlineMs, done) {
+      if (id === 0n) return list(deadlineMs, done)
+      const isMember = home.status().membership.members.some((one) => one.id === id)
+      if (!isMember) return done(err(failure('member-not-found', `there is no member ${id.toString(16)}`)))
+      if (diskLost && (undo || isConnected(member, memberId(id)))) {
+        const why = undo
+          ? 'a server whose disk is lost gets no copies'
+          : `${directory.nameOf(memberId(id))} answers, so its disk is there`
+        return done(err(failure('invalid-request', why)))
+      }
+      // A cluster of this level has no spaces, and saying what is lost must not raise it.
+      if (diskLost && home.status().membership.level === 0) return list(deadlineMs, done)
+      const drained = (): void => {
+        if (!diskLost) return list(deadlineMs, done)
+        return forgetCopies({ home, clock: world.clock }, memberId(id), limit(deadlineMs), (forgotten) =>
+          forgotten.ok ? list(deadlineMs, done) : done(forgotten),
+        )
+      }
+      return levels.need('spaces', deadlineMs, (allowed) => {
+        if (!allowed.ok) return done(allowed)
+        const bytes = encodeSpaceChange({ type: 'drain', server: memberId(id), isDrained: !undo })
+        return home.propose({ kind: 'space', bytes, session, deadlineMs: limit(deadlineMs) }, (result) =>
+          result.ok ? drained() : done(result),
+        )
+      })
+    },
+  }
+}
+
+type AskedPlan = Pick<SpaceRecord, 'wanted' | 'copies'>
+
+/**
+ * Says that each part of a wide space has copies of its own. Returns undefined if there is no wide space of this name.
+ */
+export function partsOf(name: string, spaces: readonly SpaceRecord[]): Failure | undefined {
+  const part = spaces.find((one) => one.part !== undefined && spaceNameOf(one) === name)
+  if (part === undefined) return undefined
+  return failure('space-kind', `the space ${name} is wide: name one of its parts, such as ${part.name}`)
+}
+
+function unplaced(name: string): ReturnType<typeof failure> {
+  if (name === 'default') return failure('invalid-request', 'the space default is on all members of the cluster')
+  return failure('space-unknown', `there is no space ${JSON.stringify(name)}`)
+}
+
+export function refuseNumber(copies: number): Result<never> | undefined {
+  if (copies >= 1 && copies <= MAX_SPACE_COPIES) return undefined
+  return err(failure('invalid-request', `a space has 1 to ${MAX_SPACE_COPIES} copies, not ${copies}`))
+}

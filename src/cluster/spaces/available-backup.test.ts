@@ -1,0 +1,94 @@
+/** Backups of available spaces are loaded at several copies, while connections are lost. */
+import assert from 'node:assert/strict'
+import { EMPTY, utf8 } from '../../platform/base/index.ts'
+import type { AvailableSpace } from '../../client/index.ts'
+import type { AvailableChange as WireChange } from '../../protocol/wire/index.ts'
+import { encodeAvailableNews, VALUE_TYPE } from '../../protocol/wire/index.ts'
+import { cartsAt, clientOf, cutOff, untilEqual } from './available.testkit.ts'
+import type { Story } from '../member/scenario.testkit.ts'
+import { story } from '../member/scenario.testkit.ts'
+
+const NAMES = ['S1', 'S2', 'S3']
+const NOTHING = { map: EMPTY, element: EMPTY, removed: false, values: [], sum: 0n, leftMs: 0, endingSum: 0n }
+
+const counter = (name: string, sum: number): WireChange => ({
+  ...NOTHING,
+  type: VALUE_TYPE.counter,
+  name: utf8(name),
+  sum: BigInt(sum),
+})
+const register = (name: string, text: string): WireChange => ({
+  ...NOTHING,
+  type: VALUE_TYPE.register,
+  name: utf8(name),
+  values: [{ value: utf8(text), timeMs: 1 }],
+})
+const element = (name: string, text: string, removed: boolean): WireChange => ({
+  ...NOTHING,
+  type: VALUE_TYPE.set,
+  name: utf8(name),
+  element: utf8(text),
+  removed,
+})
+const recordOf = (...changes: readonly WireChange[]): Uint8Array =>
+  encodeAvailableNews({ changes, token: EMPTY, reset: false })
+
+async function begin(it: Story): Promise<void> {
+  await it.leader()
+  await clientOf(it).spaces.create('carts', { kind: 'available' })
+  await it.until('three copies', () => it.count('copy-serves') === 3)
+  await untilEqual(it, async (space) => space.counter('warm').get(), NAMES)
+}
+
+const shown = async (space: AvailableSpace, name: string): Promise<unknown> => [
+  await space.counter(name).get(),
+  await space.register(name).all(),
+  await space.set(name).values(),
+]
+
+story('what a backup has counts once, however many answers are lost', {}, async (it) => {
+  await begin(it)
+  const space = cartsAt(it, ...NAMES)
+  for (let i = 0; i < 60; i++) {
+    for (let j = 0; j < 4; j++) await space.counter('warm').get()
+    const loading = space.backup.load(recordOf(counter(`${i}`, 5), register(`${i}`, 'dark')))
+    await it.simulation.sleep(i / 20)
+    for (const name of NAMES) it.simulation.resetConnections('operator', name)
+    await loading
+  }
+  for (let i = 0; i < 60; i++)
+    assert.deepEqual(await untilEqual(it, async (one) => shown(one, `${i}`), NAMES), [5, ['dark'], []], `${i}`)
+})
+
+story('of a value that is in several records the last one counts, whichever copies take them', {}, async (it) => {
+  await begin(it)
+  const spaces = NAMES.map((name) => cartsAt(it, name))
+  for (let i = 0; i < 20; i++) {
+    const [first, second] = [spaces[i % 3], spaces[(i + 1) % 3]]
+    await first?.backup.load(recordOf(counter(`${i}`, 5), register(`${i}`, 'dark'), element(`${i}`, 'book', false)))
+    await second?.backup.load(recordOf(counter(`${i}`, 6), register(`${i}`, 'light'), element(`${i}`, 'book', true)))
+  }
+  for (let i = 0; i < 20; i++)
+    assert.deepEqual(await untilEqual(it, async (one) => shown(one, `${i}`), NAMES), [6, ['light'], []], `${i}`)
+})
+
+story('a backup is not said to be loaded if nobody can tell whether it counts once', {}, async (it) => {
+  await begin(it)
+  const space = cartsAt(it, ...NAMES)
+  cutOff(it, 'S3')
+  await it.simulation.sleep(5_000)
+  const codes = new Set<string>()
+  for (let i = 0; i < 40; i++) {
+    const loading = space.backup.load(recordOf(counter(`${i}`, 5))).then(
+      () => 'ok',
+      (error: { readonly code: string; readonly hint: string }) => {
+        assert.match(error.hint, /Delete the space/)
+        return error.code
+      },
+    )
+    await it.simulation.sleep(i / 20)
+    for (const name of NAMES) it.simulation.resetConnections('operator', name)
+    codes.add(await loading)
+  }
+  assert.deepEqual(Array.from(codes).toSorted(), ['ok', 'outcome-unknown'])
+})

@@ -1,0 +1,169 @@
+/**
+ * Bad cases of available spaces: full disks, spaces that are deleted elsewhere, clocks that are years apart,
+ * lost answers.
+ */
+import assert from 'node:assert/strict'
+import type { AvailableSpace } from '../../client/index.ts'
+import { cartsAt, clientOf, cutOff, untilEqual } from './available.testkit.ts'
+import type { Story } from '../member/scenario.testkit.ts'
+import { story } from '../member/scenario.testkit.ts'
+import { codeOf } from '../../platform/base/refusals.testkit.ts'
+
+const NAMES = ['S1', 'S2', 'S3']
+const YEAR_MS = 31_557_600_000
+
+const views = async (space: AvailableSpace): Promise<number> => space.counter('views').get()
+const items = async (space: AvailableSpace): Promise<readonly string[]> => space.set('ann').values()
+
+async function begin(it: Story): Promise<void> {
+  await it.leader()
+  await clientOf(it).spaces.create('carts', { kind: 'available' })
+  await it.until('three copies', () => it.count('copy-serves') === 3)
+}
+
+story('a disk that is full refuses writes at its server only, which catches up when there is room', {}, async (it) => {
+  await begin(it)
+  const [full] = it.cluster.servers
+  assert.ok(full)
+  const { disk } = full.process
+  disk.capacityBytes = disk.usedBytes
+  const text = 'x'.repeat(500)
+  let code = 'ok'
+  // The write that fills the disk waits there for room, so its outcome is unknown.
+  for (let i = 0; i < 200 && code !== 'disk-full'; i++)
+    code = await codeOf(cartsAt(it, 'S1').register(`r${i}`).put(text, { timeoutMs: 1_000 }))
+  assert.equal(code, 'disk-full')
+  await cartsAt(it, 'S2').counter('views').add(3)
+  await cartsAt(it, 'S3').set('ann').add('book')
+  assert.equal(await untilEqual(it, views, ['S2', 'S3']), 3)
+  assert.equal(await cartsAt(it, 'S1').counter('views').get(), 0)
+  disk.capacityBytes = Number.POSITIVE_INFINITY
+  assert.deepEqual(await untilEqual(it, items, NAMES), ['book'])
+  await cartsAt(it, 'S1').counter('views').add(1)
+  assert.equal(await untilEqual(it, views, NAMES), 4)
+})
+
+story(
+  'a space that is deleted while a server is cut off leaves nothing in the next one of its name',
+  {},
+  async (it) => {
+    await begin(it)
+    await cartsAt(it, 'S1').set('ann').add('old')
+    const heal = cutOff(it, 'S1')
+    await it.simulation.sleep(5_000)
+    const others = clientOf(it, ['S2', 'S3'])
+    await others.spaces.delete('carts')
+    await others.spaces.create('carts', { kind: 'available' })
+    await cartsAt(it, 'S2', 'S3').set('ann').add('new')
+    // Nobody can tell this server that the space is gone.
+    await cartsAt(it, 'S1').set('ann').add('late')
+    heal()
+    await it.until('the old copy is deleted', () => it.count('copy-leaves') === 3)
+    assert.deepEqual(await untilEqual(it, items, NAMES), ['new'])
+    await it.simulation.sleep(5_000)
+    assert.deepEqual(await untilEqual(it, items, NAMES), ['new'])
+  },
+)
+
+story(
+  'a server that was away for a year, and one whose clock is a year ahead, bring nothing back',
+  { server: { replaceAfterMs: 1e12 } },
+  async (it) => {
+    await begin(it)
+    for (let i = 0; i < 100; i++) await cartsAt(it, 'S1').set('ann').add(`book ${i}`)
+    await cartsAt(it, 'S1').register('theme').put('light')
+    await untilEqual(it, items, NAMES)
+    const [away, ahead, third] = it.cluster.servers
+    away?.crash()
+    for (const server of [ahead, third]) server?.process.clock.leap(YEAR_MS)
+    ahead?.process.clock.jumpWall(YEAR_MS)
+    await it.leader()
+    for (let i = 0; i < 100; i++) await cartsAt(it, 'S2').set('ann').delete(`book ${i}`)
+    await cartsAt(it, 'S2').register('theme').put('dark')
+    // The clock of S3 is a year behind, and its text replaces the later one because it has seen that.
+    assert.equal(await untilEqual(it, async (space) => space.register('theme').get(), ['S2', 'S3']), 'dark')
+    await cartsAt(it, 'S3').register('theme').put('blue')
+    away?.start()
+    await it.leader()
+    assert.deepEqual(await untilEqual(it, items, NAMES), [])
+    assert.deepEqual(await untilEqual(it, async (space) => space.register('theme').all(), NAMES), ['blue'])
+  },
+)
+
+story('two starts from one image of a disk never give their writes the same name', {}, async (it) => {
+  await begin(it)
+  await it.simulation.sleep(3_000)
+  const [server] = await it.followers()
+  assert.ok(server)
+  const restore = server.process.disk.image()
+  for (const item of ['book', 'pen']) {
+    server.crash({ silent: false })
+    restore()
+    // It writes before the others can tell it what its last start has written.
+    const heal = cutOff(it, server.name)
+    server.start()
+    await it.simulation.sleep(1_000)
+    await cartsAt(it, server.name).set('ann').add(item)
+    heal()
+    await untilEqual(it, items, NAMES)
+  }
+  assert.deepEqual(await untilEqual(it, items, NAMES), ['book', 'pen'])
+})
+
+story('an addition whose answer is lost counts once at most', {}, async (it) => {
+  await begin(it)
+  let [least, most] = [0, 0]
+  for (let i = 0; i < 40; i++) {
+    const added = codeOf(cartsAt(it, 'S1').counter('views').add(1))
+    await it.simulation.sleep(i / 20)
+    it.simulation.resetConnections('operator', 'S1')
+    const code = await added
+    if (code === 'ok') least++
+    // A connection that never stood has brought nothing to the server.
+    if (code !== 'unreachable') most++
+    assert.ok(['ok', 'outcome-unknown', 'unreachable'].includes(code), code)
+  }
+  assert.ok(least > 0 && least < most, 'some answers are lost')
+  const sum = await untilEqual(it, views, NAMES)
+  assert.ok(sum >= least && sum <= most, `${sum} of ${least} to ${most}`)
+})
+
+story('a copy gets what was written during a long cut also while others go on writing', {}, async (it) => {
+  await begin(it)
+  await untilEqual(it, views, NAMES)
+  const heal = cutOff(it, 'S1')
+  // More than the log keeps, and more than one copy sends before the other one has confirmed any of it.
+  const large = 'x'.repeat(40_000)
+  for (let i = 0; i < 40; i++) await cartsAt(it, 'S1').register(`large ${i}`).put(large)
+  for (let i = 0; i < 100; i++) await cartsAt(it, 'S1').counter('alone').add(1)
+  for (const name of ['S2', 'S3']) it.simulation.link('S1', name).impair({ addedMs: 100 })
+  for (const name of ['S2', 'S3']) it.simulation.link(name, 'S1').impair({ addedMs: 100 })
+  heal()
+  const [second, third] = [cartsAt(it, 'S2'), cartsAt(it, 'S3')]
+  const end = it.simulation.nowMs + 20_000
+  while ((await second.counter('alone').get()) < 100) {
+    assert.ok(it.simulation.nowMs < end, 'the comparison does not end')
+    await Promise.all([second.counter('views').add(1), third.counter('views').add(1)])
+    await it.simulation.sleep(10)
+  }
+})
+
+story('a counter that copies bring past 2^63 together is never negative, and takes no more', {}, async (it) => {
+  await begin(it)
+  const heal = cutOff(it, 'S1')
+  const most = Number.MAX_SAFE_INTEGER
+  const sides = [cartsAt(it, 'S1'), cartsAt(it, 'S2')]
+  await Promise.all(sides.flatMap((side) => Array.from({ length: 600 }, () => side.counter('bytes').add(most))))
+  heal()
+  // Until then both sides show the same, because each has added as much.
+  await it.simulation.sleep(5_000)
+  const shown = async (space: AvailableSpace): Promise<string> =>
+    space
+      .counter('bytes')
+      .get()
+      .then(String, (error: Error) => error.message)
+  const texts = await untilEqual(it, async (space) => /is at (-?\d+)/.exec(await shown(space))?.[1], ['S1', 'S2'])
+  assert.equal(texts, String(2n ** 63n - 1n))
+  for (const side of sides) assert.equal(await codeOf(side.counter('bytes').add(1)), 'invalid-request')
+  assert.equal(await codeOf(cartsAt(it, 'S1').counter('bytes').add(-1)), 'ok')
+})

@@ -1,0 +1,60 @@
+/** The next step of a move of an available space's copies, as each server computes it. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { MemberId } from '../../platform/base/index.ts'
+import { memberId } from '../../platform/base/index.ts'
+import type { SpaceCopy } from '../../protocol/wire/index.ts'
+import { isHandedOver, nextCopies } from './available-moves.ts'
+import { withoutLost } from './lost-copies.ts'
+
+const [ONE, TWO, THREE] = [memberId(1n), memberId(2n), memberId(3n)] as const
+const copy = (server: MemberId, state: SpaceCopy['state']): SpaceCopy => ({
+  id: server,
+  server,
+  state,
+  reason: 'asked',
+})
+
+test('a copy that leaves goes only once those that stay have everything that it has', () => {
+  const copies = [copy(ONE, 'leaving'), copy(TWO, 'stays'), copy(THREE, 'joining')]
+  const next = (...holders: readonly MemberId[]): readonly SpaceCopy[] | undefined =>
+    nextCopies({ copies }, ONE, {
+      hasAllOf: () => true,
+      canGo: (servers) => holders.some((holder) => servers.includes(holder)),
+    })
+  assert.equal(next(), undefined)
+  assert.equal(next(THREE), undefined)
+  assert.deepEqual(next(TWO), copies.slice(1))
+})
+
+test('a copy that is not listed any more stays until others have everything, and asks them meanwhile', () => {
+  const copies = [copy(TWO, 'stays'), copy(THREE, 'leaving')]
+  let asked = 0
+  const isDone = (...holders: readonly MemberId[]): boolean =>
+    isHandedOver(
+      { copies },
+      {
+        hasAllOf: () => true,
+        canGo: (servers) => holders.some((holder) => servers.includes(holder)),
+        askAgain: () => void asked++,
+      },
+    )
+  assert.deepEqual([isDone(), isDone(THREE), asked], [false, false, 2])
+  assert.deepEqual([isDone(TWO), asked], [true, 2])
+})
+
+test('copies that join stay if all complete copies left with their servers', () => {
+  const isLost = ({ server }: SpaceCopy): boolean => server === ONE
+  const joining = [copy(TWO, 'joining'), copy(THREE, 'joining')]
+  assert.equal(withoutLost({ copies: joining }, isLost), undefined)
+  assert.deepEqual(withoutLost({ copies: [copy(ONE, 'leaving'), ...joining] }, isLost), [
+    copy(TWO, 'stays'),
+    copy(THREE, 'stays'),
+  ])
+  const next = copy(TWO, 'leaving')
+  assert.deepEqual(withoutLost({ copies: [copy(ONE, 'leaving'), next] }, isLost), [next])
+  assert.equal(withoutLost({ copies: [copy(ONE, 'leaving')] }, isLost), undefined)
+  // A copy has to leave before it can vanish from the list.
+  const states = withoutLost({ copies: [copy(ONE, 'stays'), next] }, isLost)?.map(({ state }) => state)
+  assert.deepEqual(states, ['leaving', 'leaving'])
+})

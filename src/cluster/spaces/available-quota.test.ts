@@ -1,0 +1,55 @@
+/** The quota of an available space: it has it to itself at each server, as strong spaces have. */
+import assert from 'node:assert/strict'
+import { SkeinError } from '../../platform/base/index.ts'
+import { cartsAt, clientOf } from './available.testkit.ts'
+import { SMALL, story } from '../member/scenario.testkit.ts'
+
+const QUOTA_BYTES = 200_000
+const VALUE = 'x'.repeat(10_000)
+
+const refusalOf = async (call: Promise<unknown>): Promise<SkeinError | undefined> =>
+  call.then(
+    () => undefined,
+    (error: unknown) => {
+      if (error instanceof SkeinError) return error
+      throw error
+    },
+  )
+
+story(
+  'an available space takes writes while others are large, until it is full itself, and again once values are deleted',
+  { server: { ...SMALL, quotaBytes: QUOTA_BYTES } },
+  async (it) => {
+    await it.leader()
+    const client = clientOf(it)
+    await client.spaces.create('carts', { kind: 'available' })
+    for (const name of ['orders', 'bills']) {
+      await client.spaces.create(name)
+      for (let i = 0; i < 15; i++) await client.space(name).put(`key${i}`, VALUE)
+    }
+    const [first, second] = [cartsAt(it, 'S1'), cartsAt(it, 'S2')]
+    await first.counter('views').add(1)
+
+    // What other copies took counts as well, and a value that replaces another one takes no more room.
+    for (let i = 0; i < 50; i++) await second.register('theme').put(VALUE)
+    let written = 0
+    while ((await refusalOf(second.register(`large ${written}`).put(VALUE))) === undefined) written++
+    assert.ok(written >= 16 && written <= 19, `${written} values of ${VALUE.length} bytes were taken`)
+    await it.simulation.sleep(100)
+    for (const space of [first, second]) {
+      const refusal = await refusalOf(space.register('one more').put(VALUE))
+      assert.equal(refusal?.code, 'quota-exceeded')
+      assert.match(refusal.message, /the quota of a space is 200000/)
+      assert.doesNotMatch(refusal.hint, /alarm/)
+    }
+    assert.equal(await refusalOf(client.space('orders').put('small', '1')), undefined)
+
+    // Servers count their spaces after some seconds, which changes nothing.
+    await it.simulation.sleep(20_000)
+    assert.equal((await refusalOf(first.register('one more').put(VALUE)))?.code, 'quota-exceeded')
+    for (let i = 0; i < written; i++) await first.register(`large ${i}`).delete()
+    await it.simulation.sleep(100)
+    for (const space of [first, second])
+      assert.equal(await refusalOf(space.register('one more').put(VALUE)), undefined, 'after the deletion')
+  },
+)

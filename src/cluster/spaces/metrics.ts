@@ -1,0 +1,87 @@
+/** Figures of each space of which this server has a copy, `default` among them, with the space's name as a label. */
+import type { Metric } from '../../platform/base/index.ts'
+import { Metrics } from '../../platform/base/index.ts'
+import type { Replica, ReplicaStats } from '../../replication/replica/index.ts'
+import type { CopyDistanceView } from '../../protocol/wire/index.ts'
+
+export type MeasuredSpace = { readonly name: string; readonly replica: Replica }
+
+export function spaceMetrics(spaces: readonly MeasuredSpace[]): readonly Metric[] {
+  const metrics = new Metrics()
+  const measured = spaces.map(({ name, replica }) => ({
+    labels: { space: name },
+    status: replica.status(),
+    stats: replica.stats(),
+    compactedRevision: replica.store.compactedRevision,
+  }))
+  type Measured = (typeof measured)[number]
+  const gauge = (name: string, help: string, of: (space: Measured) => number): void => {
+    for (const space of measured) metrics.gauge(name, help, of(space), space.labels)
+  }
+  const counter = (name: string, help: string, of: (space: Measured) => number): void => {
+    for (const space of measured) metrics.counter(name, help, of(space), space.labels)
+  }
+  gauge('skein_space_has_leader', 'Whether this copy of the space knows a leader.', ({ status }) =>
+    status.leader === undefined ? 0 : 1,
+  )
+  gauge('skein_space_is_leader', 'Whether this server leads the space.', ({ status }) =>
+    status.role === 'leader' ? 1 : 0,
+  )
+  gauge(
+    'skein_space_voters',
+    'Copies that the space counts for a majority.',
+    ({ status }) => status.config.voters.length,
+  )
+  gauge('skein_space_revision', 'Revision of the space.', ({ status }) => status.revision)
+  gauge('skein_space_compact_revision', 'Last compacted revision of the space.', (space) => space.compactedRevision)
+  gauge(
+    'skein_space_apply_backlog',
+    'Committed in the space and not applied here.',
+    ({ status }) => status.commitIndex - status.appliedIndex,
+  )
+  gauge('skein_space_keys', 'Keys that the space has.', ({ stats }) => stats.keys ?? 0)
+  gauge('skein_space_leases', 'Leases that the space has.', ({ stats }) => stats.leases)
+  gauge('skein_space_alarms', 'Alarms that are raised in the space.', ({ stats }) => stats.alarms)
+  gauge('skein_space_watchers', 'Watches of the space that are open here.', ({ stats }) => stats.watches.watchers)
+  counter('skein_space_puts_total', 'Keys of the space written.', ({ stats }) => stats.watches.puts)
+  counter('skein_space_deletes_total', 'Keys of the space deleted.', ({ stats }) => stats.watches.deletes)
+  for (const { labels, status, stats } of measured) if (status.role === 'leader') addQueues(metrics, labels, stats)
+  return metrics.list
+}
+
+/** Only the leader of a space reports these, because all copies would report the same numbers. */
+function addQueues(metrics: Metrics, labels: { readonly space: string }, { queues }: ReplicaStats): void {
+  const { nowMs, figures } = queues()
+  const secondsSince = (ms: number): number => Math.max(0, nowMs - ms) / 1_000
+  for (const { name, waitsSinceMs = nowMs } of figures) {
+    const help = 'For how long the job that is next has been ready. 0 if no job waits.'
+    metrics.gauge('skein_queue_waits_seconds', help, secondsSince(waitsSinceMs), { ...labels, queue: name })
+  }
+  for (const { name: queue, ticks } of figures)
+    for (const { name, dueMs } of ticks) {
+      const help = 'For how long the next tick of a repeated job has been due. 0 if it has yet to come.'
+      metrics.gauge('skein_queue_tick_late_seconds', help, secondsSince(dueMs), { ...labels, queue, tick: name })
+    }
+}
+
+export type MeasuredCopy = {
+  readonly name: string
+  readonly writes: number
+  readonly distances: readonly CopyDistanceView[]
+}
+
+/** Returns the figures of the copies of available spaces, as far as this server knows them without asking others. */
+export function availableMetrics(spaces: readonly MeasuredCopy[]): readonly Metric[] {
+  const metrics = new Metrics()
+  for (const { name, writes } of spaces)
+    metrics.gauge('skein_space_writes', 'Writes that this copy of an available space has.', writes, { space: name })
+  const help =
+    'For how long a copy of an available space has lacked a write that another one has, as far as this server knows.'
+  for (const { name, distances } of spaces)
+    for (const { name: copy, behindMs, awayMs, unknown } of distances) {
+      // Nobody knows what a copy has that was never heard from, so it may lack something since then.
+      const lacksMs = unknown ? awayMs : behindMs
+      metrics.gauge('skein_space_behind_seconds', help, lacksMs / 1_000, { space: name, copy })
+    }
+  return metrics.list
+}

@@ -1,0 +1,127 @@
+/**
+ * Decides which copies of spaces move, on the server that leads the home group: compares where they are with where they
+ * should be, and writes the next move to the catalogue. The groups of the spaces carry the moves out (regroup.ts).
+ *
+ * Every server measures for itself how long the others have been away and when copies were added, so that a new leader
+ * of the home group goes on from what it has seen. After its own start it begins to measure anew, and moves later
+ * rather than sooner.
+ */
+import type { MemberId } from '../../platform/base/index.ts'
+import { ok, whenAll } from '../../platform/base/index.ts'
+import type { MemberView } from '../../replication/replica/index.ts'
+import type { SpaceChange } from '../../protocol/wire/index.ts'
+import { encodeSpaceChange } from '../../protocol/wire/index.ts'
+import type { EndStep } from '../../platform/tasks/index.ts'
+import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import { createAbsences } from './absences.ts'
+import type { SpaceKeeping } from './keeping.ts'
+import type { PlacementContext, Plan, Site } from '../placement/index.ts'
+import { drawCopyId, planMoves } from '../placement/index.ts'
+
+/** So many spaces change at the same time. Between regions each change of the catalogue takes a fifth of a second. */
+const AT_ONCE = 16
+
+export interface Mover {
+  /** Looks for the next move. Call it after each change of the catalogue. */
+  wake(): void
+  /** All members as servers that may have copies. */
+  sites(): readonly Site[]
+  /**
+   * How many members are to have copies in the end. Unlike `sites`, this counts those that have not started, or are
+   * still catching up: what they are to have is missing until they have it.
+   */
+  expected(): number
+}
+
+const placing = ({ space: { number, version, wanted }, copies }: Plan): SpaceChange => ({
+  type: 'place',
+  number,
+  version,
+  wanted,
+  copies,
+})
+
+export function createMover({ member, home, served }: SpaceKeeping): Mover {
+  const { world, self, settings, links, tasks } = member
+  const { electionTimeoutMs, replaceAfterMs } = settings
+  const nowMs = (): number => world.clock.monotonicMs()
+  const isUp = (id: MemberId): boolean => id === self || links.isUp(id, 'control')
+  const absences = createAbsences(nowMs, isUp, electionTimeoutMs)
+  const listedMs = new Map<MemberId, number>()
+
+  const sites = (): readonly Site[] => {
+    const { members } = home.status().membership
+    const replaced = new Set(members.map(({ replaces }) => replaces))
+    const voters = members.filter(({ role }) => role === 'voter')
+    const drained = home.drained()
+    const holders = new Set(home.spaces().flatMap(({ copies }) => copies.map(({ server }) => server)))
+    // A server that was added and has never started may never start, and one that is still joining has no catalogue
+    // yet.
+    const hasStarted = ({ id, instance }: MemberView): boolean =>
+      isUp(id) || instance !== undefined || absences.knows(id) || holders.has(id)
+    // The only voter keeps its vote until its copies have moved, so they move to a successor that does not vote yet.
+    const isSuccessor = ({ role, replaces }: MemberView): boolean =>
+      role === 'joining' && replaces !== undefined && voters.every(({ id }) => id === replaces)
+    return members
+      .filter((one) => (one.role === 'voter' || one.role === 'learner' || isSuccessor(one)) && hasStarted(one))
+      .map(({ id, leaves }) => ({
+        server: id,
+        awayMs: absences.awayMs(id),
+        isDrained: drained.has(id) || replaced.has(id) || leaves,
+        isFull: served.isFull(id),
+        zone: served.siteOf(id).zone,
+        machine: served.siteOf(id).machine,
+      }))
+  }
+
+  const expected = (): number => {
+    const { members } = home.status().membership
+    const replaced = new Set(members.map(({ replaces }) => replaces))
+    const drained = home.drained()
+    return members.filter(({ id, role }) => role !== 'leaving' && !replaced.has(id) && !drained.has(id)).length
+  }
+
+  const measure = (): void => {
+    const now = nowMs()
+    absences.look(sites().map(({ server }) => server))
+    const listed = new Set(home.spaces().flatMap(({ copies }) => copies.map(({ id }) => id)))
+    for (const id of listed) if (!listedMs.has(id)) listedMs.set(id, now)
+    for (const id of listedMs.keys()) if (!listed.has(id)) listedMs.delete(id)
+  }
+
+  const step = (ended: EndStep): void => {
+    if (home.spaces().length === 0) return ended(ok(), UNTIL_WOKEN)
+    measure()
+    if (home.status().role !== 'leader') return ended()
+    const context: PlacementContext = {
+      sites: sites(),
+      spaces: home.spaces(),
+      replaceAfterMs,
+      ageMs: (copy) => nowMs() - (listedMs.get(copy) ?? nowMs()),
+      isLed: (space) => space.kind === 'available' || served.leaderOf(space) !== undefined,
+      drawId: () => drawCopyId(world),
+    }
+    const plans = planMoves(context, AT_ONCE)
+    if (plans.length > 0) return write(plans.map(placing), ended)
+    const members = new Set(home.status().membership.members.map(({ id }) => id))
+    const gone = Array.from(home.drained()).find((id) => !members.has(id))
+    return gone === undefined ? ended() : write([{ type: 'drain', server: gone, isDrained: false }], ended)
+  }
+
+  const write = (changes: readonly SpaceChange[], ended: EndStep): void => {
+    const deadlineMs = nowMs() + 2 * electionTimeoutMs
+    const written = whenAll(changes.length, (result) => ended(result, 0))
+    for (const change of changes) {
+      const request = { kind: 'space', bytes: encodeSpaceChange(change), session: undefined, deadlineMs } as const
+      home.propose(request, written)
+    }
+  }
+
+  const moving = tasks.begin({
+    name: 'move-copies',
+    everyMs: electionTimeoutMs,
+    pauses: { firstMs: electionTimeoutMs, longestMs: electionTimeoutMs },
+    step,
+  })
+  return { wake: moving.wake, sites, expected }
+}

@@ -1,0 +1,265 @@
+/** Copies of spaces that move by themselves: away from lost servers and full ones, and out of the way of removals. */
+import assert from 'node:assert/strict'
+import { SkeinError, text } from '../../platform/base/index.ts'
+import type { Client, SpaceInfo } from '../../client/index.ts'
+import { connectClient } from '../../client/index.ts'
+import type { SimServer } from '../../lab/index.ts'
+import type { Story } from '../member/scenario.testkit.ts'
+import { story } from '../member/scenario.testkit.ts'
+
+function clientOf({ simulation, cluster }: Story): Client {
+  const endpoints = cluster.servers.map(({ address }) => address)
+  return connectClient(simulation.process('operator').world, { endpoints })
+}
+
+async function infoOf(client: Client, name: string): Promise<SpaceInfo> {
+  const found = (await client.spaces.list()).find((one) => one.name === name)
+  assert.ok(found, `there is no space ${name}`)
+  return found
+}
+
+const serversOf = ({ copies }: SpaceInfo): readonly string[] => copies.map(({ name }) => name)
+
+/** Asks until the answer is right. */
+async function until(it: Story, what: string, isTrue: () => Promise<boolean>, limitMs = 60_000): Promise<void> {
+  const end = it.simulation.nowMs + limitMs
+  while (!(await isTrue())) {
+    assert.ok(it.simulation.nowMs < end, `not within ${limitMs} ms: ${what}`)
+    await it.simulation.sleep(200)
+  }
+}
+
+function serverNamed({ cluster }: Story, name: string | undefined): SimServer {
+  const server = cluster.servers.find((one) => one.name === name)
+  assert.ok(server)
+  return server
+}
+
+const SOON = { servers: 5, server: { replaceAfterMs: 5_000 } } as const
+
+story('copies of a server that stays away are made again, and go when it returns', SOON, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  const made = await client.spaces.create('orders')
+  const orders = client.space('orders')
+  for (let i = 0; i < 50; i++) await orders.put(`key-${i}`, `${i}`)
+  const lost = serverNamed(it, serversOf(made)[1])
+  lost.crash()
+  await until(it, 'three copies without the lost one', async () => {
+    const now = serversOf(await infoOf(client, 'orders'))
+    return now.length === 3 && !now.includes(lost.name)
+  })
+  assert.equal(it.count('copy-moves', { space: 'orders', from: lost.name, why: 'away' }), 1)
+  // Both remaining founders are stopped one after the other, so that the new copy must have everything.
+  for (const name of serversOf(made).filter((one) => one !== lost.name)) {
+    const server = serverNamed(it, name)
+    server.crash()
+    assert.equal(text((await orders.get('key-49'))?.value ?? new Uint8Array()), '49')
+    server.start()
+    await it.leader()
+  }
+  lost.start()
+  await it.until('its copy is deleted', () =>
+    it.logged.some((one) => one.process === lost.name && one.event === 'copy-leaves'),
+  )
+})
+
+story('a new server takes copies over from the others, and every write is there', { servers: 3 }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  const names = ['a', 'b', 'c', 'd', 'e']
+  for (const name of names) {
+    await client.spaces.create(name)
+    await client.space(name).put('owner', name)
+  }
+  it.cluster.join('S4')
+  const copiesOn = async (server: string): Promise<number> =>
+    (await client.spaces.list()).slice(1).filter((one) => serversOf(one).includes(server)).length
+  // 15 copies: three servers have four then, and one has three.
+  await until(it, 'copies on S4', async () => (await copiesOn('S4')) >= 3)
+  await it.simulation.sleep(30_000)
+  assert.equal(await copiesOn('S4'), 3, 'nothing moves once the copies are spread')
+  for (const name of names) {
+    assert.equal((await infoOf(client, name)).copies.length, 3)
+    assert.equal(text((await client.space(name).get('owner'))?.value ?? new Uint8Array()), name)
+  }
+})
+
+story('six servers become three, and nothing is lost', { servers: 6 }, async (it) => {
+  const leader = await it.leader()
+  const client = clientOf(it)
+  const names = ['a', 'b', 'c', 'd', 'e', 'f']
+  for (const name of names) {
+    await client.spaces.create(name, { copies: name === 'a' ? 1 : 3 })
+    for (let i = 0; i < 20; i++) await client.space(name).put(`key-${i}`, name)
+  }
+  const going = it.cluster.servers.filter((server) => server !== leader).slice(0, 3)
+  for (const server of going) {
+    const id = server.running?.memberId ?? 0n
+    const remove = async (): Promise<boolean> =>
+      client.memberRemove(id).then(
+        () => true,
+        (error: unknown) => {
+          // The copies still move, and asking again joins them.
+          assert.ok(error instanceof SkeinError && error.code === 'config-change-refused', String(error))
+          return false
+        },
+      )
+    await until(it, `${server.name} is removed`, remove)
+    await it.until(`${server.name} stops`, () => !server.up)
+    it.lose(server)
+  }
+  for (const name of names) {
+    const { copies, wanted } = await infoOf(client, name)
+    assert.equal(copies.length, wanted, `space ${name}`)
+    assert.equal(text((await client.space(name).get('key-19'))?.value ?? new Uint8Array()), name)
+  }
+  // A removal from three servers leaves two copies of each space.
+  const last = it.cluster.servers.find((server) => server !== leader && !going.includes(server))
+  assert.ok(last)
+  await client.memberRemove(last.running?.memberId ?? 0n)
+  it.lose(last)
+  assert.equal((await infoOf(client, 'b')).copies.length, 2)
+  assert.equal(text((await client.space('b').get('key-19'))?.value ?? new Uint8Array()), 'b')
+})
+
+story('a person moves a copy, drains a server and changes the number of copies', { servers: 4 }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  const made = await client.spaces.create('orders')
+  await client.space('orders').put('a', '1')
+  const ids = new Map(it.cluster.servers.map(({ name, running }) => [name, running?.memberId ?? 0n]))
+  const free = [...ids.keys()].find((name) => !serversOf(made).includes(name)) ?? ''
+  const [first = ''] = serversOf(made)
+  const idOf = (name: string): bigint => ids.get(name) ?? 0n
+  const moving = await client.spaces.move('orders', idOf(first), idOf(free))
+  assert.deepEqual(moving.copies.find(({ name }) => name === free)?.reason, 'asked')
+  const isOn = async (expected: readonly string[]): Promise<boolean> => {
+    const { copies } = await infoOf(client, 'orders')
+    const rests = copies.every(({ state }) => state === undefined)
+    return (
+      rests &&
+      copies
+        .map(({ name }) => name)
+        .toSorted()
+        .join() === expected.toSorted().join()
+    )
+  }
+  const rest = serversOf(made).slice(1)
+  await until(it, 'the copy has moved', async () => isOn([...rest, free]))
+  const { drained } = await client.spaces.drain(idOf(free))
+  assert.deepEqual(drained, [{ memberId: idOf(free), name: free }])
+  await until(it, 'the drained server has no copy', async () => isOn([...rest, first]))
+  await assert.rejects(client.spaces.move('orders', idOf(first), idOf(free)), { message: /drained/ })
+  await client.spaces.resize('orders', 4)
+  await it.simulation.sleep(5_000)
+  assert.ok(await isOn([...rest, first]), 'a drained server gets no copy')
+  await client.spaces.drain(idOf(free), { undo: true })
+  await until(it, 'a fourth copy', async () => isOn([...rest, first, free]))
+  await client.spaces.resize('orders', 1)
+  await until(it, 'one copy', async () => (await infoOf(client, 'orders')).copies.length === 1)
+  assert.equal(text((await client.space('orders').get('a'))?.value ?? new Uint8Array()), '1')
+})
+
+story('all spaces of a server that dies are led again within a second', { servers: 3 }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  for (let i = 0; i < 12; i++) await client.spaces.create(`s${i}`)
+  const leadersOf = async (): Promise<readonly (bigint | undefined)[]> =>
+    (await client.spaces.list()).slice(1).map(({ leader }) => leader)
+  await until(it, 'all lead', async () => !(await leadersOf()).includes(undefined))
+  const [dead] = await it.followers()
+  assert.ok(dead)
+  const id = dead.running?.memberId
+  assert.ok((await leadersOf()).includes(id), 'it leads some of them')
+  dead.crash({ keepWrites: true, silent: false })
+  await it.simulation.sleep(1_000)
+  const now = await leadersOf()
+  assert.ok(!now.includes(undefined) && !now.includes(id), now.join())
+})
+
+story('a server that stops in order hands over every space that it leads', { servers: 3 }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  for (let i = 0; i < 6; i++) await client.spaces.create(`s${i}`)
+  const ledBy = async (id: bigint | undefined): Promise<number> =>
+    (await client.spaces.list()).slice(1).filter(({ leader }) => leader === id).length
+  await until(it, 'all lead', async () => (await ledBy(undefined)) === 0)
+  const [stopping] = await it.followers()
+  assert.ok(stopping)
+  const count = await ledBy(stopping.running?.memberId)
+  assert.ok(count > 0)
+  stopping.stop()
+  await it.until('it has stopped', () => !stopping.up)
+  const handedOver = it.logged.filter(
+    ({ process, event, fields }) =>
+      process === stopping.name && event === 'leadership-handed-over' && fields?.['success'],
+  )
+  assert.equal(handedOver.length, count)
+})
+
+story('leaders spread over servers that join, and stay there', { servers: 3 }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  for (let i = 0; i < 12; i++) await client.spaces.create(`s${i}`)
+  for (const name of ['S4', 'S5', 'S6']) it.cluster.join(name)
+  const counts = async (): Promise<readonly number[]> => {
+    const leaders = (await client.spaces.list()).slice(1).map(({ leader }) => leader)
+    return it.cluster.servers.map(({ running }) => leaders.filter((leader) => leader === running?.memberId).length)
+  }
+  await until(it, 'each of six servers leads two of twelve spaces', async () => (await counts()).every((n) => n === 2))
+  const moves = it.count('leader-moves')
+  assert.ok(moves > 0 && moves <= 24, `${moves} leaders have moved`)
+  assert.equal(it.count('leader-moves', { success: true }), moves)
+  await it.simulation.sleep(120_000)
+  assert.equal(it.count('leader-moves'), moves, 'nothing moves once the leaders are spread')
+})
+
+story('a server that returns leads spaces again', { servers: 3 }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  for (let i = 0; i < 6; i++) await client.spaces.create(`s${i}`)
+  const [one] = await it.followers()
+  assert.ok(one)
+  const ledByIt = async (): Promise<number> =>
+    (await client.spaces.list()).slice(1).filter(({ leader }) => leader === one.member?.id).length
+  one.crash({ keepWrites: true, silent: false })
+  await until(it, 'it leads nothing', async () => (await ledByIt()) === 0)
+  one.start()
+  await until(it, 'it leads two of six', async () => (await ledByIt()) === 2)
+})
+
+story('copies that stand in one zone move to others', { servers: 3, server: { zone: 'a' } }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  await client.spaces.create('orders')
+  it.cluster.join('S4', { zone: 'b' })
+  it.cluster.join('S5', { zone: 'c' })
+  await until(it, 'a copy in each zone', async () => {
+    const { copies } = await infoOf(client, 'orders')
+    const zones = copies.map(({ zone = '' }) => zone).toSorted()
+    return copies.every(({ state }) => state === undefined) && zones.join() === 'a,b,c'
+  })
+  assert.ok(it.count('copy-moves', { space: 'orders', why: 'apart' }) >= 1)
+})
+
+story('a copy that cannot be filled, because the disk there is full, is made elsewhere', { servers: 5 }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  const made = await client.spaces.create('orders')
+  const orders = client.space('orders')
+  for (let i = 0; i < 20; i++) await orders.put(`key-${i}`, new Uint8Array(20_000))
+  const [full, other] = it.cluster.servers.filter(({ name }) => !serversOf(made).includes(name))
+  assert.ok(full && other)
+  const { disk } = full.process
+  disk.capacityBytes = disk.usedBytes + 100_000
+  const idOf = (server: SimServer): bigint => server.running?.memberId ?? 0n
+  await client.spaces.move('orders', idOf(serverNamed(it, serversOf(made)[1])), idOf(full))
+  await until(it, `a copy on ${other.name}`, async () => {
+    const { copies } = await infoOf(client, 'orders')
+    return copies.length === 3 && copies.some(({ name, state }) => name === other.name && state === undefined)
+  })
+  assert.equal(it.count('copy-moves', { space: 'orders', to: other.name, why: 'full' }), 1)
+  await client.spaces.create('carts', { copies: 4 })
+  assert.ok(!serversOf(await infoOf(client, 'carts')).includes(full.name), 'new copies go elsewhere too')
+})

@@ -1,0 +1,78 @@
+/** The first calls for a space that was just created, while its servers do not find each other yet. */
+import assert from 'node:assert/strict'
+import { connectClient } from '../../client/index.ts'
+import type { Story } from '../member/scenario.testkit.ts'
+import { story } from '../member/scenario.testkit.ts'
+
+/** Cuts these servers off from each other, and not from their clients. */
+function cutAll({ simulation, cluster: { servers: all } }: Story, isCut: boolean, names?: readonly string[]): void {
+  const servers = all.filter(({ name }) => names?.includes(name) !== false)
+  for (const [i, one] of servers.entries())
+    for (const other of servers.slice(i + 1))
+      if (isCut) simulation.partition(one.name, other.name)
+      else simulation.heal(one.name, other.name)
+}
+
+/**
+ * No server hears that another one asks for votes, until the returned function is called. So a new space has no
+ * leader yet.
+ */
+function loseVotes({ cluster: { servers } }: Story): () => void {
+  const ends = servers.map(({ messages }) =>
+    messages?.impair({ listener: ({ type }) => (type === 'vote' ? [] : undefined) }),
+  )
+  return () => ends.forEach((end) => end?.())
+}
+
+for (const [what, servers] of [
+  ['every server', 3],
+  ['other servers only', 6],
+] as const)
+  story(`a client of one server waits for a new space whose copies are on ${what}`, { servers }, async (it) => {
+    const leader = await it.leader()
+    const hearVotes = loseVotes(it)
+    const operator = connectClient(it.simulation.process('operator').world, { endpoints: [leader.address] })
+    const { copies } = await operator.spaces.create('orders')
+    const asked = it.cluster.servers.find(({ name }) => servers === 3 || !copies.some((copy) => copy.name === name))
+    assert.ok(asked)
+    const client = connectClient(it.simulation.process('client').world, { endpoints: [asked.address] })
+    // The answer shows that this server has heard of the space.
+    assert.ok((await client.spaces.list()).some(({ name }) => name === 'orders'))
+    cutAll(it, true)
+    hearVotes()
+    const writing = client.space('orders').put('first', 'order', { timeoutMs: 30_000 })
+    await it.simulation.sleep(5_000)
+    cutAll(it, false)
+    assert.equal((await writing).revision, 2)
+    operator.close()
+    client.close()
+  })
+
+story('a client of one server waits until a new space has its first leader', { servers: 5 }, async (it) => {
+  const leader = await it.leader()
+  const hearVotes = loseVotes(it)
+  const operator = connectClient(it.simulation.process('operator').world, { endpoints: [leader.address] })
+  const names = (await operator.spaces.create('orders', { copies: 2 })).copies.map(({ name }) => name)
+  const asked = it.cluster.servers.find(({ name }) => name === names[1])
+  assert.ok(asked)
+  const client = connectClient(it.simulation.process('client').world, { endpoints: [asked.address] })
+  assert.ok((await client.spaces.list()).some(({ name }) => name === 'orders'))
+  cutAll(it, true, names)
+  hearVotes()
+  const orders = client.space('orders')
+  const asking = Promise.all([
+    orders.put('first', 'order', { timeoutMs: 60_000 }),
+    ...['second', 'third'].map(async (key) => orders.get(key, { timeoutMs: 60_000 })),
+  ])
+  await it.simulation.sleep(20_000)
+  cutAll(it, false, names)
+  const [written, ...found] = await asking
+  assert.deepEqual([written.revision, found], [2, [undefined, undefined]])
+  // Now that it has had one, a lost majority is told soon.
+  cutAll(it, true, names)
+  await it.simulation.sleep(10_000)
+  await assert.rejects(client.space('orders').put('first', 'order', { timeoutMs: 600_000 }), { code: 'no-leader' })
+  assert.ok(it.simulation.nowMs < 120_000, 'it waited for long')
+  operator.close()
+  client.close()
+})

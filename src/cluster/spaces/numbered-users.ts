@@ -1,0 +1,61 @@
+/** The users of `default` by their numbers, which access keys and the rights to buckets name. */
+import type { Result } from '../../platform/base/index.ts'
+import { err, failure, ok } from '../../platform/base/index.ts'
+import type { Replica } from '../../replication/replica/index.ts'
+import { refusalOfRoot } from '../../replication/replica/index.ts'
+import type { Levels } from '../member/index.ts'
+import { encodeSpaceChange } from '../../protocol/wire/index.ts'
+
+/**
+ * Returns who has a number now: `root` may do everything, `gone` was deleted, and of a `later` one this server has not
+ * heard yet.
+ */
+export type Standing = 'root' | 'user' | 'gone' | 'later'
+
+export interface NumberedUsers {
+  standingOf(number: number): Standing
+  nameOf(number: number): string | undefined
+  numberOf(user: string): number | undefined
+  /**
+   * Calls back with the user's number. Whoever has none gets one. Failures: invalid-request if there is no such user,
+   * unimplemented, and those of any write.
+   */
+  number(user: string, deadlineMs: number, done: (result: Result<number>) => void): void
+}
+
+export type NumberedUsersContext = {
+  readonly home: Pick<Replica, 'auth' | 'userNumbers' | 'linearizable' | 'propose'>
+  readonly levels: Pick<Levels, 'need'>
+  /** The latest time for an answer to a request with this deadline. */
+  readonly limit: (deadlineMs: number) => number
+}
+
+export function createNumberedUsers({ home, levels, limit }: NumberedUsersContext): NumberedUsers {
+  return {
+    nameOf: (number) => home.userNumbers.nameOf(number),
+    numberOf: (user) => home.userNumbers.of(user),
+    standingOf(number) {
+      const name = home.userNumbers.nameOf(number)
+      if (name === undefined) return number > home.userNumbers.last ? 'later' : 'gone'
+      const user = { name, revision: home.auth.revision }
+      return refusalOfRoot(home.auth, user) === undefined ? 'root' : 'user'
+    },
+    number(user, deadlineMs, done) {
+      const tell = (): void => {
+        const number = home.userNumbers.of(user)
+        if (number !== undefined) done(ok(number))
+        else done(err(failure('invalid-request', `there is no user ${JSON.stringify(user)}`)))
+      }
+      home.linearizable(limit(deadlineMs), (fresh) => {
+        if (!fresh.ok) return done(fresh)
+        if (home.userNumbers.of(user) !== undefined || home.auth.user(user) === undefined) return tell()
+        return levels.need('grants', deadlineMs, (allowed) => {
+          if (!allowed.ok) return done(allowed)
+          const bytes = encodeSpaceChange({ type: 'numberUser', user })
+          const request = { kind: 'space', bytes, session: undefined, deadlineMs: limit(deadlineMs) } as const
+          return home.propose(request, (made) => (made.ok ? tell() : done(made)))
+        })
+      })
+    },
+  }
+}

@@ -1,0 +1,137 @@
+/**
+ * Spaces elect leaders although some of their servers are cut off from the home group, and do not know where all
+ * copies are.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { groupId, memberId, text } from '../../platform/base/index.ts'
+import type { Client, SpaceInfo } from '../../client/index.ts'
+import { connectClient } from '../../client/index.ts'
+import type { SimServer } from '../../lab/index.ts'
+import type { SpaceRecord } from '../../protocol/wire/index.ts'
+import { createCopyAddresses } from '../member/groups/copy-addresses.ts'
+import type { Story } from '../member/scenario.testkit.ts'
+import { story } from '../member/scenario.testkit.ts'
+
+/** A space without a leader has one again within this time. Its election timeout is two seconds. */
+const SOON_MS = 10_000
+
+function clientOf({ simulation }: Story, servers: readonly SimServer[]): Client {
+  return connectClient(simulation.process('operator').world, { endpoints: servers.map(({ address }) => address) })
+}
+
+const idOf = ({ running }: SimServer): bigint => running?.memberId ?? 0n
+
+async function infoOf(client: Client): Promise<SpaceInfo> {
+  const found = (await client.spaces.list()).find(({ name }) => name === 'orders')
+  assert.ok(found)
+  return found
+}
+
+async function until(it: Story, what: string, isTrue: () => Promise<boolean>): Promise<void> {
+  const end = it.simulation.nowMs + 30_000
+  while (!(await isTrue())) {
+    assert.ok(it.simulation.nowMs < end, `not in time: ${what}`)
+    await it.simulation.sleep(100)
+  }
+}
+
+/** Moves a copy and waits until nothing of the move is left to do. */
+async function move(it: Story, client: Client, from: SimServer, to: SimServer): Promise<void> {
+  await client.spaces.move('orders', idOf(from), idOf(to))
+  await until(it, `the copy of ${from.name} is on ${to.name}`, async () =>
+    (await infoOf(client)).copies.every(({ name, state }) => name !== from.name && state === undefined),
+  )
+}
+
+type ServersOfSpace = {
+  /** Leads the home group, and has no copy. */
+  readonly home: SimServer
+  readonly leader: SimServer
+  readonly followers: readonly [SimServer, SimServer]
+  /** Has no copy. */
+  readonly free: SimServer
+}
+
+async function placeOf(it: Story, client: Client, home: SimServer): Promise<ServersOfSpace> {
+  const { copies, leader: id } = await infoOf(client)
+  const others = it.cluster.servers.filter((server) => server !== home)
+  const free = others.find(({ name }) => copies.every((copy) => copy.name !== name))
+  assert.ok(free)
+  if (copies.some(({ name }) => name === home.name)) {
+    await move(it, client, home, free)
+    return placeOf(it, client, home)
+  }
+  const leader = others.find((server) => idOf(server) === id)
+  const followers = others.filter((server) => server !== leader && server !== free)
+  assert.ok(leader)
+  return { home, leader, followers: followers as [SimServer, SimServer], free }
+}
+
+for (const isHomeLost of [false, true]) {
+  const what = isHomeLost ? 'the home group has lost its majority' : 'the leader of the space has died'
+  story(`a server that missed a move elects with the moved copy after ${what}`, { servers: 5 }, async (it) => {
+    const client = clientOf(it, it.cluster.servers)
+    const home = await it.leader()
+    // The copies of a server that has not introduced itself are moved as soon as it is not reached.
+    await until(it, 'all have started', async () =>
+      (await client.memberList()).members.every(({ unstarted }) => unstarted !== true),
+    )
+    await client.spaces.create('orders')
+    await client.space('orders').put('a', '1')
+    const { leader, followers, free: comes } = await placeOf(it, client, home)
+    const [behind, leaves] = followers
+    it.simulation.partition(behind.name, home.name)
+    await move(it, client, leaves, comes)
+    const lost = isHomeLost ? [leader, home, leaves] : [leader]
+    for (const server of lost) server.crash()
+
+    const orders = clientOf(it, [comes]).space('orders')
+    await orders.put('a', '2', { timeoutMs: SOON_MS })
+    const near = clientOf(it, [behind]).space('orders')
+    assert.equal(text((await near.get('a'))?.value ?? new Uint8Array()), '2')
+
+    it.simulation.heal(behind.name, home.name)
+    for (const server of lost) server.start()
+    await client.space('orders').put('a', '3')
+  })
+}
+
+test('the server of a copy that the catalogue does not list is known once the copy has spoken', () => {
+  const [one, other, third] = [memberId(1n), memberId(2n), memberId(3n)]
+  const [here, there, comes, gone] = [memberId(11n), memberId(12n), memberId(13n), memberId(14n)]
+  const placed = (version: number, last: typeof comes): SpaceRecord => ({
+    number: groupId(5),
+    name: 'orders',
+    wanted: 3,
+    version,
+    founders: [],
+    copies: [
+      { id: here, server: one, state: 'stays', reason: 'created' },
+      { id: last, server: other, state: 'stays', reason: 'created' },
+    ],
+  })
+  let spaces: readonly SpaceRecord[] = [placed(1, there)]
+  const addresses = createCopyAddresses({
+    group: groupId(5),
+    spaces: () => spaces,
+    removed: () => new Set([gone]),
+    peers: () => [other, third],
+  })
+  assert.equal(addresses.serverOf(comes), undefined)
+  assert.deepEqual(addresses.others(), [other, third])
+  assert.equal(addresses.accepts(other, comes), true)
+  assert.deepEqual([addresses.serverOf(comes), addresses.copyAt(other)], [other, comes])
+  assert.equal(addresses.accepts(third, there), false, 'the catalogue says that it is on another server')
+  assert.equal(addresses.accepts(third, gone), false)
+  // The listed copy speaks: the other one was an earlier copy on its server.
+  assert.equal(addresses.accepts(other, there), true)
+  assert.equal(addresses.copyAt(other), there)
+
+  assert.equal(addresses.accepts(third, comes), true)
+  spaces = [placed(2, comes)]
+  assert.deepEqual([addresses.serverOf(comes), addresses.copyAt(third)], [other, undefined])
+  spaces = []
+  assert.equal(addresses.accepts(other, comes), false)
+  assert.deepEqual([addresses.serverOf(comes), addresses.others()], [undefined, []])
+})

@@ -1,0 +1,74 @@
+/** Answers whoever asks to cut a part of a wide space. The leader of the part carries the cut out (giver.ts). */
+import type { MemberId } from '../../../platform/base/index.ts'
+import { compareBytes, err, failure } from '../../../platform/base/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import { isOpenPart, spaceNameOf } from '../../../replication/replica/index.ts'
+import type { Levels } from '../../member/index.ts'
+import type { ClientSession, CutReason, CutSpaceRequest, SpaceCopy, SpaceRecord } from '../../../protocol/wire/index.ts'
+import { MAX_CUT_BYTES } from '../../../protocol/wire/index.ts'
+import type { ChangeCatalogue } from '../asked-moves.ts'
+import { choosingServers } from '../asked-moves.ts'
+
+export interface SpaceCuts {
+  /**
+   * Begins to cut the part that has the key. Another part gets the keys from there to the end, which takes a while.
+   * Answers with that part. `why` is left out if a person has asked. Failures: space-unknown, space-kind,
+   * invalid-request, config-change-refused, too-many-spaces, unimplemented, and those of any write.
+   */
+  cut(
+    ask: CutSpaceRequest & { readonly why?: CutReason },
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Parameters<ChangeCatalogue>[3],
+  ): void
+}
+
+export type SpaceCutsContext = {
+  readonly home: Pick<Replica, 'spaces' | 'linearizable'>
+  readonly levels: Pick<Levels, 'need'>
+  readonly limit: (deadlineMs: number) => number
+  readonly change: ChangeCatalogue
+  readonly drawCopyId: () => MemberId
+}
+
+export function createSpaceCuts({ home, levels, limit, change, drawCopyId }: SpaceCutsContext): SpaceCuts {
+  return {
+    cut({ name, at, why }, session, deadlineMs, done) {
+      if (at.length === 0 || at.length > MAX_CUT_BYTES)
+        return done(err(failure('invalid-request', `a part cannot begin at a key of ${at.length} bytes`)))
+      return levels.need('cuts', deadlineMs, (allowed) => {
+        if (!allowed.ok) return done(allowed)
+        const attempt = (told: typeof done): void =>
+          home.linearizable(limit(deadlineMs), (fresh) => {
+            if (!fresh.ok) return told(fresh)
+            const giver = partWith(home.spaces(), name, at)
+            if (giver === undefined) return told(err(withoutParts(name, home.spaces())))
+            const { number, version, wanted } = giver
+            const copies = giver.copies.map(({ server }): SpaceCopy => ({
+              id: drawCopyId(),
+              server,
+              state: 'stays',
+              reason: why ?? 'created',
+            }))
+            return change({ type: 'cut', number, version, at, wanted, copies }, session, deadlineMs, told)
+          })
+        return choosingServers(attempt, done)
+      })
+    },
+  }
+}
+
+/** Returns the part that has the key: the last one that begins at it or before. */
+function partWith(spaces: readonly SpaceRecord[], name: string, key: Uint8Array): SpaceRecord | undefined {
+  const startOf = ({ part }: SpaceRecord): Uint8Array => part?.start ?? key
+  return spaces
+    .filter((one) => isOpenPart(one) && spaceNameOf(one) === name && compareBytes(startOf(one), key) <= 0)
+    .sort((a, b) => compareBytes(startOf(b), startOf(a)))[0]
+}
+
+/** Says why a name has no parts. */
+export function withoutParts(name: string, spaces: readonly SpaceRecord[]): ReturnType<typeof failure> {
+  const isOther = name === 'default' || spaces.some((one) => one.name === name)
+  if (isOther) return failure('space-kind', `the space ${name} is not wide`)
+  return failure('space-unknown', `there is no space ${JSON.stringify(name)}`)
+}

@@ -1,0 +1,43 @@
+/** How long clients wait for keys that go from one part of a wide space to another. */
+import assert from 'node:assert/strict'
+import { story } from '../../member/scenario.testkit.ts'
+import { clientOf } from '../available.testkit.ts'
+
+const FOLDERS = ['d/', 'c/', 'b/'] as const
+/** A write begins so often, whether or not earlier ones were answered. */
+const EVERY_MS = 3
+const BEFORE_MS = 300
+const WRITES_AFTER = 50
+/** Without `early-requests`, and with one entry after the other after `give`, it would be about 2. */
+const MOST = 1.5
+
+story('a write of a key that gets another part takes hardly longer than others', { servers: 3 }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  await client.spaces.createWide('users')
+  const users = client.space('users', { kind: 'wide' })
+  /** Writes regularly, and returns how long the slowest write took. */
+  const load = async (folder: string, goesOn: () => boolean): Promise<number> => {
+    const times: Promise<number>[] = []
+    const write = async (key: string): Promise<number> => {
+      const beganMs = it.simulation.nowMs
+      await users.put(key, 'value')
+      return it.simulation.nowMs - beganMs
+    }
+    while (goesOn()) {
+      times.push(write(`${folder}${times.length % 100}`))
+      await it.simulation.sleep(EVERY_MS)
+    }
+    return Math.max(...(await Promise.all(times)))
+  }
+  let [usualMs, pausedMs] = [0, 0]
+  for (const folder of FOLDERS) {
+    const endMs = it.simulation.nowMs + BEFORE_MS
+    usualMs += await load(folder, () => it.simulation.nowMs < endMs)
+    const done = it.count('part-cut', { step: 'done' })
+    await client.spaces.cut('users', folder)
+    let after = 0
+    pausedMs += await load(folder, () => it.count('part-cut', { step: 'done' }) === done || after++ < WRITES_AFTER)
+  }
+  assert.ok(pausedMs < usualMs * MOST, `the slowest writes take ${pausedMs} ms during cuts, and else ${usualMs} ms`)
+})

@@ -1,0 +1,109 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Result } from '../../../platform/base/index.ts'
+import { EMPTY, err, failure, groupId, memberId, utf8 } from '../../../platform/base/index.ts'
+import { createSimulation } from '../../../lab/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import type { Gift, SpaceRecord } from '../../../protocol/wire/index.ts'
+import { createTasks } from '../../../platform/tasks/index.ts'
+import { giveKeys } from './giver.ts'
+
+const [GIVER, HEIR] = [groupId(2), groupId(3)]
+const NEXT = memberId(7n)
+const PART = { first: GIVER, start: utf8('m/'), end: EMPTY, cutFrom: { giver: GIVER, isOpen: false } }
+
+/** Looks at a cut on a server without a copy of the new part. `spaces` is what its catalogue has. */
+function letsLead(spaces: readonly SpaceRecord[]): void {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('S1')
+  let gifts: readonly Gift[] = []
+  const asked: unknown[] = []
+  const replica = {
+    group: GIVER,
+    bounds: { start: EMPTY, end: EMPTY },
+    get cuts() {
+      return { highest: gifts.length === 0 ? 0 : HEIR, gifts }
+    },
+    status: () => ({ role: 'leader' }),
+    whenWhole: (callback: () => void) => callback(),
+    successor: () => NEXT,
+    transferLeadership: (to: unknown) => void asked.push(to),
+  }
+  const giver = giveKeys({
+    world,
+    tasks: createTasks(world),
+    electionTimeoutMs: 1_000,
+    keptMs: undefined,
+    home: {
+      spaces: () => spaces,
+      propose: () => assert.fail('the catalogue changes only at the end of a cut'),
+    },
+    replica: replica as unknown as Replica,
+    onCut: () => undefined,
+    copyOf: () => undefined,
+  })
+  giver.wake()
+  simulation.run({ untilMs: 20_000 })
+  assert.deepEqual(asked, [], 'the part still has the keys')
+  gifts = [{ heir: HEIR, start: PART.start, end: EMPTY, revision: 5, phase: 'closed' }]
+  giver.wake()
+  simulation.run({ untilMs: 32_000 })
+  assert.equal(asked[0], NEXT)
+  giver.end()
+}
+
+test('a server without a copy of the new part lets another one lead once the keys are given', () => {
+  letsLead([{ number: HEIR, name: 'users.3', part: PART } as unknown as SpaceRecord])
+})
+
+test('it does so also if its catalogue is too old to have the new part', () => {
+  letsLead([])
+})
+
+test('the keys for a new part are not read again and again while it has no leader', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('S1')
+  const gift: Gift = { heir: HEIR, start: PART.start, end: EMPTY, revision: 5, phase: 'closed' }
+  let [reads, taken] = [0, 0]
+  let leader: unknown
+  const changes = (): unknown => {
+    reads++
+    return { pairs: [], next: { main: 6, sub: 0 } }
+  }
+  const replica = {
+    group: GIVER,
+    bounds: { start: EMPTY, end: EMPTY },
+    cuts: { highest: HEIR, gifts: [gift] },
+    store: { handover: { changes } },
+    status: () => ({ role: 'leader' }),
+    whenWhole: (callback: () => void) => callback(),
+  }
+  const heir = {
+    cuts: { highest: 0, gifts: [], receiving: { type: 'change', main: 1, sub: 0 } },
+    status: () => ({ leader }),
+    propose: (_request: unknown, done: (result: Result<unknown>) => void) =>
+      world.endOfTurn(() => {
+        if (leader === undefined) return done(err(failure('no-leader', 'nobody leads')))
+        taken++
+        return undefined
+      }),
+  }
+  const giver = giveKeys({
+    world,
+    tasks: createTasks(world),
+    electionTimeoutMs: 1_000,
+    keptMs: undefined,
+    home: { spaces: () => [], propose: () => assert.fail('the catalogue changes only at the end of a cut') },
+    replica: replica as unknown as Replica,
+    onCut: () => undefined,
+    copyOf: () => heir as unknown as Replica,
+  })
+  giver.wake()
+  simulation.run({ untilMs: 9_900 })
+  assert.ok(reads >= 10 && reads <= 20, `${reads} times in ten seconds`)
+  leader = NEXT
+  giver.wake()
+  simulation.run({ untilMs: 9_950 })
+  assert.equal(taken, 2, 'the changes, and the entry that opens the new part')
+  giver.end()
+})

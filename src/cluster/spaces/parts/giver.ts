@@ -1,0 +1,178 @@
+/**
+ * Carries out the cuts of one part. The leader of the part does this, step by step: each step follows from what the part and its heir
+ * have in their logs, so any later leader goes on from there. The heir has a copy on this server, to which its entries are proposed.
+ */
+import type { GroupId } from '../../../platform/base/index.ts'
+import { equalBytes, ok, whenAll } from '../../../platform/base/index.ts'
+import type { CutStep, Replica } from '../../../replication/replica/index.ts'
+import { nextCutSteps } from '../../../replication/replica/index.ts'
+import type { CutPosition } from '../../../protocol/wire/index.ts'
+import { encodeCutEntry, encodeSpaceChange } from '../../../protocol/wire/index.ts'
+import type { EndStep, Task, Tasks } from '../../../platform/tasks/index.ts'
+import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+
+/** A cut is given up after this long in which its heir has got nothing. */
+const STUCK_MS = 600_000
+/** A part that is written faster than its heir takes the changes stops waiting after this long. */
+const SLOW_MS = 60_000
+/** The first pause after a step that failed, because clients may wait for the keys. */
+const SOON_MS = 20
+/** If the keys are given already, a server without a copy of the new part leads for this long. */
+const WITHOUT_HEIR_MS = 10_000
+/** For this long after a cut, watches still get from the giver what they lack of the keys that it gave. */
+const KEEP_GIVEN_MS = 600_000
+
+export type GiverContext = {
+  readonly world: World
+  readonly tasks: Tasks
+  readonly electionTimeoutMs: number
+  /** Called when another part has got its keys from this one. */
+  readonly onCut: (heir: GroupId) => void
+  /** Replaces KEEP_GIVEN_MS. */
+  readonly keptMs: number | undefined
+  readonly home: Pick<Replica, 'spaces' | 'propose'>
+  /** The copy of the part here. */
+  readonly replica: Replica
+  /** Returns the copy of another group here, if it serves. */
+  readonly copyOf: (group: GroupId) => Replica | undefined
+}
+
+type WantedCut = { readonly heir: GroupId; readonly at: Uint8Array }
+type Progress = { readonly heir: GroupId; readonly at: CutPosition | undefined; readonly sinceMs: number }
+
+/** Wake the task after each change of the catalogue, and of the leader of this part or of its heir. */
+export function giveKeys({
+  world,
+  tasks,
+  electionTimeoutMs,
+  keptMs = KEEP_GIVEN_MS,
+  home,
+  replica,
+  copyOf,
+  onCut,
+}: GiverContext): Task {
+  const number = replica.group
+  const nowMs = (): number => world.clock.monotonicMs()
+  /** When this server first saw that an heir is open. */
+  const givenMs = new Map<GroupId, number>()
+  let progress: Progress | undefined
+  let changesSinceMs: number | undefined
+  let told = ''
+
+  /** Whether nobody has some of the keys, because the part has given them and the heir is not open yet. */
+  const isPausing = (): boolean => replica.cuts.gifts.some(({ phase }) => phase === 'closed')
+
+  /**
+   * Returns the cut that has to go on. Once the part has given the keys, its own log says so. The catalogue of this server may be old
+   * then, because the home group may have no majority, and clients would wait for the keys until it has one.
+   */
+  const wantedCut = (): WantedCut | undefined => {
+    const gift = replica.cuts.gifts.find(({ phase }) => phase === 'closed')
+    if (gift !== undefined) return { heir: gift.heir, at: gift.start }
+    const record = home.spaces().find(({ part }) => part?.cutFrom?.giver === number && !part.cutFrom.isOpen)
+    return record?.part && { heir: record.number, at: record.part.start }
+  }
+
+  const look = (ended: EndStep): void => {
+    if (replica.bounds === undefined) return ended(ok(), UNTIL_WOKEN)
+    if (replica.status().role !== 'leader') {
+      progress = undefined
+      givenMs.clear()
+      return ended(ok(), UNTIL_WOKEN)
+    }
+    const wanted = wantedCut()
+    if (wanted === undefined) return discard(ended)
+    return replica.whenWhole(() => {
+      const heir = copyOf(wanted.heir)
+      const steps = stepsOf(wanted, heir)
+      if (steps.length > 0) return carryOut(steps, wanted, heir, ended)
+      if (isPausing() && progress !== undefined && nowMs() - progress.sinceMs > WITHOUT_HEIR_MS) leadElsewhere()
+      return ended(ok(), electionTimeoutMs / 2)
+    })
+  }
+
+  /** Nobody has the given keys until the cut goes on, and that needs a leader whose server has copies of both parts. */
+  const leadElsewhere = (): void => {
+    const next = replica.successor(new Set())
+    if (next !== undefined) replica.transferLeadership(next, nowMs() + electionTimeoutMs, () => undefined)
+  }
+
+  const stepsOf = (wanted: WantedCut, heir: Replica | undefined): readonly CutStep[] => {
+    const { heir: to } = wanted
+    const receiving = heir?.cuts.receiving
+    if (progress?.heir !== to) changesSinceMs = undefined
+    if (progress?.heir !== to || !isSame(progress.at, receiving))
+      progress = { heir: to, at: receiving, sinceMs: nowMs() }
+    if (receiving?.type === 'change') changesSinceMs ??= nowMs()
+    return nextCutSteps({
+      giver: replica,
+      heir: heir?.cuts,
+      wanted,
+      isStuck: nowMs() - progress.sinceMs > STUCK_MS,
+      isSlow: changesSinceMs !== undefined && nowMs() - changesSinceMs > SLOW_MS,
+    })
+  }
+
+  /** Logs each kind of step once, because a large part takes thousands of pages. */
+  const tell = (heir: GroupId, step: string): void => {
+    if (told === `${heir} ${step}`) return
+    told = `${heir} ${step}`
+    const part = home.spaces().find((one) => one.number === heir)?.name ?? String(heir)
+    world.diagnostics.log('info', 'part-cut', { part, step })
+  }
+
+  const carryOut = (
+    steps: readonly CutStep[],
+    { heir: to }: WantedCut,
+    heir: Replica | undefined,
+    ended: EndStep,
+  ): void => {
+    const common = { session: undefined, deadlineMs: nowMs() + 4 * electionTimeoutMs }
+    const done = whenAll(steps.length, (result) => ended(result, 0))
+    for (const step of steps) {
+      tell(to, step.to === 'catalogue' ? (step.isOpen ? 'done' : 'given-up') : step.entry.type)
+      if (step.to === 'catalogue') {
+        const { isOpen } = step
+        const bytes = encodeSpaceChange({ type: 'settle', number: to, isOpen })
+        home.propose({ kind: 'space', bytes, ...common }, (result) => {
+          if (result.ok && isOpen) onCut(to)
+          done(result)
+        })
+      } else {
+        const part = step.to === 'giver' ? replica : heir
+        part?.propose({ kind: 'cut', bytes: encodeCutEntry(step.entry), ...common }, done)
+      }
+    }
+  }
+
+  /** Lets the copies delete what the part gave away, once nobody should need it any more. */
+  const discard = (ended: EndStep): void => {
+    let untilMs = Number.POSITIVE_INFINITY
+    for (const { heir, phase } of replica.cuts.gifts) {
+      if (phase !== 'given') continue
+      const sinceMs = givenMs.get(heir) ?? nowMs()
+      givenMs.set(heir, sinceMs)
+      if (nowMs() < sinceMs + keptMs) {
+        untilMs = Math.min(untilMs, sinceMs + keptMs)
+        continue
+      }
+      const bytes = encodeCutEntry({ type: 'discard', heir })
+      return replica.propose(
+        { kind: 'cut', bytes, session: undefined, deadlineMs: nowMs() + 4 * electionTimeoutMs },
+        (result) => ended(result, 0),
+      )
+    }
+    return ended(ok(), untilMs - nowMs())
+  }
+
+  // Without a leader the heir refuses every step at once, and each step reads many keys. Its next leader ends the pause.
+  const pauses = { firstMs: SOON_MS, longestMs: electionTimeoutMs }
+  return tasks.begin({ name: 'give-keys', everyMs: UNTIL_WOKEN, pauses, step: look })
+}
+
+function isSame(a: CutPosition | undefined, b: CutPosition | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b
+  if (a.type === 'key') return b.type === 'key' && equalBytes(a.key, b.key)
+  return b.type === 'change' && a.main === b.main && a.sub === b.sub
+}

@@ -1,0 +1,109 @@
+/**
+ * What can be asked of a part of a wide space that gives keys away. It names the part that has got them in each
+ * refusal, and ends the watches of these keys once they have everything from before.
+ */
+import type { Failure, Result } from '../../../platform/base/index.ts'
+import { err, failure, ok } from '../../../platform/base/index.ts'
+import type { Replica, WatchStream } from '../../../replication/replica/index.ts'
+import { refusalOfHeir } from '../../../replication/replica/index.ts'
+import type { Requests, Watching } from '../../member/index.ts'
+import type { Gift, KeyInterval, PartMoved } from '../../../protocol/wire/index.ts'
+import { encodePartMoved, reasonOfMove, within } from '../../../protocol/wire/index.ts'
+import type { EarlyRequests } from './early-requests.ts'
+
+export type PartSource = {
+  readonly replica: Pick<Replica, 'cuts' | 'onCuts'>
+  /** Returns what a client needs to know of the part that has got the keys. */
+  readonly movedTo: (gift: Gift) => PartMoved
+  readonly early: Pick<EarlyRequests, 'whenOpen'>
+}
+
+export function requestsOfPart(requests: Requests, source: PartSource): Requests {
+  const named = <T>(result: Result<T>): Result<T> => (result.ok ? result : err(withHeir(result.error, source)))
+  return {
+    ...requests,
+    write: (write, done) => source.early.whenOpen(() => requests.write(write, (result) => done(named(result)))),
+    read: (read, done) => source.early.whenOpen(() => requests.read(read, (result) => done(named(result)))),
+    watch: (by, sink) => watchPart(source, sink, (own) => requests.watch(by, own)),
+  }
+}
+
+function withHeir(error: Failure, { replica, movedTo }: PartSource): Failure {
+  const gift = replica.cuts.gifts.find(({ heir }) => heir === error.details?.['heir'])
+  return gift === undefined ? error : { ...error, details: { moved: encodePartMoved(movedTo(gift)) } }
+}
+
+function watchPart(
+  { replica, movedTo }: PartSource,
+  sink: Watching,
+  open: (sink: Watching) => WatchStream,
+): WatchStream {
+  const watches = new Map<number, KeyInterval>()
+  /** Whether the client has asked for `onSynced`, which this function needs as well. */
+  let isAsked = false
+
+  const giftIn = (keys: KeyInterval): Gift | undefined =>
+    replica.cuts.gifts.find((gift) => within(gift, keys) !== undefined)
+
+  /** Ends each watch of keys that are gone. One that lacks changes from before goes on until it has them. */
+  const look = (): void => {
+    if (replica.cuts.gifts.length === 0) return
+    let isLate = false
+    for (const [watchId, keys] of Array.from(watches)) {
+      const gift = giftIn(keys)
+      if (gift === undefined) continue
+      if (stream.isSynced(watchId)) {
+        watches.delete(watchId)
+        stream.cancel(watchId)
+        sink.onMoved?.(watchId, reasonOfMove(movedTo(gift)))
+      } else isLate = true
+    }
+    if (isLate) stream.whenSynced()
+  }
+
+  const stream = open({
+    onEvents: (watchId, events, revision) => sink.onEvents(watchId, events, revision),
+    onRest: () => sink.onRest?.() ?? true,
+    onCompaction: (revision) => sink.onCompaction?.(revision),
+    onCompacted(watchId, revision) {
+      watches.delete(watchId)
+      sink.onCompacted(watchId, revision)
+    },
+    onSynced(revision) {
+      if (isAsked) sink.onSynced(revision)
+      isAsked = false
+      look()
+    },
+    onRights: (refusal) => sink.onRights(refusal),
+  })
+  const stopListening = replica.onCuts(look)
+
+  return {
+    create(spec) {
+      const early = refusalOfHeir(replica.cuts)
+      if (early !== undefined) return err(early)
+      const gift = giftIn(spec)
+      const isOver = gift !== undefined && (spec.startRevision === 0 || spec.startRevision > gift.revision)
+      if (isOver) return err(failure('invalid-request', reasonOfMove(movedTo(gift))))
+      const created = stream.create(spec)
+      if (!created.ok) return created
+      watches.set(created.value, { key: spec.key, rangeEnd: spec.rangeEnd })
+      if (gift !== undefined) stream.whenSynced()
+      return ok(created.value)
+    },
+    cancel(watchId) {
+      watches.delete(watchId)
+      return stream.cancel(watchId)
+    },
+    isSynced: (watchId) => stream.isSynced(watchId),
+    whenSynced() {
+      isAsked = true
+      stream.whenSynced()
+    },
+    resume: (hasRest) => stream.resume(hasRest),
+    close() {
+      stopListening()
+      stream.close()
+    },
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * Tests who sees the keys at which a wide space is cut, and how soon a new right counts, in a cluster of whole servers.
+ */
+import assert from 'node:assert/strict'
+import { codeOf } from '../../../platform/base/refusals.testkit.ts'
+import type { Client } from '../../../client/index.ts'
+import { connectClient } from '../../../client/index.ts'
+import { EMPTY, text } from '../../../platform/base/index.ts'
+import type { Story } from '../../member/scenario.testkit.ts'
+import { story } from '../../member/scenario.testkit.ts'
+import { decodeSpacesResponse, encodePartsRequest, SPACE_PATHS } from '../../../protocol/wire/index.ts'
+import { clientOf } from '../available.testkit.ts'
+import { createCalls } from '../../../client/calls/calls.ts'
+
+const FOUR = { servers: 4 } as const
+
+function clientAs(
+  { simulation, cluster }: Story,
+  username: string,
+  endpoints = cluster.servers.map(({ address }) => address),
+): Client {
+  return connectClient(simulation.process(username).world, { endpoints, auth: { username, password: 'secret' } })
+}
+
+/** Makes a wide space, and users who may not use it. */
+async function enable(it: Story): Promise<Client> {
+  await it.leader()
+  const open = clientOf(it)
+  await open.spaces.createWide('users', { cuts: ['m/'] })
+  for (const name of ['root', 'ann', 'eve']) await open.users.add(name, 'secret')
+  await open.users.grant('root', 'root')
+  await open.users.enable()
+  return clientAs(it, 'root')
+}
+
+/** The first key of each part as `client` sees it in the list of spaces. */
+const cutsSeenBy = async (client: Client): Promise<readonly (string | undefined)[]> =>
+  (await client.spaces.list()).flatMap(({ part }) => (part === undefined ? [] : [part.from && text(part.from)]))
+
+story('only users of a wide space see the keys at which it is cut', FOUR, async (it) => {
+  const root = await enable(it)
+  await root.spaces.allow('users', 'ann', 'read')
+  const [ann, eve] = [clientAs(it, 'ann'), clientAs(it, 'eve')]
+  assert.deepEqual(await cutsSeenBy(root), [undefined, 'm/'])
+  assert.deepEqual(await cutsSeenBy(ann), [undefined, 'm/'])
+  assert.deepEqual(await cutsSeenBy(eve), [undefined, undefined])
+  assert.equal(await codeOf(eve.space('users', { kind: 'wide' }).scan().all()), 'permission-denied')
+
+  // The question for the parts is refused as well, whichever client asks it.
+  const { address } = it.cluster.servers[0] ?? assert.fail('there is a server')
+  const partsFor = async (username: string): Promise<number> => {
+    const auth = { username, password: 'secret' }
+    const calls = createCalls(it.simulation.process(username).world, { endpoints: [address], auth })
+    const message = encodePartsRequest({ name: 'users', fresh: false })
+    const rpc = { path: SPACE_PATHS.parts, message, writes: false, decode: decodeSpacesResponse }
+    return (await calls.call(rpc, undefined)).spaces.length
+  }
+  assert.equal(await partsFor('ann'), 2)
+  assert.equal(await codeOf(partsFor('eve')), 'permission-denied')
+  await root.users.disable()
+})
+
+story('a right counts at once, also at a server that has not heard of it', FOUR, async (it) => {
+  const root = await enable(it)
+  for (const { address, name } of it.cluster.servers) {
+    const users = clientAs(it, 'ann', [address]).space('users', { kind: 'wide' })
+    // The login is over before the right is given.
+    assert.equal(await codeOf(users.put('a', '1')), 'permission-denied')
+    await root.spaces.allow('users', 'ann', 'readwrite')
+    assert.equal(await codeOf(users.put('a', name)), 'ok')
+    await root.spaces.disallow('users', 'ann')
+    await root.spaces.allow('users', 'ann', 'read')
+    assert.equal(await codeOf(users.watch().started), 'ok')
+    await root.spaces.disallow('users', 'ann')
+    await it.simulation.sleep(1_000)
+  }
+  await root.users.disable()
+})
+
+story(
+  'a watch of a deleted wide space says that the space is gone, and not that a right is missing',
+  FOUR,
+  async (it) => {
+    const root = await enable(it)
+    await root.spaces.allow('users', 'ann', 'read')
+    const watch = clientAs(it, 'ann').space('users', { kind: 'wide' }).watch()
+    await watch.started
+    const ended = codeOf(watch[Symbol.asyncIterator]().next())
+    await root.spaces.delete('users')
+    assert.equal(await ended, 'space-unknown')
+    await root.users.disable()
+  },
+)
+
+story('clients that do not know wide spaces see no parts in the list of spaces', FOUR, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  await client.spaces.createWide('users', { cuts: ['m/'] })
+  await client.spaces.create('orders')
+  const { endpoints } = it.cluster
+  const calls = createCalls(it.simulation.process('older').world, { endpoints })
+  // Version 0.2.0 sends an empty request.
+  const rpc = { path: SPACE_PATHS.list, message: EMPTY, writes: false, decode: decodeSpacesResponse }
+  const { spaces } = await calls.call(rpc, undefined)
+  assert.deepEqual(
+    spaces.map(({ name }) => name),
+    ['default', 'orders', 'users'],
+  )
+  assert.equal((await client.spaces.list()).length, 4)
+})

@@ -1,0 +1,155 @@
+/** Makes wide spaces, and lists their parts. Each part is a group as that of a strong space. */
+import type { Done, Failure, MemberId, Result } from '../../../platform/base/index.ts'
+import { compareBytes, err, failure, firstWith, LEVELS, ok, text } from '../../../platform/base/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import { isOpenPart, spaceNameOf } from '../../../replication/replica/index.ts'
+import type { Credentials, Levels } from '../../member/index.ts'
+import type {
+  ClientSession,
+  CreateWideRequest,
+  NewPart,
+  PartsRequest,
+  SpaceCopy,
+  SpaceRecord,
+  SpaceView,
+} from '../../../protocol/wire/index.ts'
+import { boundsBetween, folderOf, isCut, MAX_CUT_BYTES, MOST_FIRST_PARTS } from '../../../protocol/wire/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { ChangeCatalogue } from '../asked-moves.ts'
+import { choosingServers } from '../asked-moves.ts'
+import type { Site } from '../../placement/index.ts'
+import { placeNew } from '../../placement/index.ts'
+import { withoutParts } from './asked-cuts.ts'
+import type { WideReaders } from './wide-rights.ts'
+
+export interface WideSpaces {
+  /**
+   * Makes a wide space. One part begins at each of the given keys, and one more has the keys before the first of them.
+   * Answers with the parts. Failures: space-exists, too-many-spaces, invalid-request, unimplemented, and those of any
+   * write.
+   */
+  createWide(
+    ask: CreateWideRequest,
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Done<readonly SpaceView[]>,
+  ): void
+  /**
+   * Answers with the parts of a wide space, in the order of their keys. If the client asks for fresh ones and no leader
+   * can be asked, these are the parts that this server knows, because each part with a majority goes on without the
+   * home group. Failures: space-unknown, space-kind, permission-denied, and those of a read.
+   */
+  parts(ask: PartsRequest, by: Credentials, deadlineMs: number, done: Done<readonly SpaceView[]>): void
+}
+
+export type WideSpacesContext = {
+  readonly home: Pick<Replica, 'spaces' | 'linearizable'>
+  readonly clock: Pick<World['clock'], 'monotonicMs'>
+  readonly readers: Pick<WideReaders, 'refusal'>
+  readonly levels: Pick<Levels, 'need'>
+  /** Returns the time at which the server gives a request up whose client waits until `deadlineMs`. */
+  readonly limit: (deadlineMs: number) => number
+  readonly change: ChangeCatalogue
+  readonly sites: () => readonly Site[]
+  readonly drawCopyId: () => MemberId
+  readonly viewOf: (record: SpaceRecord) => SpaceView
+  /** Returns a failure if a space cannot have this name or this number of copies. */
+  readonly refuseNew: (name: string, copies: number) => Result<never> | undefined
+}
+
+/** A server that knows the parts of a space waits at most this long for a leader who may know newer ones. */
+const FRESH_MS = 1_000
+
+export function createWideSpaces(context: WideSpacesContext): WideSpaces {
+  const { home, levels, limit, change, viewOf, readers, clock } = context
+
+  const recordsOf = (name: string): readonly SpaceRecord[] =>
+    home.spaces().filter((one) => isOpenPart(one) && spaceNameOf(one) === name)
+  const viewsOf = (parts: readonly SpaceRecord[]): readonly SpaceView[] =>
+    parts.map(viewOf).sort((a, b) => compareBytes(a.partStart, b.partStart))
+  const known = (name: string, by: Credentials): Result<readonly SpaceView[]> => {
+    const parts = recordsOf(name)
+    if (parts.length > 0) {
+      const refusal = readers.refusal(parts, by)
+      return refusal === undefined ? ok(viewsOf(parts)) : err(refusal)
+    }
+    return err(withoutParts(name, home.spaces()))
+  }
+
+  return {
+    createWide({ name, copies, cuts }, session, deadlineMs, done) {
+      const refusal = context.refuseNew(name, copies) ?? refuseCuts(cuts)
+      if (refusal !== undefined) return done(refusal)
+      return levels.need('wide', deadlineMs, (allowed) => {
+        if (!allowed.ok) return done(allowed)
+        const attempt = (told: typeof done): void =>
+          home.linearizable(limit(deadlineMs), (fresh) => {
+            if (!fresh.ok) return told(fresh)
+            const parts = place(context, copies, cuts)
+            if (!parts.ok) return told(parts)
+            return change({ type: 'createWide', name, parts: parts.value }, session, deadlineMs, (made) =>
+              told(made.ok ? ok(viewsOf(recordsOf(name))) : made),
+            )
+          })
+        return choosingServers(attempt, done)
+      })
+    },
+    parts({ name, fresh }, by, deadlineMs, done) {
+      const found = known(name, by)
+      if (found.ok && !fresh) return done(found)
+      // A space or a right that this server does not know may have been made a moment ago.
+      const untilMs = found.ok ? Math.min(limit(deadlineMs), clock.monotonicMs() + FRESH_MS) : limit(deadlineMs)
+      return home.linearizable(untilMs, (confirmed) => done(confirmed.ok || found.ok ? known(name, by) : confirmed))
+    },
+  }
+}
+
+export function isWide(name: string): Failure {
+  const way = `client.space(${JSON.stringify(name)}, { kind: 'wide' })`
+  return failure(
+    'space-kind',
+    `the space ${name} is wide, which this call does not know; ${firstWith(LEVELS.wide)} and newer use it as ${way}, and their skein backup saves it`,
+  )
+}
+
+/**
+ * Chooses the servers for the new parts. Each choice counts the parts that were placed before, so that they are spread
+ * evenly.
+ */
+function place(
+  { home, sites, drawCopyId }: WideSpacesContext,
+  wanted: number,
+  cuts: readonly Uint8Array[],
+): Result<readonly NewPart[]> {
+  const parts: NewPart[] = []
+  for (const bounds of boundsBetween(cuts)) {
+    const copies = placeNew(wanted, sites(), [...home.spaces(), ...parts]).map((server): SpaceCopy => ({
+      id: drawCopyId(),
+      server,
+      state: 'stays',
+      reason: 'created',
+    }))
+    if (copies.length === 0) return err(failure('config-change-refused', NO_SERVER))
+    parts.push({ ...bounds, wanted, copies })
+  }
+  return ok(parts)
+}
+
+export const NO_SERVER =
+  'no server can take a copy: each is drained or about to leave (skein drain NAME --undo lets a server take copies again)'
+
+function refuseCuts(cuts: readonly Uint8Array[]): Result<never> | undefined {
+  const refuse = (message: string): Result<never> => err(failure('invalid-request', message))
+  if (cuts.length >= MOST_FIRST_PARTS)
+    return refuse(`a wide space begins with at most ${MOST_FIRST_PARTS} parts, not ${cuts.length + 1}`)
+  for (const [at, cut] of cuts.entries()) {
+    const named = JSON.stringify(text(cut))
+    if (cut.length === 0) return refuse('a part cannot begin at an empty key')
+    if (cut.length > MAX_CUT_BYTES) return refuse(`a part cannot begin at a key of ${cut.length} bytes`)
+    if (!isCut(cut))
+      return refuse(`${named} is inside the folder ${JSON.stringify(text(folderOf(cut)))}, which must stay in one part`)
+    const before = cuts[at - 1]
+    if (before !== undefined && compareBytes(before, cut) >= 0) return refuse(`${named} is not in the order of keys`)
+  }
+  return undefined
+}

@@ -1,0 +1,136 @@
+/**
+ * Brings the configuration of a space's group to what the catalogue wants. The leader of the group does this, step by
+ * step: each step follows from what is applied here, and may be repeated by any later leader.
+ *
+ * A copy that leaves ends up among the removed ids of its group, which are never added again. Only then does it vanish
+ * from the catalogue, and only then is it deleted. So a proposal that was held up on its way cannot bring back a copy
+ * whose data is gone.
+ */
+import type { MemberId } from '../../platform/base/index.ts'
+import { ok } from '../../platform/base/index.ts'
+import type { Membership, Replica } from '../../replication/replica/index.ts'
+import type { MemberChange, SpaceCopy, SpaceRecord } from '../../protocol/wire/index.ts'
+import { encodeMemberChange, encodeSpaceChange } from '../../protocol/wire/index.ts'
+import type { EndStep, Task, Tasks } from '../../platform/tasks/index.ts'
+import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import type { World } from '../../platform/world/index.ts'
+
+type CopyChange = Extract<MemberChange, { type: 'add' | 'remove' }>
+
+export type Step =
+  /** The group has changed, and the catalogue has to follow. */
+  | { readonly type: 'place'; readonly copies: readonly SpaceCopy[] }
+  /** The catalogue has changed, and the group has to follow. */
+  | { readonly type: 'change'; readonly change: CopyChange }
+
+/**
+ * Returns the next step, or undefined if there is none or one is under way. `refused` is a copy that the group has just
+ * refused to remove. Those that leave are tried round-robin, because the quorum may allow only the removal of a dead one.
+ */
+export function nextStep(
+  { copies, wanted }: SpaceRecord,
+  { members, removed }: Membership,
+  refused?: MemberId,
+): Step | undefined {
+  const roles = new Map(members.map(({ id, role }) => [id, role]))
+  const known = copies
+    .filter(({ id, state }) => state !== 'leaving' || !removed.has(id))
+    .map((copy): SpaceCopy => {
+      if (copy.state === 'joining' && roles.get(copy.id) === 'voter') return inState(copy, 'stays')
+      return removed.has(copy.id) ? inState(copy, 'leaving') : copy
+    })
+  if (known.length !== copies.length || known.some((copy) => !copies.includes(copy)))
+    return { type: 'place', copies: known }
+
+  const leaving = copies.filter(({ state }) => state === 'leaving')
+  const isReplaced = (id: MemberId): boolean => members.some(({ replaces }) => replaces === id)
+  // A copy that does not vote may go at any time. One that votes stays until its successor has everything.
+  const idle = leaving.find(({ id }) => roles.get(id) !== 'voter' && roles.get(id) !== 'leaving')
+  if (idle !== undefined) return { type: 'change', change: { type: 'remove', id: idle.id } }
+  const unreplaced = leaving.filter(({ id }) => !isReplaced(id))
+  const voting = unreplaced[unreplaced.findIndex(({ id }) => id === refused) + 1] ?? unreplaced[0]
+  const joining = copies.filter(({ state }) => state === 'joining')
+  const next = joining.find(({ id }) => !roles.has(id))
+  if (next !== undefined) {
+    const replaces = voting?.id
+    return { type: 'change', change: { type: 'add', id: next.id, peerUrls: [], isLearner: false, replaces } }
+  }
+  if (voting === undefined || joining.length > 0) return undefined
+  // The successor was lost, and the catalogue will name another one. Until then the majority may depend on this copy.
+  const isSpare = copies.length - leaving.length >= wanted || voting.reason === 'drained' || voting.reason === 'number'
+  return isSpare ? { type: 'change', change: { type: 'remove', id: voting.id } } : undefined
+}
+
+const inState = (copy: SpaceCopy, state: SpaceCopy['state']): SpaceCopy => ({ ...copy, state })
+
+export type RegroupContext = {
+  readonly world: World
+  readonly tasks: Tasks
+  /** The id of the copy on this server. */
+  readonly self: MemberId
+  readonly electionTimeoutMs: number
+  readonly home: Replica
+  readonly replica: Replica
+  readonly nameOf: (server: MemberId) => string
+  /** Returns the space's record in the catalogue, or undefined once the space is deleted. */
+  readonly space: () => SpaceRecord | undefined
+}
+
+/** Wake the task after each change of the catalogue, the group's members or its leader. */
+export function regroup({ world, tasks, self, electionTimeoutMs, home, replica, nameOf, space }: RegroupContext): Task {
+  let hasTriedHandOver = false
+  let refused: MemberId | undefined
+
+  const carryOut = (ended: EndStep): void => {
+    const { role, membership } = replica.status()
+    const record = role === 'leader' ? space() : undefined
+    const step = record === undefined ? undefined : nextStep(record, membership, refused)
+    if (record === undefined || step === undefined) return ended(ok(), UNTIL_WOKEN)
+    const successor = hasTriedHandOver ? undefined : successorOf(record)
+    if (successor !== undefined) {
+      hasTriedHandOver = true
+      return replica.transferLeadership(successor, world.clock.monotonicMs() + electionTimeoutMs, () => ended(ok(), 0))
+    }
+    const deadlineMs = world.clock.monotonicMs() + 2 * electionTimeoutMs
+    const common = { session: undefined, deadlineMs }
+    if (step.type === 'change') {
+      replica.propose({ kind: 'member', bytes: encodeMemberChange(step.change), ...common }, (result) => {
+        refused = result.ok || step.change.type === 'add' ? undefined : step.change.id
+        if (result.ok) tell(record, step.change)
+        ended(result, 0)
+      })
+    } else {
+      const { number, version, wanted } = record
+      const bytes = encodeSpaceChange({ type: 'place', number, version, wanted, copies: step.copies })
+      home.propose({ kind: 'space', bytes, ...common }, (result) => ended(result, 0))
+    }
+    return undefined
+  }
+
+  const tell = ({ name, copies }: SpaceRecord, change: CopyChange): void => {
+    const [from, to] = change.type === 'add' ? [change.replaces, change.id] : [change.id, undefined]
+    const copyOf = (id: MemberId | undefined): SpaceCopy | undefined => copies.find((copy) => copy.id === id)
+    const serverOf = (id: MemberId | undefined): string | undefined => {
+      const copy = copyOf(id)
+      return copy === undefined ? undefined : nameOf(copy.server)
+    }
+    const why = copyOf(to ?? from)?.reason
+    world.diagnostics.log('info', 'copy-moves', { space: name, from: serverOf(from), to: serverOf(to), why })
+  }
+
+  /**
+   * Chooses the next leader if the leader's own copy has to leave. The leader hands over before it leaves, so that
+   * writes do not wait for an election.
+   */
+  const successorOf = ({ copies }: SpaceRecord): MemberId | undefined => {
+    const leaving = new Set(copies.filter(({ state }) => state === 'leaving').map(({ id }) => id))
+    return leaving.has(self) ? replica.successor(leaving) : undefined
+  }
+
+  return tasks.begin({
+    name: 'regroup-copies',
+    everyMs: UNTIL_WOKEN,
+    pauses: { firstMs: electionTimeoutMs / 2, longestMs: electionTimeoutMs },
+    step: carryOut,
+  })
+}

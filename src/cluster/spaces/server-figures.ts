@@ -1,0 +1,60 @@
+/**
+ * What this server's past keeps of all its copies together. Few copies are looked at each time, so that a server with a
+ * thousand spaces works no more for this than one with ten, and only knows it later.
+ */
+import type { GroupId, HistogramReader } from '../../platform/base/index.ts'
+import { HOME_GROUP } from '../member/index.ts'
+import type { SpaceKeeping } from './keeping.ts'
+
+const MOST_LOOKED = 10
+
+/** What all copies have together. */
+type Round = { watches: number; queueWaitMs: number; behindMs: number }
+
+export type ServerFigures = Readonly<Round> & {
+  /** Sent to other members since the start. */
+  readonly peerBytes: number
+  readonly dataBytes: number
+  /** How many seconds the log took to store a batch. */
+  readonly syncSeconds: HistogramReader
+}
+
+export function createServerFigures({
+  member,
+  home,
+  available,
+}: Pick<SpaceKeeping, 'member' | 'home' | 'available'>): () => ServerFigures {
+  const { groups, links, storage } = member
+  let known: Round = { watches: 0, queueWaitMs: 0, behindMs: 0 }
+  let round: Round = { ...known }
+  let left: GroupId[] = []
+
+  const look = (group: GroupId): void => {
+    for (const { behindMs } of available.distances(group)) round.behindMs = Math.max(round.behindMs, behindMs)
+    const replica = groups.get(group)
+    if (replica === undefined) return
+    const { watches, queues } = replica.stats()
+    round.watches += watches.watchers
+    // All copies would report the same jobs.
+    if (replica.status().role !== 'leader') return
+    const { nowMs, figures } = queues()
+    for (const { waitsSinceMs = nowMs } of figures)
+      round.queueWaitMs = Math.max(round.queueWaitMs, nowMs - waitsSinceMs)
+  }
+
+  return () => {
+    if (left.length === 0) left = [HOME_GROUP, ...home.spaces().map(({ number }) => number)]
+    for (const group of left.splice(0, MOST_LOOKED)) look(group)
+    if (left.length === 0) {
+      known = round
+      round = { watches: 0, queueWaitMs: 0, behindMs: 0 }
+    }
+    const { inUseBytes, overlayBytes } = storage.engine.stats()
+    return {
+      ...known,
+      peerBytes: links.stats().reduce((sum, { sentBytes }) => sum + sentBytes, 0),
+      dataBytes: inUseBytes + overlayBytes,
+      syncSeconds: storage.log.stats().syncSeconds,
+    }
+  }
+}

@@ -1,0 +1,227 @@
+/**
+ * Keeps the copies of spaces that serve on this server. It has what can be asked of each copy, tells the other servers
+ * which copies serve here, and reacts when their leaders and members change.
+ */
+import type { ClusterId, GroupId, MemberId } from '../../platform/base/index.ts'
+import { spaceId, term } from '../../platform/base/index.ts'
+import type { Replica } from '../../replication/replica/index.ts'
+import { spaceNameOf } from '../../replication/replica/index.ts'
+import type { ServedCopy, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { Task } from '../../platform/tasks/index.ts'
+import type { CopyAddresses, GroupEnvironment, Leaderless, Requests, SpaceApi, ServedSpace } from '../member/index.ts'
+import { createCopyAddresses, createLeaderless, createSpaceApi, lifeIdOf, tellOfOlderLeader } from '../member/index.ts'
+import { regroup } from './regroup.ts'
+import type { WantedCopy } from './group-options.ts'
+import { leadFirst } from './group-options.ts'
+import type { SpaceKeeping } from './keeping.ts'
+import type { KeptFigures } from './figures.ts'
+import { movedTo } from './views.ts'
+import { createEarlyRequests } from './parts/early-requests.ts'
+import { giveKeys } from './parts/giver.ts'
+import { requestsOfPart } from './parts/part-requests.ts'
+
+export interface LocalCopies {
+  has(space: GroupId): boolean
+  /** Returns what can be asked of the copy here. Returns undefined if there is none, or none that votes yet. */
+  get(space: GroupId): Requests | undefined
+  /** The copies that serve here, for the other servers. */
+  served(): readonly ServedCopy[]
+  /**
+   * Returns the callbacks with which the group of the space is opened, and by which it reports its members and leaders.
+   */
+  environmentOf(space: SpaceRecord): GroupEnvironment
+  serve(copy: WantedCopy, replica: Replica): void
+  /** Lets the groups follow the catalogue. Call it after each change of the catalogue. */
+  look(): void
+  /** Stops serving the copy. */
+  end(space: GroupId): void
+  close(): void
+}
+
+export type LocalCopiesContext = {
+  readonly keeping: SpaceKeeping
+  readonly figures: Pick<KeptFigures, 'of'>
+  /** Called when a copy stops serving, so that its open streams can be ended. */
+  readonly onEnd: (requests: Requests) => void
+}
+
+/** A copy that serves. Only copies that vote get calls. */
+type Local = {
+  readonly api: SpaceApi & Pick<ServedSpace, 'isJoining'>
+  readonly regrouping: Task
+  /** Only a part of a wide space has this. */
+  readonly giving: Task | undefined
+  isVoter: boolean
+}
+
+/**
+ * What is known of a space's group. This exists before the copy here serves, because the group reports its leader
+ * earlier.
+ */
+type KnownGroup = { readonly leaderless: Leaderless; readonly addresses: CopyAddresses }
+
+const NONE: ReadonlySet<MemberId> = new Set()
+
+export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopiesContext): LocalCopies {
+  const { member, home, available, served } = keeping
+  const { world, groups, settings, identity } = member
+  const locals = new Map<GroupId, Local>()
+  const knownGroups = new Map<GroupId, KnownGroup>()
+  const knownGroup = (group: GroupId): KnownGroup => {
+    const known = knownGroups.get(group) ?? {
+      leaderless: createLeaderless(world, settings.electionTimeoutMs),
+      addresses: createCopyAddresses({
+        group,
+        spaces: () => home.spaces(),
+        removed: () => groups.get(group)?.status().membership.removed ?? NONE,
+        peers: () => member.directory.peers,
+      }),
+    }
+    knownGroups.set(group, known)
+    return known
+  }
+
+  const followVote = (space: GroupId): void => {
+    const local = locals.get(space)
+    if (local === undefined || local.isVoter === !local.api.isJoining()) return
+    local.isVoter = !local.isVoter
+    served.changed()
+    if (!local.isVoter) onEnd(local.api.requests)
+  }
+
+  const servedOf = ({ number, name }: SpaceRecord): ServedCopy | undefined => {
+    const figures = kept.of(number)
+    if (available.get(number) !== undefined) return { space: number, name, term: term(0), leader: undefined, figures }
+    const local = locals.get(number)
+    if (local?.isVoter !== true) return undefined
+    const status = local.api.requests.status()
+    return { space: number, name, term: term(status.term), leader: status.leader, figures }
+  }
+
+  const end = (space: GroupId): void => {
+    const local = locals.get(space)
+    locals.delete(space)
+    knownGroups.get(space)?.leaderless.close()
+    knownGroups.delete(space)
+    if (local === undefined) return
+    local.regrouping.end()
+    local.giving?.end()
+    local.api.close()
+    served.changed()
+    onEnd(local.api.requests)
+  }
+
+  return {
+    has: (space) => locals.has(space),
+    get(space) {
+      const local = locals.get(space)
+      return local?.isVoter === true ? local.api.requests : undefined
+    },
+    served: () => home.spaces().flatMap((space) => servedOf(space) ?? []),
+    environmentOf({ number, name, part }) {
+      const { addresses, leaderless } = knownGroup(number)
+      return {
+        addresses,
+        observer: member.options.witnessOf?.(number, member.self),
+        onMembers() {
+          followVote(number)
+          locals.get(number)?.regrouping.wake()
+        },
+        onChange({ role, leader, term: newTerm }) {
+          leaderless.changed(leader)
+          locals.get(number)?.api.onLeader()
+          served.changed()
+          locals.get(number)?.regrouping.wake()
+          locals.get(number)?.giving?.wake()
+          // The part that gives keys to this one may have waited for a leader here.
+          if (part?.cutFrom !== undefined) locals.get(part.cutFrom.giver)?.giving?.wake()
+          const server = leader === undefined ? undefined : addresses.serverOf(leader)
+          const known = server === undefined ? undefined : member.directory.nameOf(server)
+          tellOfOlderLeader(member, number, server, newTerm)
+          world.diagnostics.log('info', 'raft-change', { space: name, role, leader: known, term: newTerm })
+        },
+      }
+    },
+    serve({ space, copy }, replica) {
+      const { number, name, founders } = space
+      groups.serve(replica)
+      const { leaderless, addresses } = knownGroup(number)
+      const clusterId: ClusterId = lifeIdOf(identity.current.cluster, number)
+      const isJoining = (): boolean => !replica.status().config.voters.includes(copy)
+      const sizeBytes = (): number | undefined => served.figuresOf({ number, name })?.sizeBytes
+      const hasFullFolder = (): boolean => served.hasFullFolder(number)
+      const ofPart = space.part === undefined ? {} : { hasFullFolder }
+      const local = { name, clusterId, space: spaceId(number), replica, leaderless, sizeBytes, ...ofPart }
+      const made = createSpaceApi(
+        member,
+        { ...local, serverOf: addresses.serverOf, copyAt: addresses.copyAt, isJoining },
+        home,
+      )
+      const early = space.part === undefined ? undefined : createEarlyRequests(world, replica)
+      const requests =
+        early === undefined
+          ? made.requests
+          : requestsOfPart(made.requests, {
+              replica,
+              movedTo: (gift) => movedTo(keeping, spaceNameOf(space), gift),
+              early,
+            })
+      const close = (): void => {
+        // What waits goes on to the API, which must still be open.
+        early?.close()
+        made.close()
+      }
+      const api = { ...made, requests, isJoining, close }
+      const giving = space.part === undefined ? undefined : giveFrom(keeping, name, replica)
+      const regrouping = regroup({
+        world,
+        tasks: member.tasks,
+        self: copy,
+        electionTimeoutMs: settings.electionTimeoutMs,
+        home,
+        replica,
+        nameOf: member.directory.nameOf,
+        space: () => home.spaces().find((one) => one.number === number),
+      })
+      locals.set(number, { api, regrouping, giving, isVoter: false })
+      followVote(number)
+      if (founders[0] === copy && replica.status().term <= 1)
+        leadFirst(member, replica, () => groups.get(number) === replica)
+      // The part that gives keys to this one has waited for its copy here.
+      if (space.part?.cutFrom !== undefined) locals.get(space.part.cutFrom.giver)?.giving?.wake()
+    },
+    look() {
+      for (const { regrouping, giving } of locals.values()) {
+        regrouping.wake()
+        giving?.wake()
+      }
+    },
+    end,
+    close() {
+      for (const space of Array.from(locals.keys())) end(space)
+    },
+  }
+}
+
+/** Lets a part of a wide space give keys to new parts. */
+function giveFrom(keeping: SpaceKeeping, name: string, replica: Replica): Task {
+  const { member, home } = keeping
+  return giveKeys({
+    world: member.world,
+    tasks: member.tasks,
+    home,
+    replica,
+    copyOf: member.groups.get,
+    keptMs: member.options.tuning?.givenKeptMs,
+    onCut: (heir) => tellCut(keeping, name, heir),
+    electionTimeoutMs: member.settings.electionTimeoutMs,
+  })
+}
+
+/** Lets this server remember that a part has got keys from another one, and why. */
+function tellCut({ member, home }: SpaceKeeping, from: string, heir: GroupId): void {
+  const record = home.spaces().find(({ number }) => number === heir)
+  const reason = record?.copies[0]?.reason
+  const why = reason === 'size' || reason === 'end' || reason === 'load' ? reason : 'asked'
+  if (record !== undefined) member.past.tell({ type: 'cut', part: record.name, from, why })
+}

@@ -1,0 +1,116 @@
+/** Whole servers whose third copy gets small writes a moment later, in `default` and in another space. */
+import assert from 'node:assert/strict'
+import { connectClient } from '../../client/index.ts'
+import { askHttp } from '../../lab/ask-http.ts'
+import type { Story } from '../member/scenario.testkit.ts'
+import { story } from '../member/scenario.testkit.ts'
+
+const DELAY_MS = 20
+/** An append and the write to a disk take less than this. */
+const WAY_MS = 15
+const WRITES = 60
+const LATER = { server: { spareCopyDelayMs: DELAY_MS } } as const
+
+/** How many batches and entries the log of each server has got. */
+async function logsOf({ simulation, cluster }: Story): Promise<readonly (readonly [number, number])[]> {
+  const { world } = simulation.process('asker')
+  const ask = async ({ address }: { readonly address: string }) => {
+    const body = await new Promise<string>((resolve) =>
+      askHttp(world, address, '/metrics', (reply) => resolve(reply?.body ?? '')),
+    )
+    const count = (what: string): number => Number(new RegExp(`^skein_log_${what}_total (\\d+)`, 'm').exec(body)?.[1])
+    return [count('batches'), count('entries')] as const
+  }
+  return Promise.all(cluster.servers.map(ask))
+}
+
+/**
+ * Writes one key after the other, and checks that all servers have them right after the delay. Returns how many writes to
+ * disks that took, as a share of one for each write and server.
+ */
+async function diskWrites(it: Story, put: (key: string) => Promise<unknown>): Promise<number> {
+  // A client's first write may go through a follower, from which nothing is held back for a second.
+  await put('first')
+  await it.simulation.sleep(2_000)
+  const before = await logsOf(it)
+  for (let i = 0; i < WRITES; i++) await put(`key-${i}`)
+  await it.simulation.sleep(DELAY_MS + WAY_MS)
+  const grown = (await logsOf(it)).map(([batches, entries], i) => ({
+    batches: batches - (before[i]?.[0] ?? 0),
+    entries: entries - (before[i]?.[1] ?? 0),
+  }))
+  for (const { entries } of grown) assert.ok(entries >= WRITES, `a server has ${entries} of ${WRITES} writes`)
+  return grown.reduce((sum, { batches }) => sum + batches, 0) / WRITES / grown.length
+}
+
+const clientOf = ({ simulation, cluster }: Story, endpoints = cluster.endpoints) =>
+  connectClient(simulation.process('client').world, { endpoints })
+
+story('the third copy gets small writes together and in time, in a new cluster and in a space', LATER, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  const share = await diskWrites(it, async (key) => client.put(key, 'value'))
+  assert.ok(share < 0.9, `${share} in default`)
+  await client.spaces.create('orders')
+  // Timers of spaces end at common moments, which must not make the last write wait.
+  for (let i = 0; i < 5; i++) {
+    const ofSpace = await diskWrites(it, async (key) => client.space('orders').put(key, 'value'))
+    assert.ok(ofSpace < 0.9, `${ofSpace} in the space`)
+  }
+  client.close()
+})
+
+story('without a delay all copies get each write at once', { server: { spareCopyDelayMs: 0 } }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  const share = await diskWrites(it, async (key) => client.put(key, 'value'))
+  assert.ok(share > 0.9, `${share}`)
+  client.close()
+})
+
+story(
+  'the only copy in another zone gets each write at once, also if it is the slowest',
+  { ...LATER, servers: 1 },
+  async (it) => {
+    await it.leader()
+    it.cluster.join('S2')
+    const far = it.cluster.join('S3', { zone: 'far' })
+    const client = clientOf(it)
+    await it.until('three servers vote', () =>
+      Array.from(it.cluster.configs()).every(({ voters }) => voters.length === 3),
+    )
+    for (const [from, to] of [
+      ['S1', far.name],
+      [far.name, 'S1'],
+    ] as const) {
+      const link = it.simulation.link(from, to)
+      link.profile = { ...link.profile, minMs: 4, typicalMs: 4, tailChance: 0 }
+    }
+    const share = await diskWrites(it, async (key) => client.put(key, 'value'))
+    assert.ok(share > 0.9, `${share}`)
+    client.close()
+  },
+)
+
+story(
+  'clients of a follower do not wait for entries that are held back',
+  { server: { spareCopyDelayMs: 100 } },
+  async (it) => {
+    const leader = await it.leader()
+    const writer = clientOf(it, [leader.address])
+    for (const follower of await it.followers()) {
+      const client = clientOf(it, [follower.address])
+      await client.get('key')
+      await it.simulation.sleep(2_000)
+      for (const call of [async () => client.get('key'), async () => client.put('own', 'value')]) {
+        for (let i = 0; i < 10; i++) await writer.put('key', 'value')
+        const beganMs = it.simulation.nowMs
+        await call()
+        assert.ok(it.simulation.nowMs - beganMs < 2 * WAY_MS, `it took ${it.simulation.nowMs - beganMs} ms`)
+        await it.simulation.sleep(2_000)
+      }
+      client.close()
+    }
+    writer.close()
+  },
+)

@@ -1,0 +1,75 @@
+/**
+ * Hands over spaces that this server leads: to servers in the zone that was asked for, or to servers that lead fewer.
+ * It does so one space after the other, by the rule in leading.ts. Every server applies that rule to what the servers
+ * tell each other, and acts only if the next step concerns a space that it leads.
+ *
+ * Leaders do not go back and forth. A server must have been reachable for a while before it gets a space, so one that
+ * fails again and again gets none. A server that gives a space back at once does not get it again before a pause.
+ */
+import type { GroupId, MemberId } from '../../platform/base/index.ts'
+import type { SpaceCopy } from '../../protocol/wire/index.ts'
+import type { EndStep } from '../../platform/tasks/index.ts'
+import type { SpaceKeeping } from './keeping.ts'
+import type { HandOver, LedSpace } from '../placement/index.ts'
+import { planHandOver } from '../placement/index.ts'
+
+/** How long a server must have been reachable, in election timeouts. */
+const STEADY_TIMEOUTS = 5
+/** The pause before this server hands a space to the same server again, in election timeouts. */
+const PAUSE_TIMEOUTS = 60
+
+/** Checks regularly whether to hand over a space, for as long as the server runs. */
+export function spreadLeaders({ member, home, served }: SpaceKeeping): void {
+  const { world, self, settings, directory, links, groups, tasks } = member
+  const { electionTimeoutMs, heartbeatIntervalMs } = settings
+  const upSinceMs = new Map<MemberId, number>()
+  const handedOver: { readonly space: GroupId; readonly to: MemberId; readonly atMs: number }[] = []
+
+  /** Returns the servers that have been reachable for a while. */
+  const steady = (nowMs: number): readonly MemberId[] => {
+    const up = [self, ...directory.peers.filter((peer) => links.isUp(peer, 'control'))]
+    for (const id of upSinceMs.keys()) if (!up.includes(id)) upSinceMs.delete(id)
+    for (const id of up) if (!upSinceMs.has(id)) upSinceMs.set(id, nowMs)
+    return up.filter((id) => nowMs - (upSinceMs.get(id) ?? nowMs) >= electionTimeoutMs * STEADY_TIMEOUTS)
+  }
+
+  const ledSpaces = (nowMs: number): readonly LedSpace[] => {
+    while (handedOver[0] !== undefined && nowMs - handedOver[0].atMs >= electionTimeoutMs * PAUSE_TIMEOUTS)
+      handedOver.shift()
+    return home.spaces().flatMap((space) => {
+      const leader = served.leaderOf(space)
+      if (leader === undefined) return []
+      const isAtRest = space.copies.every(({ state }) => state === 'stays')
+      const hadIt = (server: MemberId): boolean =>
+        handedOver.some((one) => one.space === space.number && one.to === server)
+      const others = space.copies.map(({ server }) => server).filter((server) => server !== leader && !hadIt(server))
+      const { leadZone, copies } = space
+      const isWished = ({ server }: SpaceCopy): boolean => served.siteOf(server).zone === leadZone
+      const wished = leadZone === undefined ? undefined : copies.filter(isWished).map(({ server }) => server)
+      return [{ space: space.number, leader, others: isAtRest ? others : [], wished }]
+    })
+  }
+
+  const handOver = ({ space, to, why }: HandOver, ended: EndStep): void => {
+    const record = home.spaces().find(({ number }) => number === space)
+    const copy = record?.copies.find(({ server }) => server === to)
+    const replica = groups.get(space)
+    if (record === undefined || copy === undefined || replica?.status().role !== 'leader') return ended()
+    const nowMs = world.clock.monotonicMs()
+    handedOver.push({ space, to, atMs: nowMs })
+    return replica.transferLeadership(copy.id, nowMs + electionTimeoutMs, (result) => {
+      const names = { space: record.name, from: directory.nameOf(self), to: directory.nameOf(to) }
+      world.diagnostics.log('info', 'leader-moves', { ...names, why, success: result.ok })
+      // The other servers hear of the new leader within this time.
+      ended(result, heartbeatIntervalMs)
+    })
+  }
+
+  const step = (ended: EndStep): void => {
+    const nowMs = world.clock.monotonicMs()
+    const next = planHandOver(steady(nowMs), ledSpaces(nowMs))
+    if (next?.from === self) handOver(next, ended)
+    else ended()
+  }
+  tasks.begin({ name: 'spread-leaders', everyMs: electionTimeoutMs, step })
+}

@@ -1,0 +1,177 @@
+/**
+ * Users of available spaces in a cluster of whole servers: what the catalogue lets them do, also at a server that is
+ * cut off.
+ */
+import assert from 'node:assert/strict'
+import type { AvailableSpace, Client, ClientOptions } from '../../client/index.ts'
+import { connectClient } from '../../client/index.ts'
+import type { SimServer } from '../../lab/index.ts'
+import type { Story } from '../member/scenario.testkit.ts'
+import { story } from '../member/scenario.testkit.ts'
+import { codeOf } from '../../platform/base/refusals.testkit.ts'
+
+const ROOT = { username: 'root', password: 'secret' }
+const ANN = { username: 'ann', password: 'pa55' }
+const BOB = { username: 'bob', password: 'w0rd' }
+
+function open({ simulation, cluster }: Story, auth?: ClientOptions['auth'], servers = cluster.servers): Client {
+  const endpoints = servers.map(({ address }) => address)
+  return connectClient(simulation.process('operator').world, { endpoints, ...(auth && { auth }) })
+}
+
+const cartsOf = (client: Client): AvailableSpace => client.space('carts', { kind: 'available' })
+
+/** What somebody may do at a server: to write, to read, to watch, and to see how far the copies are apart. */
+async function tried(it: Story, auth: ClientOptions['auth'], server: SimServer): Promise<string> {
+  const client = open(it, auth, [server])
+  const carts = cartsOf(client)
+  const codes = [
+    await codeOf(carts.counter('views').add(1)),
+    await codeOf(carts.counter('views').get()),
+    await codeOf(carts.watch({ existing: true }).started),
+    await codeOf(carts.distance()),
+  ]
+  client.close()
+  return codes.map((code) => SHORT[code] ?? code).join(' ')
+}
+const SHORT: Readonly<Record<string, string>> = { 'permission-denied': 'no', 'authentication-failed': 'who?' }
+
+/** Makes the space, on two of the servers, and the users, none of whom but root has any role. */
+async function enable(it: Story, copies: number): Promise<Client> {
+  await it.leader()
+  const client = open(it)
+  await client.spaces.create('carts', { kind: 'available', copies })
+  for (const { username, password } of [ROOT, ANN, BOB]) await client.users.add(username, password)
+  await client.users.grant('root', 'root')
+  await client.users.enable()
+  return open(it, ROOT)
+}
+
+/** Waits until each server has applied what the leader has, so that all judge alike. */
+async function settled(it: Story): Promise<void> {
+  await it.until('all servers have applied the same', () => {
+    const applied = it.cluster.servers.map(({ running }) => running?.status().appliedIndex)
+    return applied.every((index) => index !== undefined && index === applied[0])
+  })
+}
+
+story('users do in an available space what root lets them do, through any server', { servers: 4 }, async (it) => {
+  const root = await enable(it, 2)
+  const { spaces, users } = root
+  const expect = async (auth: ClientOptions['auth'], codes: string): Promise<void> => {
+    await settled(it)
+    for (const server of it.cluster.servers)
+      assert.equal(await tried(it, auth, server), codes, `${auth?.username ?? 'nobody'} at ${server.name}`)
+  }
+  await expect(undefined, 'who? who? who? who?')
+  await expect(ROOT, 'ok ok ok ok')
+  await expect(ANN, 'no no no no')
+  await spaces.allow('carts', 'ann', 'read')
+  await expect(ANN, 'no ok ok ok')
+  await spaces.allow('carts', 'ann', 'write')
+  await expect(ANN, 'ok no no ok')
+  await spaces.allow('carts', 'ann', 'readwrite')
+  await spaces.allow('carts', 'bob', 'read')
+  await expect(ANN, 'ok ok ok ok')
+  assert.deepEqual(await spaces.users('carts'), [
+    { name: 'ann', right: 'readwrite' },
+    { name: 'bob', right: 'read' },
+  ])
+  // A role of `default` is about the keys of `default`.
+  await users.grant('bob', 'root')
+  await expect(BOB, 'ok ok ok ok')
+  await users.revoke('bob', 'root')
+  await expect(BOB, 'no ok ok ok')
+
+  await spaces.disallow('carts', 'ann')
+  await expect(ANN, 'no no no no')
+  // Somebody else who gets the name of a deleted user gets no right with it.
+  await users.delete('bob')
+  await expect(BOB, 'who? who? who? who?')
+  await users.add('bob', BOB.password)
+  await expect(BOB, 'no no no no')
+  assert.deepEqual(await spaces.users('carts'), [])
+  await users.disable()
+  await expect(undefined, 'ok ok ok ok')
+})
+
+story('only root says who may use a space, and only for users and available spaces that there are', {}, async (it) => {
+  const { spaces, users } = await enable(it, 3)
+  await spaces.create('orders')
+  const refused: readonly (readonly [() => Promise<unknown>, string])[] = [
+    [async () => spaces.allow('carts', 'eve', 'read'), 'invalid-request'],
+    [async () => spaces.allow('carts', 'ann', 'all' as 'read'), 'invalid-request'],
+    [async () => spaces.disallow('carts', 'ann'), 'invalid-request'],
+    [async () => spaces.allow('cart', 'ann', 'read'), 'space-unknown'],
+    [async () => spaces.allow('orders', 'ann', 'read'), 'space-kind'],
+    [async () => spaces.allow('default', 'ann', 'read'), 'space-kind'],
+    [async () => spaces.users('default'), 'space-kind'],
+    [async () => open(it, ANN).spaces.allow('carts', 'ann', 'read'), 'permission-denied'],
+    [async () => open(it, ANN).spaces.users('carts'), 'permission-denied'],
+    [async () => open(it).spaces.users('carts'), 'authentication-failed'],
+  ]
+  for (const [call, code] of refused) assert.equal(await codeOf(call()), code)
+  await spaces.allow('carts', 'ann', 'read')
+  await spaces.delete('carts')
+  await spaces.create('carts', { kind: 'available' })
+  assert.deepEqual(await spaces.users('carts'), [], 'a space that is made again begins without users')
+  await users.disable()
+})
+
+story('a watch ends when its user may not read any more, and outlives the login', {}, async (it) => {
+  const root = await enable(it, 3)
+  await root.spaces.allow('carts', 'ann', 'read')
+  await root.spaces.allow('carts', 'bob', 'read')
+  await settled(it)
+  const [ofAnn, ofBob] = [ANN, BOB].map((auth) => cartsOf(open(it, auth)).watch()[Symbol.asyncIterator]())
+  const next = async (watch: typeof ofAnn): Promise<unknown> => (await watch?.next())?.value
+  const first = [next(ofAnn), next(ofBob)]
+  // Longer than a login lasts that is not used.
+  await it.simulation.sleep(400_000)
+  await cartsOf(root).counter('views').add(1)
+  const change = { type: 'counter', name: 'views', value: 1 }
+  assert.deepEqual(await Promise.all(first), [change, change])
+  await root.spaces.disallow('carts', 'ann')
+  await root.users.changePassword('bob', 'new')
+  await settled(it)
+  const last = [codeOf(next(ofAnn)), codeOf(next(ofBob))]
+  await cartsOf(root).counter('views').add(1)
+  assert.deepEqual(await Promise.all(last), ['permission-denied', 'authentication-failed'])
+  await root.users.disable()
+})
+
+story('a server that is cut off knows its users, and hears of changes once it is back', {}, async (it) => {
+  const root = await enable(it, 3)
+  for (const name of ['ann', 'bob']) await root.spaces.allow('carts', name, 'readwrite')
+  await settled(it)
+  const [alone, ...others] = it.cluster.servers as [SimServer, ...SimServer[]]
+  for (const { name } of others) it.simulation.partition(alone.name, name)
+  await it.until('it knows no leader', () => alone.running?.status().leader === undefined)
+  const among = open(it, ROOT, others)
+  await among.users.changePassword('ann', 'new')
+  await among.users.delete('bob')
+  assert.equal(await tried(it, ANN, others[0] as SimServer), 'who? who? who? who?')
+
+  // It also runs again without having heard from anybody.
+  alone.crash()
+  alone.start()
+  await it.until('it runs', () => alone.running !== undefined)
+  const kept = cartsOf(open(it, ANN, [alone]))
+  assert.equal(await codeOf(kept.counter('views').add(1)), 'ok')
+  assert.equal(await tried(it, BOB, alone), 'ok ok ok ok')
+  // Another server may know this password, so the client is to ask there.
+  for (const password of ['wrong', 'new']) {
+    const carts = cartsOf(open(it, { username: 'ann', password }, [alone]))
+    assert.equal(await codeOf(carts.counter('views').add(1)), 'no-leader')
+  }
+  const anywhere = cartsOf(open(it, { username: 'ann', password: 'new' }))
+  for (let i = 0; i < 10; i++) assert.equal(await codeOf(anywhere.counter('views').add(1)), 'ok')
+
+  for (const { name } of others) it.simulation.heal(alone.name, name)
+  await it.leader()
+  await settled(it)
+  assert.equal(await codeOf(kept.counter('views').add(1)), 'authentication-failed')
+  assert.equal(await tried(it, BOB, alone), 'who? who? who? who?')
+  assert.equal(await tried(it, { username: 'ann', password: 'new' }, alone), 'ok ok ok ok')
+  await open(it, ROOT).users.disable()
+})

@@ -1,0 +1,77 @@
+/** Calls for spaces follow what servers tell each other, so they are answered while the home group has no majority. */
+import assert from 'node:assert/strict'
+import { SkeinError, text } from '../../platform/base/index.ts'
+import type { Client } from '../../client/index.ts'
+import { connectClient } from '../../client/index.ts'
+import type { SimServer } from '../../lab/index.ts'
+import type { Story } from '../member/scenario.testkit.ts'
+import { story } from '../member/scenario.testkit.ts'
+
+const SIX = { servers: 6 } as const
+
+function clientOf({ simulation }: Story, servers: readonly SimServer[]): Client {
+  return connectClient(simulation.process('operator').world, { endpoints: servers.map(({ address }) => address) })
+}
+
+story(
+  'every server names the leader of a space, also one without a copy, and after another election',
+  SIX,
+  async (it) => {
+    await it.leader()
+    const client = clientOf(it, it.cluster.servers)
+    await client.spaces.create('orders')
+    await client.space('orders').put('a', '1')
+    const leadersSeen = async (): Promise<readonly (string | undefined)[]> =>
+      Promise.all(
+        it.cluster.servers
+          .filter(({ up }) => up)
+          .map(async (server) => {
+            const space = (await clientOf(it, [server]).spaces.list()).find(({ name }) => name === 'orders')
+            return space?.copies.find(({ memberId }) => memberId === space.leader)?.name
+          }),
+      )
+    /** The name that all servers give, which they have soon after an election. */
+    const agreed = async (): Promise<string | undefined> => {
+      const end = it.simulation.nowMs + 2_000
+      for (;;) {
+        const seen = new Set(await leadersSeen())
+        if (seen.size === 1 && !seen.has(undefined)) return Array.from(seen)[0]
+        assert.ok(it.simulation.nowMs < end, `they name ${Array.from(seen).join()}`)
+        await it.simulation.sleep(10)
+      }
+    }
+    const first = await agreed()
+    it.cluster.servers.find(({ name }) => name === first)?.crash()
+    await client.space('orders').put('a', '2')
+    assert.notEqual(await agreed(), first)
+  },
+)
+
+story('a space is read, written and led anew while the home group has no majority', SIX, async (it) => {
+  await it.leader()
+  const client = clientOf(it, it.cluster.servers)
+  const [absent] = await it.followers()
+  assert.ok(absent)
+  absent.crash()
+  const { copies } = await client.spaces.create('orders', { copies: 3 })
+  await client.space('orders').put('a', '1')
+  const isHolder = ({ name }: SimServer): boolean => copies.some((copy) => copy.name === name)
+  assert.ok(!isHolder(absent))
+  const holders = it.cluster.servers.filter(isHolder)
+  const leader = (await client.spaces.list()).find(({ name }) => name === 'orders')?.leader
+  const led = holders.find(({ running }) => running?.memberId === leader)
+  // Three of six servers stay. The one that was absent has never heard of the space from the home group.
+  for (const server of it.cluster.servers) if (server === led || !isHolder(server)) server.crash()
+  absent.start()
+  await it.until('it serves', () => absent.running !== undefined)
+  const far = clientOf(it, [absent]).space('orders')
+  assert.equal(text((await far.get('a'))?.value ?? new Uint8Array()), '1')
+  await far.put('a', '2')
+  await assert.rejects(clientOf(it, [absent]).put('a', '2'), (error: unknown) => {
+    return error instanceof SkeinError && error.code === 'no-leader'
+  })
+  await assert.rejects(clientOf(it, [absent]).space('carts').get('a'), { code: 'no-leader' })
+  assert.equal(text((await far.get('a'))?.value ?? new Uint8Array()), '2')
+  const known = await clientOf(it, holders).spaces.list({ serializable: true })
+  assert.ok(known.find(({ name }) => name === 'orders')?.leader !== undefined)
+})

@@ -1,0 +1,104 @@
+/** Spaces that are led from the zone that somebody asked for: after failures, and between regions. */
+import assert from 'node:assert/strict'
+import { SkeinError } from '../../platform/base/index.ts'
+import type { Client } from '../../client/index.ts'
+import { connectClient } from '../../client/index.ts'
+import { settleOn, type SimServer } from '../../lab/index.ts'
+import type { Story } from '../member/scenario.testkit.ts'
+import { story } from '../member/scenario.testkit.ts'
+
+const clientOf = ({ simulation, cluster }: Story, name = 'operator'): Client =>
+  connectClient(simulation.process(name).world, { endpoints: cluster.servers.map(({ address }) => address) })
+
+/** Makes the space, and waits until each server that joins has a copy of it. */
+async function createOrders({ simulation }: Story, client: Client, copies: number): Promise<void> {
+  await client.spaces.create('orders', { copies })
+  for (let waited = 0; waited < 300; waited++) {
+    const orders = (await client.spaces.list()).find(({ name }) => name === 'orders')
+    if (orders?.copies.filter(({ state }) => state === undefined).length === copies) return
+    await simulation.sleep(200)
+  }
+  assert.fail('the copies are not complete within a minute')
+}
+
+/** Waits until one of these servers leads the space, as all that run say. */
+async function untilLedBy(it: Story, client: Client, servers: readonly SimServer[]): Promise<SimServer> {
+  for (let waited = 0; waited < 300; waited++) {
+    const orders = (await client.spaces.list()).find(({ name }) => name === 'orders')
+    const found = servers.find(({ up, running }) => up && running?.memberId === orders?.leader)
+    if (found !== undefined) return found
+    await it.simulation.sleep(200)
+  }
+  return assert.fail(`none of ${servers.map(({ name }) => name).join()} leads within a minute`)
+}
+
+const messageOf = async (call: Promise<unknown>): Promise<string> => {
+  const error = await call.then(
+    () => undefined,
+    (reason: unknown) => reason,
+  )
+  return error instanceof SkeinError ? `${error.code}: ${error.message}` : 'no error'
+}
+
+const EU = { servers: 1, server: { zone: 'eu' } } as const
+
+story('leaders return to their zone after each failure there, and move once only', EU, async (it) => {
+  await it.leader()
+  for (const [name, zone] of Object.entries({ S2: 'eu', S3: 'us', S4: 'us', S5: 'ap' })) it.cluster.join(name, { zone })
+  const client = clientOf(it)
+  await createOrders(it, client, 5)
+  const copyMoves = it.count('copy-moves')
+  const european = it.cluster.servers.slice(0, 2)
+  const moves = (): number => it.count('leader-moves', { space: 'orders' })
+  const restsAfter = async (most: number, before: number): Promise<void> => {
+    await it.simulation.sleep(60_000)
+    assert.ok(moves() - before <= most, `${moves() - before} moves`)
+  }
+  await client.spaces.lead('orders', 'eu')
+  const first = await untilLedBy(it, client, european)
+  await restsAfter(1, 0)
+
+  const second = european.find((one) => one !== first) as SimServer
+  let before = moves()
+  first.crash()
+  await untilLedBy(it, client, [second])
+  await restsAfter(1, before)
+
+  second.crash()
+  await untilLedBy(it, client, it.cluster.servers.slice(2))
+  before = moves()
+  first.start()
+  second.start()
+  await untilLedBy(it, client, european)
+  await restsAfter(1, before)
+  assert.equal(it.count('copy-moves'), copyMoves)
+
+  assert.match(await messageOf(client.spaces.lead('orders', 'mars')), /^invalid-request: .* no copy .* in eu, us, ap; /)
+  assert.match(await messageOf(client.spaces.lead('default', 'eu')), /^invalid-request: .*MoveLeader/)
+  assert.match(await messageOf(client.spaces.lead('carts', 'eu')), /^space-unknown/)
+  assert.equal((await client.spaces.lead('orders')).leadZone, undefined)
+})
+
+const VIRGINIA = { servers: 1, server: { zone: 'virginia', electionTimeoutMs: 1_000 } } as const
+
+story('writes from the zone that leads are faster by the way to the other one', VIRGINIA, async (it) => {
+  const places = ['virginia', 'ireland', 'oregon']
+  settleOn('regions', it.simulation, ['S1', 'S2', 'S3'], places)
+  await it.leader()
+  for (const [i, zone] of ['ireland', 'oregon'].entries()) it.cluster.join(`S${i + 2}`, { zone })
+  const client = clientOf(it)
+  await createOrders(it, client, 3)
+  const user = clientOf(it, 'ireland').space('orders')
+  const writeMs = async (zone: string): Promise<number> => {
+    await client.spaces.lead('orders', zone)
+    await untilLedBy(it, client, it.cluster.servers.slice(places.indexOf(zone), places.indexOf(zone) + 1))
+    // The first writes find out who leads.
+    for (let i = 0; i < 10; i++) await user.put('key', String(i))
+    const fromMs = it.simulation.nowMs
+    for (let i = 0; i < 20; i++) await user.put('key', String(i))
+    return (it.simulation.nowMs - fromMs) / 20
+  }
+  const [far, near] = [await writeMs('oregon'), await writeMs('ireland')]
+  // There and back it takes 137 ms from Ireland to Oregon, and from each of them 80 to 90 ms to Virginia.
+  assert.ok(near < 110 && far - near > 110, `${near} ms instead of ${far} ms`)
+})

@@ -1,0 +1,70 @@
+/** The `skein/edge` entry point on Node.js: an offline client that stores its data in a directory. */
+import { failure, SkeinError } from './platform/base/index.ts'
+import type { DeviceOptions, Edge, Store } from './client/offline/index.ts'
+import { checkDevice, openOn, openRecordFile } from './client/offline/index.ts'
+import { openNodeWorld, warn, watchAddresses } from './platform/world/node/index.ts'
+import { askForLines, webClock, webRandom } from './platform/world/web/index.ts'
+
+export { SkeinError } from './platform/base/index.ts'
+export type {
+  Edge,
+  EdgeCounter,
+  EdgeRefusal,
+  EdgeRegister,
+  EdgeSet,
+  EdgeState,
+  EdgeWrite,
+  TextCodec,
+} from './client/offline/index.ts'
+
+export type EdgeOptions = DeviceOptions & {
+  /**
+   * The offline client's data directory. Required on Node.js; optional in the type only because browser code is checked
+   * against it too.
+   */
+  readonly directory?: string
+}
+
+/**
+ * Opens an offline client, without waiting for a connection.
+ *
+ * ```ts
+ * const notes = await openEdge({ url, person: 'ann', keep: ['user/ann/'], token: fetchToken, directory: './notes' })
+ * notes.register('user/ann/title').put('Oslo')
+ * ```
+ */
+export async function openEdge({ directory, ...options }: EdgeOptions): Promise<Edge> {
+  if (directory === undefined)
+    throw new SkeinError(failure('invalid-request', 'on Node.js a device needs the option directory'))
+  checkDevice(options)
+  const watchNetwork = (changed: () => void): (() => void) => watchAddresses(webClock, changed)
+  const platform = { clock: webClock, random: webRandom, ask: askForLines, watchNetwork, warn }
+  return openOn({ ...platform, store: await openStore(directory) }, options)
+}
+
+/** Rejects with a SkeinError if another program uses the directory. */
+async function openStore(directory: string): Promise<Store> {
+  const { disk, checksum } = openNodeWorld({
+    onFail({ message }) {
+      throw new SkeinError(failure('internal', message))
+    },
+  })
+  const store = await new Promise<Store>((resolve, reject) => {
+    openRecordFile({ disk, checksum, directory }, (opened) => {
+      if (opened.ok) resolve(opened.value)
+      else reject(new SkeinError(opened.error))
+    })
+  })
+  /** Run callbacks in a microtask, so that the application's exceptions do not stop this World. */
+  const outside =
+    <T extends readonly unknown[]>(done: (...told: T) => void) =>
+    (...told: T): void =>
+      void Promise.resolve().then(() => done(...told))
+  return {
+    kept: store.kept,
+    load: (done) => store.load(outside(done)),
+    commit: (changes, done) => store.commit(changes, outside(done)),
+    clear: (done) => store.clear(outside(done)),
+    close: (done) => store.close(outside(done)),
+  }
+}

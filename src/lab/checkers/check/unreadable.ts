@@ -1,0 +1,26 @@
+/** A parse error in a history. The streaming readers throw it, and `reading` converts it to a `Result`. */
+import type { Result } from '../../../platform/base/index.ts'
+import { err, failure, ok } from '../../../platform/base/index.ts'
+
+export class Unreadable extends Error {
+  /** The line in the file, from 1. */
+  readonly line: number
+  readonly column: number | undefined
+  constructor(line: number, message: string, column?: number) {
+    super(message)
+    this.line = line
+    this.column = column
+  }
+}
+
+/** Returns what `act` returns. If that throws Unreadable, fails with `invalid-request` and the place. */
+export function reading<T>(act: () => T): Result<T> {
+  try {
+    return ok(act())
+  } catch (thrown) {
+    if (!(thrown instanceof Unreadable)) throw thrown
+    const { line, column, message } = thrown
+    const place = column === undefined ? `line ${line}` : `line ${line}, column ${column}`
+    return err(failure('invalid-request', `${place}: ${message}`, { line, ...(column !== undefined && { column }) }))
+  }
+}

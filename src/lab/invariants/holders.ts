@@ -1,0 +1,65 @@
+/**
+ * Tracks which replica of a space serves calls on each server: one that is open and that the server's catalogue lists
+ * as staying. Otherwise the server forwards calls, and the serving replica is unknown.
+ */
+import type { MemberId } from '../../platform/base/index.ts'
+import { memberId, spaceId } from '../../platform/base/index.ts'
+import { readVector } from '../../replication/crdt/index.ts'
+import type { EngineReader } from '../../storage/engine/index.ts'
+import type { ReplicaObserver } from '../../replication/replica/index.ts'
+import { openCatalogue, restoredInterval } from '../../replication/replica/index.ts'
+import type { World } from '../../platform/world/index.ts'
+
+const HOME = spaceId(1)
+
+export interface Holders {
+  /** Returns a home group observer for one incarnation of a server. */
+  observer(name: string): ReplicaObserver
+  /** Wraps a server's World to track which replicas it serves. */
+  listen(name: string, world: World): World
+  /** Id of the replica that serves the space on this server; undefined if none or unknown. */
+  copyAt(name: string, space: string): MemberId | undefined
+  /** Version vector of the server's replica of an available space, as of its latest incarnation. */
+  writesAt(name: string, space: string): ReadonlyMap<bigint, number> | undefined
+}
+
+type HolderLife = { readonly self: MemberId; engine: EngineReader | undefined; readonly serving: Set<MemberId> }
+
+export function createHolders(): Holders {
+  const lives = new Map<string, HolderLife>()
+  return {
+    observer: (name) => ({
+      started: (self) => void lives.set(name, { self, engine: undefined, serving: new Set() }),
+      ready() {},
+      persisted() {},
+      applied(_index, engine) {
+        const life = lives.get(name)
+        if (life !== undefined) life.engine = engine
+      },
+    }),
+    listen: (name, world) => ({
+      ...world,
+      diagnostics: {
+        enabled: (level) => world.diagnostics.enabled(level),
+        log(level, event, fields) {
+          if (event === 'copy-serves') lives.get(name)?.serving.add(memberId(BigInt(fields?.['copy'] ?? 0)))
+          if (event === 'copy-leaves') lives.get(name)?.serving.delete(memberId(BigInt(fields?.['copy'] ?? 0)))
+          world.diagnostics.log(level, event, fields)
+        },
+      },
+    }),
+    copyAt(name, space) {
+      const { self, engine, serving } = lives.get(name) ?? {}
+      if (engine === undefined) return undefined
+      const record = openCatalogue(engine, HOME).spaces.find((one) => one.name === space)
+      const copy = record?.copies.findLast(({ server }) => server === self)
+      return copy?.state === 'stays' && serving?.has(copy.id) === true ? copy.id : undefined
+    },
+    writesAt(name, space) {
+      const { engine } = lives.get(name) ?? {}
+      const record = engine && openCatalogue(engine, HOME).spaces.find((one) => one.name === space)
+      if (engine === undefined || record === undefined) return undefined
+      return readVector(engine, { interval: restoredInterval(spaceId(record.number)) })
+    },
+  }
+}

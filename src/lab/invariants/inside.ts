@@ -1,0 +1,210 @@
+/**
+ * Checks Raft's safety invariants inside the servers: compares each Ready with the server's disk and with the other
+ * servers' history. Checks are incremental, so their cost does not grow with the run.
+ *
+ * Guarantees: (1) no false positives, whatever crashes, is lost or is delayed; (2) each invariant is reported a few
+ * times at most.
+ * Never: changes what it observes.
+ * Source: Ongaro and Ousterhout 2014, figure 3; the dissertation, chapters 3 and 4.
+ */
+import type { SpaceId } from '../../platform/base/index.ts'
+import { crc32, spaceId } from '../../platform/base/index.ts'
+import type { Config, Entry, RaftStart } from '../../raft/index.ts'
+import { decodeConfigEntry } from '../../raft/index.ts'
+import type { ReplicaObserver } from '../../replication/replica/index.ts'
+import type { Facts, Known, OnDisk, Seen, ServerFacts, Tell, Writing } from './facts.ts'
+import { createFacts } from './facts.ts'
+import { checkAgreed, checkCommitRule, checkCommits } from './raft-commits.ts'
+import { checkComplete, checkElections, forgetLostVotes, noteVote } from './raft-elections.ts'
+import { checkLogs } from './raft-logs.ts'
+import { checkMembership } from './raft-membership.ts'
+import { checkPromise, checkRecovered } from './raft-promises.ts'
+import { observeRefusal } from './refusals.ts'
+import { createStates } from './states.ts'
+
+/** Limit on reports per invariant, since later ones are mostly duplicates. */
+const MOST_TOLD = 3
+
+export interface Inside {
+  /**
+   * Returns an observer for one incarnation of a server. After a disk loss, `lost` is its former member id, which may
+   * differ from its current one.
+   */
+  observer(name: string, lost?: bigint): ReplicaObserver
+  /** Returns the latest configuration of each server, committed or not. */
+  configs(): Iterable<Config>
+  /** Highest commit index on any server. */
+  highestCommitted(): number
+  /** Whether the member's latest configuration is joint. */
+  isBetween(member: bigint): boolean
+  /** A member's last durable log index; undefined if it was never observed. */
+  durableOf(member: bigint): number | undefined
+}
+
+/** `space` selects the group's key range in the engine. */
+export function createInside(onProblem: (problem: string) => void, space: SpaceId = spaceId(1)): Inside {
+  const facts = createFacts()
+  const told = new Map<string, number>()
+  const tell: Tell = (check, what) => {
+    const count = (told.get(check) ?? 0) + 1
+    told.set(check, count)
+    if (count <= MOST_TOLD) onProblem(`${check}: ${what}`)
+  }
+  const states = createStates(tell, space)
+  return {
+    *configs() {
+      for (const { config } of facts.servers.values()) yield config
+    },
+    highestCommitted: () => Math.max(0, ...[...facts.servers.values()].map(({ commit }) => commit)),
+    isBetween: (member) => (facts.servers.get(member)?.config.votersOutgoing.length ?? 0) > 0,
+    durableOf: (member) => facts.servers.get(member)?.durableLast,
+    observer(name, lost) {
+      let server: ServerFacts | undefined
+      let refusal: ReplicaObserver | undefined
+      return {
+        started(self, start) {
+          if (self === lost) refusal = observeRefusal(name, tell)
+          if (refusal !== undefined) return
+          const before = facts.servers.get(self)
+          if (before !== undefined) {
+            checkRecovered(before, start, tell)
+            forgetLostVotes(facts, before, start.hardState)
+          }
+          server = begin(facts, name, self, start, before)
+          facts.servers.set(self, server)
+        },
+        ready(ready, now) {
+          refusal?.ready(ready, now)
+          if (server === undefined) return
+          const entries = ready.entries.map((entry) => ({ entry, known: knownOf(entry) }))
+          const seen: Seen = { server, ready, entries, now }
+          checkElections(facts, seen, tell)
+          checkLogs(facts, seen, tell)
+          checkCommits(seen, tell)
+          checkMembership(seen, tell)
+          for (const message of ready.messages) checkPromise(server, message, server.durableLast, tell)
+          const before = server.config
+          noteReady(seen)
+          checkAgreed(facts, seen, tell)
+          checkCommitRule(facts, seen, before, tell)
+          checkComplete(facts, seen, tell)
+          server.role = now.role
+          server.term = now.term
+          server.commit = now.commit
+          server.config = now.config
+          server.configIndex = now.configIndex
+          if (ready.snapshot !== undefined) server.handed = ready.snapshot.index
+          if (ready.committed !== undefined) server.handed = ready.committed.to
+        },
+        persisted(number) {
+          if (server !== undefined) persist(facts, server, number, tell)
+        },
+        applied(index, engine, store) {
+          if (refusal === undefined) states.applied(name, index, engine, store)
+        },
+      }
+    },
+  }
+}
+
+function knownOf({ term, type, data }: Entry): Known {
+  return { term, digest: crc32(data, type === 'config' ? 1 : 0) }
+}
+
+/**
+ * Builds the model of a server that has just started: indexes and terms from its disk, digests from earlier
+ * observations.
+ */
+function begin(facts: Facts, name: string, id: bigint, start: RaftStart, before: ServerFacts | undefined): ServerFacts {
+  const { hardState, snapshot, termRuns, lastIndex, applied, configEntries } = start
+  const log = before?.log ?? new Map<number, Known>()
+  for (const index of log.keys()) if (index > lastIndex) log.delete(index)
+  let run = -1
+  for (let index = snapshot.index + 1; index <= lastIndex; index++) {
+    while (termRuns[run + 1] !== undefined && (termRuns[run + 1]?.firstIndex ?? 0) <= index) run++
+    const term = termRuns[run]?.term ?? 0
+    if (log.get(index)?.term === term) continue
+    const known = facts.entries.get(index)?.find((one) => one.term === term)
+    log.set(index, known ?? { term, digest: undefined })
+  }
+  log.set(snapshot.index, { term: snapshot.term, digest: log.get(snapshot.index)?.digest })
+  const newest = configEntries.at(-1)
+  const decoded = newest === undefined ? undefined : decodeConfigEntry(newest.data)
+  return {
+    name,
+    id,
+    log,
+    base: snapshot.index,
+    last: lastIndex,
+    durableLast: lastIndex,
+    writing: [],
+    disk: {
+      last: lastIndex,
+      lastTerm: termRuns.at(-1)?.term ?? snapshot.term,
+      term: hardState.term,
+      vote: hardState.vote,
+    },
+    role: 'follower',
+    term: hardState.term,
+    commit: Math.max(hardState.commit, applied),
+    handed: applied,
+    config: decoded?.ok === true ? decoded.value.config : snapshot.config,
+    configIndex: newest?.index ?? snapshot.index,
+  }
+}
+
+/** Applies a Ready to the modelled log and records its pending disk writes. */
+function noteReady({ server, ready, entries }: Seen): void {
+  const { log } = server
+  const { snapshot, hardState, messagesAfterPersist } = ready
+  if (snapshot === undefined && hardState === undefined && entries.length + messagesAfterPersist.length === 0) return
+  let tail = server.disk
+  for (const { steps } of server.writing) tail = steps.at(-1) ?? tail
+  const steps: OnDisk[] = []
+  if (snapshot !== undefined) {
+    const { index, term } = snapshot
+    log.clear()
+    log.set(index, { term, digest: undefined })
+    server.base = server.last = index
+    cut(server, server.commit)
+    steps.push({ ...tail, last: index, lastTerm: term, snapshot: true })
+  }
+  const [first] = entries
+  if (first !== undefined) {
+    for (let index: number = first.entry.index; index <= server.last; index++) log.delete(index)
+    cut(server, first.entry.index - 1)
+    for (const { entry, known } of entries) log.set(entry.index, known)
+    server.last = entries.at(-1)?.entry.index ?? server.last
+  }
+  if (hardState !== undefined) {
+    const { term, vote } = hardState
+    const isLog = first !== undefined || snapshot !== undefined
+    const { last, lastTerm } = isLog ? { last: server.last, lastTerm: log.get(server.last)?.term ?? 0 } : tail
+    steps.push({ last, lastTerm, term, vote })
+  }
+  if (steps.length === 0 && messagesAfterPersist.length === 0) return
+  const { last } = server
+  server.writing.push({ number: ready.number, promises: messagesAfterPersist, steps, last, covers: last })
+}
+
+/** Records log truncation after `index`: durable or in-flight entries beyond it are no longer part of the log. */
+function cut(server: ServerFacts, index: number): void {
+  server.durableLast = Math.min(server.durableLast, index)
+  for (const writing of server.writing) writing.covers = Math.min(writing.covers, index)
+}
+
+function persist(facts: Facts, server: ServerFacts, number: number, tell: Tell): void {
+  let written: Writing | undefined
+  while (server.writing[0] !== undefined && server.writing[0].number <= number) {
+    written = server.writing.shift()
+    server.disk = written?.steps.at(-1) ?? server.disk
+    if (written !== undefined && written.steps.length > 0)
+      server.durableLast = Math.max(server.durableLast, written.covers)
+  }
+  if (written?.number !== number) return
+  const durable = Math.max(server.durableLast, written.last)
+  for (const message of written.promises) {
+    noteVote(facts, message)
+    checkPromise(server, message, durable, tell)
+  }
+}

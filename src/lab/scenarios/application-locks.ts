@@ -1,0 +1,58 @@
+/**
+ * Lock check under a rolling restart. Clients hold a lock only briefly, so none may wait long (`lock-wait`), and mutual
+ * exclusion must hold (`lock-shared`).
+ */
+import { SkeinError } from '../../platform/base/index.ts'
+import { connectClient } from '../../client/index.ts'
+import type { SimServer } from '../cluster.ts'
+import type { Stage } from '../run-case.ts'
+import { drawsOf } from '../sim/draws.ts'
+
+const LOCKS = 2
+const TTL_SECONDS = 20
+/** Short, so that a release often races with the other client starting to wait. */
+const LONGEST_HOLD_MS = 3
+/** Longer than two elections plus every other client's hold, and shorter than the lease TTL. */
+const WAIT_MS = 8_000
+/** Delay between starting one server and stopping the next. */
+const BETWEEN_MS = 400
+const LOOK_MS = 20
+
+export async function tryLocks({ seed, simulation, cluster }: Stage, servers: readonly SimServer[]): Promise<string[]> {
+  const { endpoints } = cluster
+  const problems: string[] = []
+  const holders = new Map<string, string>()
+  const until = { isOver: false }
+  const contend = async (name: string, key: string): Promise<void> => {
+    const draws = drawsOf(seed, 'application', name)
+    const client = connectClient(simulation.process(name).world, { endpoints })
+    for (let turn = 0; !until.isOver && problems.length === 0; turn++) {
+      try {
+        const lock = await client.lock(key, { ttlSeconds: TTL_SECONDS, timeoutMs: WAIT_MS })
+        const other = holders.get(key)
+        if (other !== undefined) problems.push(`lock-shared: ${other} and ${name} have ${key}`)
+        holders.set(key, name)
+        await simulation.sleep(draws.fraction(turn) * LONGEST_HOLD_MS)
+        holders.delete(key)
+        await lock.release()
+      } catch (error) {
+        if (!(error instanceof SkeinError)) throw error
+        problems.push(`lock-wait: ${name} does not get ${key}, which is held for moments only: ${error.message}`)
+      }
+    }
+    client.close()
+  }
+  // Only two clients per lock: in a longer wait queue, a waiter's predecessor would not yet hold the lock.
+  const contending = Array.from({ length: 2 * LOCKS }, async (_, i) => contend(`holder${i}`, `turns-${i % LOCKS}`))
+  for (const server of servers) {
+    await simulation.sleep(BETWEEN_MS)
+    server.stop()
+    while (server.up) await simulation.sleep(LOOK_MS)
+    server.start()
+    while (server.running === undefined) await simulation.sleep(LOOK_MS)
+  }
+  await simulation.sleep(BETWEEN_MS)
+  until.isOver = true
+  await Promise.all(contending)
+  return problems
+}

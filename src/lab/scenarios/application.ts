@@ -1,0 +1,81 @@
+/**
+ * Scenario for application primitives under restarts and membership changes. Rate limiters run under the fault plan.
+ * Job queues and locks run after healing, under targeted faults that must not cause long waits.
+ */
+import type { RateLimiter } from '../../client/index.ts'
+import type { FaultKind } from '../faults/fault.ts'
+import { judgeLimit, type Limit, type LimitedCall } from '../checkers/index.ts'
+import type { Stage } from '../run-case.ts'
+import { drawCase, type Scenario } from '../scenario.ts'
+import { tryIdleWorkers } from './application-idle.ts'
+import { tryJobs } from './application-jobs.ts'
+import { tryLocks } from './application-locks.ts'
+import type { Sketch, Turn } from './sketch.ts'
+import { isUnknown, scenarioFrom } from './sketch.ts'
+
+const WORKLOAD = { servers: 3, clients: 4, durationMs: 6_000, planet: 'lan' } as const
+/** Range of intervals between membership changes. */
+const CHANGES_MS = [1_000, 3_000] as const
+/** No clock faults: rate limit windows follow the clocks, so the checker could not decide. */
+const NEVER: ReadonlySet<FaultKind> = new Set([
+  ...(['clock-drift', 'clock-leap', 'clock-freeze'] as const),
+  ...(['wall-jump', 'wall-offset', 'wall-freeze', 'wall-strobe'] as const),
+])
+const KINDS = ['fixed', 'sliding', 'bucket'] as const
+/** Limits to test. Small sliding windows record each call's time; larger ones do not. */
+const SIZES = [4, 1, 16, 17, 40] as const
+const WINDOW_MS = 1_000
+
+const limitsOf = (seed: number): readonly Limit[] =>
+  KINDS.map((kind, i) => ({ kind, limit: SIZES[(seed + i) % SIZES.length] as number, windowMs: WINDOW_MS }))
+
+type State = {
+  readonly stage: Stage
+  readonly calls: ReadonlyMap<Limit, LimitedCall[]>
+  readonly problems: string[]
+}
+
+const SKETCH: Sketch<State, readonly [stage: Stage]> = {
+  name: 'application',
+  summary:
+    'rate limits over many windows, jobs whose answers are lost, and locks that are waited for, while servers change',
+  // Odd seeds run at an older feature level, as in mid-upgrade, where workers claim jobs client-side.
+  server: (seed) => ({ beginsAsOlder: seed % 2 === 1 }),
+  begin: (stage) => ({ stage, calls: new Map(limitsOf(stage.seed).map((limit) => [limit, []])), problems: [] }),
+  async act(turn, { calls }) {
+    const [limit, seen] = Array.from(calls)[turn.integer(0, calls.size)] ?? []
+    if (limit === undefined || seen === undefined) return
+    // Burst the calls, since one at a time would never exhaust a large limit.
+    const count = 1 + turn.integer(1, Math.ceil(limit.limit / 2))
+    await Promise.all(Array.from({ length: count }, async () => take(turn, limit, seen)))
+  },
+  async settle(_client, { stage, problems }, _sleep, servers) {
+    problems.push(...(await tryJobs(stage)))
+    if (problems.length === 0) problems.push(...(await tryIdleWorkers(stage, servers)))
+    if (problems.length === 0) problems.push(...(await tryLocks(stage, servers)))
+  },
+  judge: ({ calls, problems }) => [
+    ...problems,
+    ...Array.from(calls).flatMap(([limit, seen]) => judgeLimit(limit, seen)),
+  ],
+}
+
+async function take({ client, id, wallMs }: Turn, limit: Limit, calls: LimitedCall[]): Promise<void> {
+  const limiter: RateLimiter = client.rateLimiter(limit.kind, limit)
+  const beganMs = wallMs()
+  const note = (allowed: boolean | undefined): void => void calls.push({ by: id, beganMs, endedMs: wallMs(), allowed })
+  try {
+    const { allowed } = await limiter.take('all')
+    note(allowed)
+  } catch (error) {
+    if (isUnknown(error)) note(undefined)
+    throw error
+  }
+}
+
+const drawn = scenarioFrom(SKETCH)
+
+export const APPLICATION: Scenario = {
+  ...drawn,
+  draw: (seed, changes) => drawCase(seed, { ...WORKLOAD, ...changes }, NEVER, CHANGES_MS),
+}

@@ -1,0 +1,67 @@
+/**
+ * An in-memory backup target shared by callers that can be killed or paused between any two steps. A killed caller's
+ * requests never execute; a paused one's execute late or time out.
+ */
+import type { Target } from '../../ops/backup/index.ts'
+import { withLimits } from '../../ops/backup/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { Simulation } from '../sim/simulation.ts'
+
+export type CallerLife = {
+  /** When the caller is killed. */
+  readonly killedMs: number
+  /** The interval in which the caller is paused. */
+  readonly pausedMs: readonly [from: number, to: number]
+}
+
+export const WELL: CallerLife = { killedMs: Number.POSITIVE_INFINITY, pausedMs: [0, 0] }
+
+const NEVER = new Promise<never>(() => {})
+
+/** Resolves when the caller may proceed: after its pause, and never once it is killed. */
+export async function living(simulation: Simulation, { killedMs, pausedMs: [from, to] }: CallerLife): Promise<void> {
+  const { nowMs } = simulation
+  if (nowMs >= from && nowMs < to) await simulation.sleep(to - nowMs)
+  if (simulation.nowMs >= killedMs) await NEVER
+}
+
+export class BackupStore {
+  readonly files: Map<string, Uint8Array> = new Map()
+  readonly #simulation: Simulation
+
+  constructor(simulation: Simulation) {
+    this.#simulation = simulation
+  }
+
+  target(world: Pick<World, 'clock'>, life: CallerLife, drawMs: () => number): Target {
+    const simulation = this.#simulation
+    const { files } = this
+    const after = async <T>(check: () => void, act: () => T): Promise<T> => {
+      await simulation.sleep(drawMs())
+      await living(simulation, life)
+      check()
+      const result = act()
+      await simulation.sleep(drawMs())
+      await living(simulation, life)
+      return result
+    }
+    return withLimits(world, {
+      get: (name, { check }) => after(check, () => files.get(name)?.slice()),
+      put: (name, bytes, only, { check }) => {
+        const copy = bytes.slice()
+        return after(check, () => {
+          if (only === 'new' && files.has(name)) return false
+          files.set(name, copy)
+          return true
+        })
+      },
+      list: (prefix, { check }) =>
+        after(check, () =>
+          Array.from(files)
+            .filter(([name]) => name.startsWith(prefix))
+            .map(([name, { length }]) => ({ name, sizeBytes: length })),
+        ),
+      delete: (name, { check }) => after(check, () => void files.delete(name)),
+    })
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * Durability check for immutable objects: from the upload's acknowledgement on, two servers must hold the chunk durably
+ * at all times, so disks are polled throughout the run. Excused are replicas destroyed by a fault, until repaired, and
+ * periods in which all servers but one are drained.
+ */
+import { text, utf8 } from '../../platform/base/index.ts'
+import type { SimServer } from '../cluster.ts'
+import type { Stage } from '../run-case.ts'
+
+/** Above the inline limit. Smaller objects are stored in the metadata, which other checks cover. */
+const SIZE_BYTES = 66_000
+const LOOK_MS = 50
+const SAFE_COPIES = 2
+/** How long after all servers but one were drained a replica's deletion is still excused. */
+const EMPTIED_MS = 10_000
+/** Size of the checksum at the start of a chunk. */
+const CHECK_BYTES = 4
+const CHUNK = /\/files\/.*\/[0-9a-f]{32}-\d+$/
+
+export interface Kept {
+  readonly count: number
+  readonly problems: readonly string[]
+  /** Returns the path and body for an object of this name. */
+  draft(name: string): { readonly path: string; readonly body: Uint8Array }
+  /** Records an acknowledged upload, which must be durable from now on. */
+  answered(name: string): void
+  stop(): void
+}
+
+/**
+ * `holders` maps servers with a replica to their disk's loss count at that time. `taken` counts replicas destroyed by
+ * faults since there were last enough.
+ */
+type Copies = { readonly holders: Map<SimServer, number>; taken: number }
+
+export function createKept({ simulation, cluster }: Pick<Stage, 'simulation' | 'cluster'>): Kept {
+  /** Chunks per object. An unacknowledged attempt may have left an extra one, collected later. */
+  const objects = new Map<string, ReadonlyMap<string, Copies>>()
+  const problems: string[] = []
+  let isStopped = false
+  let emptiedMs = Number.NEGATIVE_INFINITY
+
+  const look = (name: string, chunks: ReadonlyMap<string, Copies>): void => {
+    let most = 0
+    for (const [path, copies] of chunks) {
+      count(cluster.servers, path, copies, simulation.nowMs - emptiedMs <= EMPTIED_MS)
+      most = Math.max(most, copies.holders.size + copies.taken)
+    }
+    if (most >= SAFE_COPIES) return
+    objects.delete(name)
+    const left = Array.from(chunks.values()).flatMap(({ holders }) => Array.from(holders.keys(), (one) => one.name))
+    const where = left.length === 0 ? 'on no disk' : `only on the disk of ${left.join()}`
+    problems.push(
+      `outlives: ${Math.round(simulation.nowMs)} ms: the upload of ${name} was answered, and it is ${where}`,
+    )
+  }
+  const lookAgain = (): void => {
+    if (isStopped) return
+    if (cluster.ableServers() < SAFE_COPIES) emptiedMs = simulation.nowMs
+    for (const [name, chunks] of objects) look(name, chunks)
+    simulation.at(simulation.nowMs + LOOK_MS, lookAgain)
+  }
+  simulation.at(LOOK_MS, lookAgain)
+
+  return {
+    get count() {
+      return objects.size
+    },
+    problems,
+    draft: (name) => ({ path: `kept/${name}`, body: utf8(`${name} `.repeat(SIZE_BYTES / name.length)) }),
+    answered(name) {
+      const chunks = new Map(chunksOf(cluster.servers, name).map((path) => [path, { holders: new Map(), taken: 0 }]))
+      objects.set(name, chunks)
+      look(name, chunks)
+    },
+    stop: () => void (isStopped = true),
+  }
+}
+
+/** Paths of the chunks whose content starts with this name. A path is the same on every server. */
+function chunksOf(servers: readonly SimServer[], name: string): readonly string[] {
+  const begin = `${name} `
+  const paths = servers.flatMap(({ process: { disk } }) =>
+    disk.files().flatMap(({ path }) => {
+      const bytes = CHUNK.test(path) ? disk.peek(path) : undefined
+      return bytes !== undefined && text(bytes.subarray(CHECK_BYTES, CHECK_BYTES + begin.length)) === begin
+        ? [path]
+        : []
+    }),
+  )
+  return [...new Set(paths)]
+}
+
+/** Updates a chunk's replica count. `isExcused`: no server was eligible for a second replica, so one is enough. */
+function count(servers: readonly SimServer[], path: string, copies: Copies, isExcused: boolean): void {
+  const { holders } = copies
+  for (const server of servers) {
+    const { disk } = server.process
+    const before = holders.get(server)
+    const has = !server.removed && server.member?.isOut !== true && disk.isDurable(path)
+    if (has && before === undefined) holders.set(server, disk.losses)
+    if (has || before === undefined) continue
+    holders.delete(server)
+    if (disk.losses > before || isExcused) copies.taken++
+  }
+  if (holders.size >= SAFE_COPIES) copies.taken = 0
+  else if (isExcused && holders.size > 0) copies.taken = Math.max(copies.taken, SAFE_COPIES - holders.size)
+}

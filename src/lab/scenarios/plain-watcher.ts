@@ -1,0 +1,72 @@
+/**
+ * A raw etcd watch client: one stream to one server, without deduplication. Skein's client drops duplicate events,
+ * which would hide a server that repeats them.
+ */
+import { createServerConnection, type OpenStream, type WatchEvent } from '../../client/index.ts'
+import { utf8 } from '../../platform/base/index.ts'
+import { createWatchDecoder, encodeWatchRequest, type WatchResponse } from '../../protocol/etcd/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { WatchSegment } from '../checkers/index.ts'
+
+const DIAL_MS = 1_000
+
+export type PlainWatch = {
+  /** All events received, in order. */
+  readonly segment: WatchSegment
+  /** The revision from which to resume. */
+  readonly next: () => number
+  /** Resolves when the stream closes, with the compact revision, or 0 if it was not compacted. */
+  readonly ended: Promise<number>
+  stop(): void
+}
+
+/** Watches the key range [`k`, `l`) from revision `from`. */
+export function watchPlainly(world: World, address: string, watcher: string, from: number): PlainWatch {
+  const connection = createServerConnection(world, address, undefined, DIAL_MS)
+  const decode = createWatchDecoder()
+  const segment: WatchSegment = { watcher, from, events: [], batchEnds: new Set() }
+  let next = from
+  let compacted = 0
+  let stream: OpenStream | undefined
+  let end = (): void => {}
+  const ended = new Promise<number>((resolve) => {
+    end = () => {
+      stream?.cancel()
+      connection.close()
+      resolve(compacted)
+    }
+  })
+  const take = ({ events, compactRevision }: WatchResponse): void => {
+    compacted = compactRevision
+    for (const event of events) {
+      const told = eventOf(event)
+      if (told === undefined) continue
+      segment.events.push(told)
+      segment.batchEnds.add(told.kv.modRevision)
+      next = told.kv.modRevision + 1
+    }
+  }
+  connection.stream(
+    { path: '/etcdserverpb.Watch/Watch', metadata: new Map(), deadlineMs: world.clock.monotonicMs() + DIAL_MS },
+    (opened) => {
+      stream = opened
+      const range = { key: utf8('k'), rangeEnd: utf8('l'), startRevision: from }
+      const how = { progressNotify: false, filters: [], prevKv: true, watchId: 0, fragment: false }
+      opened.send(encodeWatchRequest({ type: 'create', create: { ...range, ...how } }))
+    },
+    {
+      onMessage(message) {
+        const decoded = decode(message)
+        if (decoded.ok) take(decoded.value)
+        if (!decoded.ok || decoded.value.canceled) end()
+      },
+      onEnd: () => end(),
+    },
+  )
+  return { segment, next: () => next, ended, stop: () => end() }
+}
+
+function eventOf({ type, kv, prevKv }: WatchResponse['events'][number]): WatchEvent | undefined {
+  if (kv === undefined) return undefined
+  return { type: type === 0 ? 'put' : 'delete', kv, ...(prevKv && { prevKv }) }
+}

@@ -1,0 +1,51 @@
+/** Generates cases for scenarios with spaces: adds faults that move replicas, and setup time on slow networks. */
+import { SkeinError } from '../../platform/base/index.ts'
+import type { Client } from '../../client/index.ts'
+import type { Fault } from '../faults/fault.ts'
+import { drawPlanet } from '../planets.ts'
+import type { Case, Scenario, Workload } from '../scenario.ts'
+import { drawSpaceFaults } from './space-faults.ts'
+
+/** Extra fault-free time on non-LAN topologies, where creating the first spaces is slow. */
+const FAR_MS = 5_000
+
+const later = (fault: Fault, byMs: number): Fault => ({
+  ...fault,
+  atMs: fault.atMs + byMs,
+  ...(fault.untilMs !== undefined && { untilMs: fault.untilMs + byMs }),
+})
+
+export function drawWithSpaces(drawn: Pick<Scenario, 'draw'>, seed: number, changes: Partial<Workload>): Case {
+  const planet = drawPlanet(seed)
+  // Skip Mars: creating a space needs every server's feature level, which would take minutes.
+  const given = drawn.draw(seed, { planet: planet === 'mars' ? 'lan' : planet, ...changes })
+  const { servers, durationMs } = given.workload
+  const plan = [...given.plan, ...drawSpaceFaults(seed, servers, durationMs)].sort((a, b) => a.atMs - b.atMs)
+  if (given.workload.planet === 'lan') return { ...given, plan }
+  const workload = { ...given.workload, durationMs: durationMs + FAR_MS }
+  return { ...given, plan: plan.map((fault) => later(fault, FAR_MS)), workload }
+}
+
+const RETRY_MS = 100
+
+/**
+ * Creates a space, retrying through early faults. It fails until every server has been heard from, and an attempt with
+ * an unknown outcome may have succeeded.
+ */
+export async function createSurely(
+  client: Client,
+  name: string,
+  options: Parameters<Client['spaces']['create']>[1],
+  sleep: (ms: number) => Promise<void>,
+): Promise<void> {
+  for (;;) {
+    try {
+      await client.spaces.create(name, options)
+      return
+    } catch (error) {
+      if (!(error instanceof SkeinError)) throw error
+      if (error.code === 'space-exists') return
+      await sleep(RETRY_MS)
+    }
+  }
+}

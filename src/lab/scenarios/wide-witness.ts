@@ -1,0 +1,111 @@
+/**
+ * Watches a whole sharded space under writes. Key versions increase by one per write, which reveals lost, duplicated or
+ * reordered events. The watch periodically resumes from its token, and may be distant or slow so that shards split
+ * while it lags.
+ */
+import { SkeinError } from '../../platform/base/index.ts'
+import type { WideSpace } from '../../client/index.ts'
+import { codecs, connectClient } from '../../client/index.ts'
+import type { Stage } from '../run-case.ts'
+
+export interface WideWitness {
+  begin(): void
+  /** Waits for the watch to catch up, and returns the problems found. */
+  end(users: WideSpace<number>): Promise<readonly string[]>
+}
+
+const PAUSE_MS = 50
+const PATIENCE_MS = 30_000
+
+export type WitnessPlace = {
+  readonly name: string
+  /** Latency added between the servers and this watcher. */
+  readonly addedMs?: number
+  /** Pause after each batch, until the workload ends. */
+  readonly pauseMs?: number
+  /** Batches after which the watch is closed and resumed from its token. */
+  readonly batches: number
+}
+
+export function createWideWitness(
+  { simulation, cluster, workloadEndMs }: Stage,
+  space: string,
+  { name, addedMs = 0, pauseMs = 0, batches: mostBatches }: WitnessPlace,
+): WideWitness {
+  const problems: string[] = []
+  /** Last version received per key; 0 after a deletion. */
+  const versions = new Map<string, number>()
+  let token: string | undefined
+  let isOver = false
+
+  const note = (key: string, version: number): void => {
+    const before = versions.get(key)
+    if (before !== undefined && version !== before + 1 && version !== 0)
+      problems.push(`watch: ${key} came with version ${version} after version ${before}`)
+    versions.set(key, version)
+  }
+
+  const watchOnce = async (users: WideSpace): Promise<void> => {
+    const watch = users.watch(token === undefined ? {} : { after: token })
+    let batches = 0
+    for await (const { events } of watch) {
+      for (const { entry } of events) note(entry.key, entry.version)
+      ;({ token } = watch)
+      if (isOver || (++batches >= mostBatches && token !== undefined)) return
+      if (pauseMs > 0 && simulation.nowMs < workloadEndMs) await simulation.sleep(pauseMs)
+    }
+  }
+
+  const follow = async (): Promise<void> => {
+    const { world } = simulation.process(name)
+    if (addedMs > 0)
+      for (const server of cluster.servers)
+        for (const [from, to] of [
+          [server.name, name],
+          [name, server.name],
+        ] as const)
+          simulation.link(from, to).impair({ addedMs })
+    const client = connectClient(world, {
+      ...cluster.access,
+      endpoints: cluster.endpoints,
+    })
+    const users = client.space(space, { kind: 'wide' }).with({ codec: codecs.text })
+    const goesOn = (): boolean => !isOver
+    while (goesOn()) {
+      try {
+        await watchOnce(users)
+      } catch (error) {
+        if (!(error instanceof SkeinError)) throw error
+        if (error.code === 'compacted') {
+          // The watch lagged so long that a parent shard deleted the keys it had handed over.
+          token = undefined
+          versions.clear()
+        } else if (!error.retryable) problems.push(`watch: it ended with ${error.code}: ${error.message}`)
+        await simulation.sleep(PAUSE_MS)
+      }
+    }
+    client.close()
+  }
+
+  return {
+    begin: () => void follow(),
+    async end(users) {
+      const endMs = simulation.nowMs + PATIENCE_MS
+      for (;;) {
+        const behind = (await users.scan().all()).filter(({ key, version }) => {
+          const told = versions.get(key)
+          return told !== undefined && told !== version
+        })
+        if (behind.length === 0) break
+        if (simulation.nowMs >= endMs) {
+          problems.push(`watch: ${name} was never told the last change of ${behind.map(({ key }) => key).join(', ')}`)
+          break
+        }
+        await simulation.sleep(PAUSE_MS)
+      }
+      isOver = true
+      await users.put('end', 0)
+      return problems
+    },
+  }
+}

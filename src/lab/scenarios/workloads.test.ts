@@ -1,0 +1,224 @@
+/** Tests that each workload's checker detects hand-made anomalies, and that a short run of each passes. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Client } from '../../client/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
+import { PLANETS, type PlanetName } from '../planets.ts'
+import { runScenario, scenarioOf } from '../scenarios.ts'
+import { APPEND, elementOf } from './append.ts'
+import { BANK } from './bank.ts'
+import { COUNTER } from './counter.ts'
+import { ELECTION } from './election.ts'
+import { LIMIT_OF_RATE } from './limit.ts'
+import { judgeLock } from './lock.ts'
+import { QUEUE } from './queue.ts'
+import type { Asked } from './record.ts'
+import { createRecord } from './record.ts'
+import { REGISTER } from './register.ts'
+import { SET } from './set.ts'
+
+async function recordOf(operations: readonly (readonly [Omit<Asked, 'process'>, unknown])[]) {
+  const record = createRecord()
+  for (const [i, [asked, said]] of operations.entries())
+    await record.run({ process: `p${i}`, ...asked }, () => Promise.resolve(said))
+  return record
+}
+
+const isFound = (problems: readonly string[], ...expected: readonly RegExp[]): void => {
+  assert.equal(problems.length, expected.length, problems.join('\n'))
+  for (const [i, pattern] of expected.entries()) assert.match(problems[i] ?? '', pattern)
+}
+
+/** Returns a transaction's request (its result without the values read) and its result. */
+function transaction(answer: readonly (readonly unknown[])[]): readonly [{ f: string; value: unknown }, unknown] {
+  return [{ f: 'txn', value: answer.map(([f, key, value]) => [f, key, f === 'r' ? null : value]) }, answer]
+}
+
+test('valid histories pass, and each anomaly is reported by its own check', async () => {
+  const set = new Set(['a', 'b'])
+  isFound(SET.judge({ ...SET.begin(), reads: [{ by: 'x', owed: set, found: set, asked: set }] }))
+  const one = new Set(['b', 'c'])
+  isFound(
+    SET.judge({ ...SET.begin(), reads: [{ by: 'x', owed: set, found: one, asked: set }] }),
+    /^set-lost: x .* a,/,
+    /^set-strange: x sees c/,
+  )
+
+  isFound(BANK.judge([{ by: 'x', balances: [500, 0, 0, 0, 0] }]))
+  isFound(
+    BANK.judge([
+      { by: 'x', balances: [100, 100] },
+      { by: 'y', balances: [510, -10] },
+    ]),
+    /^sum: x /,
+    /^overdraft: y /,
+  )
+
+  const told = { by: 'x', least: 3, most: 5 }
+  isFound(
+    COUNTER.judge({
+      ...COUNTER.begin(),
+      told: [
+        { ...told, count: 3 },
+        { ...told, count: 5 },
+      ],
+    }),
+  )
+  isFound(
+    COUNTER.judge({
+      ...COUNTER.begin(),
+      told: [
+        { ...told, count: 2 },
+        { ...told, count: 6 },
+      ],
+    }),
+    /^counter: .* 2,/,
+    /^counter: .* 6,/,
+  )
+
+  const inOrder = {
+    led: [{ holder: 'x', token: 4 }],
+    writes: [{ revision: 5, token: 4 }],
+    told: [{ by: 'x', token: 4, known: 4 }],
+  }
+  isFound(ELECTION.judge(inOrder))
+  const overlapping = {
+    led: [...inOrder.led, { holder: 'y', token: 4 }],
+    writes: [
+      { revision: 9, token: 4 },
+      { revision: 8, token: 7 },
+    ],
+    told: [{ by: 'x', token: 4, known: 7 }],
+  }
+  isFound(
+    ELECTION.judge(overlapping),
+    /^lock-token: x and y/,
+    /^leader-overlap: leader 4 wrote at 9/,
+    /^leader-order: x /,
+  )
+
+  const line = [3, 4].map((revision) => ({ revision, key: `lock/${revision}`, isThere: true }))
+  isFound(judgeLock([{ holder: 'x', token: 3 }], { line, writes: [{ revision: 5, token: 3 }] }))
+  isFound(judgeLock([], { line, writes: [{ revision: 5, token: 4 }] }), /^lock-overlap: token 4 wrote at revision 5/)
+
+  const jobs = new Set(['a', 'b'])
+  const asked = new Map([...jobs].map((id) => [id, { notBeforeMs: 1000, attempts: 1 }]))
+  isFound(
+    QUEUE.judge({
+      ...QUEUE.begin(),
+      asked,
+      acknowledged: jobs,
+      results: new Map([
+        ['a', 1],
+        ['b', 1],
+      ]),
+    }),
+  )
+  const results = new Map([
+    ['b', 2],
+    ['c', 1],
+  ])
+  isFound(
+    QUEUE.judge({ ...QUEUE.begin(), asked, acknowledged: jobs, results }),
+    /^queue-lost: .* a/,
+    /^queue-twice: b /,
+    /^queue-strange: c/,
+  )
+  const begun = [
+    { id: 'a', atMs: 299 },
+    { id: 'b', atMs: 300 },
+    { id: 'b', atMs: 1000 },
+  ]
+  const tries = /^queue-tries: b was begun 2 times, and 1 is the most/
+  isFound(
+    QUEUE.judge({ ...QUEUE.begin(), asked, acknowledged: jobs, dead: jobs, begun }),
+    /^queue-early: a was begun 701 ms/,
+    tries,
+  )
+  isFound(QUEUE.judge({ ...QUEUE.begin(), asked, acknowledged: jobs, dead: jobs, begun, aheadMs: [5, 6] }), tries)
+
+  const limit = LIMIT_OF_RATE.begin()
+  isFound(LIMIT_OF_RATE.judge({ ...limit, allowed: 59, maybe: 1 }))
+  isFound(LIMIT_OF_RATE.judge({ ...limit, allowed: 61 }), /^limit-over: 61 /)
+  isFound(LIMIT_OF_RATE.judge({ ...limit, allowed: 58, maybe: 1, refusedAt: 57 }), /^limit-under/, /^limit-early/)
+
+  const write = [{ f: 'write', key: 'k', value: 1 }, 1] as const
+  const read = { f: 'read', key: 'k', value: null, isRead: true }
+  isFound(REGISTER.judge(await recordOf([write, [read, 1]])))
+  isFound(REGISTER.judge(await recordOf([write, [read, null]])), /^linearizable: no: /)
+
+  const [x, y] = [
+    ['append', 'x', 1],
+    ['append', 'y', 2],
+  ]
+  const skewed = [
+    [x, ['r', 'y', []]],
+    [y, ['r', 'x', []]],
+    [
+      ['r', 'x', [1]],
+      ['r', 'y', [2]],
+    ],
+  ].map(transaction)
+  isFound(APPEND.judge(await recordOf(skewed)), /^serializable: no: G2/)
+  const stale = [[x], [['r', 'x', []]]].map(transaction)
+  isFound(APPEND.judge(await recordOf(stale)), /^serializable: no: G-single-realtime/)
+})
+
+test('a store that fails every compare-and-set is detected', async () => {
+  const refusing = {
+    with: () => refusing,
+    when: () => ({ value: { equals: () => ({}) } }),
+    op: { put: () => ({}) },
+    put: () => Promise.resolve({}),
+    txn: () => ({ if: () => ({ do: () => ({ commit: () => Promise.resolve({ succeeded: false }) }) }) }),
+  }
+  const record = createRecord()
+  const act = async (id: string, fraction: number): Promise<void> =>
+    REGISTER.act(
+      {
+        client: refusing as unknown as Client,
+        id,
+        number: 1,
+        fraction: () => fraction,
+        integer: () => 3,
+        sleep: () => Promise.resolve(),
+        wallMs: () => 0,
+        passedMs: () => 0,
+        aheadMs: () => 0,
+      },
+      record,
+    )
+  await act('writer', 0.5)
+  isFound(REGISTER.judge(record))
+  await act('swapper', 0.9)
+  isFound(REGISTER.judge(record), /^linearizable: no: /)
+})
+
+test('no two transactions append the same element', () => {
+  const ids = Array.from({ length: 12 }, (_, client) =>
+    Array.from({ length: 120 }, (_, n) => `client${client}-${n + 1}`),
+  )
+  const elements = ids.flat().flatMap((id) => [0, 1, 2, 3].map((step) => elementOf(id, step)))
+  assert.equal(new Set(elements).size, elements.length)
+})
+
+/** One short run per workload; a run without responses would fail. Campaigns run longer ones. */
+const RUNS: readonly (readonly [name: string, planet: PlanetName])[] = [
+  ['register', 'regions'],
+  ['append', 'lan'],
+  ['bank', 'edge'],
+  ['set', 'mars'],
+  ['counter', 'edge'],
+  ['election', 'regions'],
+  ['queue', 'edge'],
+  ['limit', 'lan'],
+]
+
+for (const [name, planet] of RUNS)
+  test(`${name}, ${PLANETS[planet].summary}`, async () => {
+    const scenario = scenarioOf(name)
+    assert.ok(scenario !== undefined)
+    const given = scenario.draw(1, { planet, servers: 3, clients: 3, durationMs: 2_000 })
+    const run = await runScenario(scenario, given, { yieldMacrotask })
+    assert.deepEqual(run.problems, [])
+  })

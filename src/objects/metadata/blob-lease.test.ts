@@ -1,0 +1,68 @@
+/** How long uploads keep the lease that they have got. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { KnownLease } from '../../client/leases/lease-stream.ts'
+import { createSimulation } from '../../lab/index.ts'
+import type { TakenLease } from './blob-lease.ts'
+import { createBlobLeases } from './blob-lease.ts'
+
+/** `kept` are the leases that are renewed, every fifteen seconds if the space is reached. */
+function begin() {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('a')
+  const kept = new Map<bigint, KnownLease>()
+  const stage = {
+    isReached: true,
+    kept: () => Array.from(kept.keys()),
+    pass(ms: number) {
+      for (const endMs = simulation.nowMs + ms; simulation.nowMs < endMs;) {
+        simulation.run({ untilMs: Math.min(endMs, simulation.nowMs + 15_000) })
+        if (stage.isReached) for (const { onKept } of kept.values()) onKept?.(world.clock.monotonicMs())
+      }
+    },
+    take(): TakenLease | undefined {
+      let taken: TakenLease | undefined
+      leases.take(world.clock.monotonicMs() + 1_000, (lease) => void (taken = lease))
+      return taken
+    },
+  }
+  let granted = 0n
+  const leases = createBlobLeases(world, {
+    grantLease: (_seconds, _untilMs, done) => done(stage.isReached ? ++granted : undefined),
+    leases: { add: (lease) => void kept.set(lease.id, lease), remove: (id) => void kept.delete(id) },
+  })
+  return stage
+}
+
+test('the lease of a long upload is renewed although later ones got another', () => {
+  const stage = begin()
+  const long = stage.take()
+  stage.pass(20_000)
+  // For a while most copies of the space for files cannot be reached.
+  stage.isReached = false
+  stage.pass(30_000)
+  assert.equal(stage.take(), undefined)
+  stage.isReached = true
+  const later = stage.take()
+  assert.deepEqual([long?.id, later?.id], [1n, 2n])
+  assert.deepEqual(stage.kept(), [1n, 2n])
+  // Whoever gives a lease back twice does not take it from others.
+  const beside = stage.take()
+  later?.release()
+  later?.release()
+  long?.release()
+  assert.deepEqual([beside?.id, stage.kept()], [2n, [2n]])
+})
+
+test('uploads share a lease, and get another one after some time, so that it ends with them', () => {
+  const stage = begin()
+  const ids = new Set<bigint | undefined>()
+  for (let minute = 0; minute < 60; minute++) {
+    const taken = stage.take()
+    ids.add(taken?.id)
+    stage.pass(60_000)
+    taken?.release()
+  }
+  assert.equal(ids.size, 6)
+  assert.deepEqual(stage.kept(), [])
+})

@@ -1,0 +1,89 @@
+/**
+ * Leases for blob uploads. Records of unfinished blobs expire with the lease if this server dies, so that their data is
+ * garbage-collected. Uploads share a lease, because each lease costs Raft log entries.
+ */
+import type { World } from '../../platform/world/index.ts'
+import type { FilesSpace } from './files-space.ts'
+
+const LEASE_MS = 60_000
+const RENEW_MS = 15_000
+/** New uploads get a new lease after this time, so that records leaked by a live server expire eventually. */
+const SHARED_MS = 600_000
+
+export type TakenLease = {
+  readonly id: bigint
+  /** Drops this reference to the lease. Idempotent. */
+  readonly release: () => void
+  /** Returns another reference to the lease, to be released separately. */
+  readonly share: () => TakenLease
+  /** Whether a new upload may start under the lease. */
+  readonly isFresh: () => boolean
+}
+
+export interface BlobLeases {
+  /** Calls back with a lease that is kept alive until released, or undefined if none could be granted. */
+  take(untilMs: number, done: (lease: TakenLease | undefined) => void): void
+}
+
+type Lease = { readonly id: bigint; readonly grantedMs: number; renewedMs: number; users: number }
+
+export function createBlobLeases(
+  { clock }: Pick<World, 'clock'>,
+  files: Pick<FilesSpace, 'grantLease' | 'leases'>,
+): BlobLeases {
+  /** The lease for new uploads. */
+  let newest: Lease | undefined
+  let waiting: ((lease: TakenLease | undefined) => void)[] = []
+
+  const keep = (lease: Lease): void => {
+    const { id, renewedMs } = lease
+    files.leases.add({
+      id,
+      clusterId: 0n,
+      ttlMs: LEASE_MS,
+      validUntilMs: renewedMs + LEASE_MS,
+      dueMs: renewedMs + RENEW_MS,
+      askedMs: undefined,
+      isKept: true,
+      // Uploads under a lost lease fail when they commit.
+      lose: () => void (lease.renewedMs = Number.NEGATIVE_INFINITY),
+      onKept: (askedMs) => void (lease.renewedMs = askedMs),
+    })
+  }
+
+  const share = (lease: Lease): TakenLease => {
+    let isTaken = true
+    if (lease.users++ === 0) keep(lease)
+    return {
+      id: lease.id,
+      release() {
+        if (isTaken && --lease.users === 0) files.leases.remove(lease.id)
+        isTaken = false
+      },
+      share: () => share(lease),
+      isFresh: () => isFresh(lease),
+    }
+  }
+
+  /** A lease that has missed its keep-alives may expire soon, so it takes no new uploads. */
+  const isFresh = ({ grantedMs, renewedMs }: Lease): boolean => {
+    const nowMs = clock.monotonicMs()
+    return nowMs - renewedMs < RENEW_MS * 2 && nowMs - grantedMs < SHARED_MS
+  }
+
+  return {
+    take(untilMs, done) {
+      if (newest !== undefined && isFresh(newest)) return done(share(newest))
+      waiting.push(done)
+      if (waiting.length > 1) return undefined
+      const askedMs = clock.monotonicMs()
+      return files.grantLease(LEASE_MS / 1_000, untilMs, (id) => {
+        const granted = id === undefined ? undefined : { id, grantedMs: askedMs, renewedMs: askedMs, users: 0 }
+        newest = granted ?? newest
+        const told = waiting
+        waiting = []
+        for (const tell of told) tell(granted === undefined ? undefined : share(granted))
+      })
+    },
+  }
+}

@@ -1,0 +1,200 @@
+/**
+ * The schema of the object metadata space. An object's head and content have separate keys, so that listings do not
+ * read content.
+ *
+ * - `b/BUCKET`: a bucket (`buckets.ts`). `k/ID`: an access key. Both hold their creation time.
+ * - `e/BUCKET`: a bucket under restore, not yet usable (`objects/s3/saving/closed-bucket.ts`).
+ * - `a/BUCKET/PERMISSION/USER`: grants `read` or `write` to a user number.
+ * - `o/BUCKET/KEY`: an object's head. Its content is inline in `d/BUCKET/KEY`, or in the blobs listed in
+ *   `l/BUCKET/KEY`.
+ *   Versioned buckets have more records (`versions.ts`).
+ * - `s/GROUP`: the replica set of a placement group.
+ * - `c/GROUP/BLOB`: a blob that must exist. `g/BLOB`: the blobs of a deleted object, awaiting garbage collection.
+ * - `r/BUCKET`: lifecycle rules. `q/BUCKET`: when they last ran. `n/BUCKET`: the bucket's usage then (`objects/s3/rules/`).
+ * - `h/ID`: pins all blobs listed under `g/` after it (`objects/s3/saving/holds.ts`).
+ * - `t/backup`: the time of the last full backup (`objects/s3/saving/last-backup.ts`).
+ * - `t/replicas`: exists if the operator has set this space's replication factor (`server/metadata-replicas.ts`).
+ * - `m/GROUP/BLOB`: the blob has bytes missing on all servers. Deleted on recovery, or with `c/GROUP/BLOB`.
+ *
+ * Field numbers never change; new fields may be added. Object keys are Latin-1 strings, one character per byte.
+ */
+import { fromLatin1 } from '../../platform/base/index.ts'
+import type { BlobName } from '../../storage/blobs/index.ts'
+import type { MessageCodec } from '../../protocol/etcd/index.ts'
+import {
+  BIG_UINT64,
+  boolField,
+  message,
+  repeatedField,
+  STRING,
+  stringField,
+  uint64Field,
+} from '../../protocol/etcd/index.ts'
+
+/** An HTTP header stored with an object. The value is Latin-1, one character per byte. */
+export type StoredField = { readonly name: string; readonly value: string }
+
+export type PlainHead = {
+  readonly sizeBytes: number
+  /** The MD5 of the content in hex. */
+  readonly etag: string
+  readonly modifiedMs: number
+  readonly fields: readonly StoredField[]
+  /** The client's id for the request that wrote the object, if any. Retries carry the same id. */
+  readonly invocation: string
+}
+export type ObjectHead = PlainHead & VersionFields
+
+/** Versioning metadata. Objects written before versioning was enabled have none. */
+export type VersionFields = {
+  readonly version: string
+  /** Whether this is S3's `null` version, written while versioning was not enabled. */
+  readonly isNull: boolean
+  /** When the version became noncurrent. 0 for the current version. */
+  readonly replacedMs: number
+  /** Whether this version is a delete marker. */
+  readonly isMarker: boolean
+  /** Whether a lifecycle rule, rather than a client, created the delete marker. */
+  readonly isByRule: boolean
+}
+
+export const STORED_FIELD: MessageCodec<StoredField> = message<StoredField>(
+  'StoredField',
+  () => ({ name: '', value: '' }),
+  {
+    name: stringField(1),
+    value: stringField(2),
+  },
+)
+
+export const NO_VERSION: VersionFields = {
+  version: '',
+  isNull: false,
+  replacedMs: 0,
+  isMarker: false,
+  isByRule: false,
+}
+
+const OBJECT_HEAD: MessageCodec<ObjectHead> = message<ObjectHead>(
+  'ObjectHead',
+  () => ({ sizeBytes: 0, etag: '', modifiedMs: 0, fields: [], invocation: '', ...NO_VERSION }),
+  {
+    sizeBytes: uint64Field(1),
+    etag: stringField(2),
+    modifiedMs: uint64Field(3),
+    fields: repeatedField(4, STORED_FIELD),
+    invocation: stringField(5),
+    version: stringField(6),
+    isNull: boolField(7),
+    replacedMs: uint64Field(8),
+    isMarker: boolField(9),
+    isByRule: boolField(10),
+  },
+)
+
+export const decodeObjectHead: MessageCodec<ObjectHead>['decode'] = OBJECT_HEAD.decode
+/** Omitted version fields default to those of an unversioned object. */
+export const encodeObjectHead = (head: PlainHead & Partial<VersionFields>): Uint8Array =>
+  OBJECT_HEAD.encode({ ...NO_VERSION, ...head })
+
+export type StoredBlob = BlobName & { readonly sizeBytes: number }
+
+export const STORED_BLOB: MessageCodec<StoredBlob> = message<StoredBlob>(
+  'StoredBlob',
+  () => ({ shard: 0, id: '', sizeBytes: 0 }),
+  { shard: uint64Field(1), id: stringField(2), sizeBytes: uint64Field(3) },
+)
+
+/** The blobs of a live or deleted object, in content order. */
+export type BlobList = {
+  readonly blobs: readonly StoredBlob[]
+  /** Per-part checksums, in the algorithm of the object's first checksum. Empty if the client sent none. */
+  readonly checksums: readonly string[]
+}
+
+const BLOB_LIST: MessageCodec<BlobList> = message<BlobList>('BlobList', () => ({ blobs: [], checksums: [] }), {
+  blobs: repeatedField(1, STORED_BLOB),
+  checksums: repeatedField(2, STRING),
+})
+
+export const decodeBlobList: MessageCodec<BlobList>['decode'] = BLOB_LIST.decode
+export const encodeBlobList = ({ blobs, checksums = [] }: Pick<BlobList, 'blobs'> & Partial<BlobList>): Uint8Array =>
+  BLOB_LIST.encode({ blobs, checksums })
+
+/** Declares that a blob must exist. The size is 0 while the blob is being written. */
+export type BlobRecord = { readonly sizeBytes: number }
+
+const BLOB_RECORD: MessageCodec<BlobRecord> = message<BlobRecord>('BlobRecord', () => ({ sizeBytes: 0 }), {
+  sizeBytes: uint64Field(1),
+})
+
+export const decodeBlobRecord: MessageCodec<BlobRecord>['decode'] = BLOB_RECORD.decode
+export const encodeBlobRecord: MessageCodec<BlobRecord>['encode'] = BLOB_RECORD.encode
+
+/** A blob with bytes that no replica has. */
+export type LostBlob = {
+  readonly lostBytes: number
+  /** Servers that have a complete replica again. The record is deleted once there are enough. */
+  readonly wholeOn: readonly bigint[]
+}
+
+const LOST_BLOB: MessageCodec<LostBlob> = message<LostBlob>('LostBlob', () => ({ lostBytes: 0, wholeOn: [] }), {
+  lostBytes: uint64Field(1),
+  wholeOn: repeatedField(2, BIG_UINT64),
+})
+
+export const decodeLostBlob: MessageCodec<LostBlob>['decode'] = LOST_BLOB.decode
+export const encodeLostBlob: MessageCodec<LostBlob>['encode'] = LOST_BLOB.encode
+
+/** The record of an access key, a bucket grant or a backup: only a creation time. */
+export type Creation = { readonly createdMs: number }
+
+const CREATION: MessageCodec<Creation> = message<Creation>('Creation', () => ({ createdMs: 0 }), {
+  createdMs: uint64Field(1),
+})
+
+export const decodeCreation: MessageCodec<Creation>['decode'] = CREATION.decode
+export const encodeCreation: MessageCodec<Creation>['encode'] = CREATION.encode
+
+export const BUCKETS = 'b/'
+export const ACCESS_KEYS = 'k/'
+
+export const bucketKey = (bucket: string): Uint8Array => fromLatin1(`${BUCKETS}${bucket}`)
+export const accessKeyKey = (id: string): Uint8Array => fromLatin1(`${ACCESS_KEYS}${id}`)
+
+export type BucketRight = 'read' | 'write'
+export const grantPrefix = (bucket: string): string => `a/${bucket}/`
+export const grantKey = (bucket: string, right: BucketRight, user: number): Uint8Array =>
+  fromLatin1(`${grantPrefix(bucket)}${right}/${user}`)
+
+export const headPrefix = (bucket: string): string => `o/${bucket}/`
+export const headKey = (bucket: string, key: string): Uint8Array => fromLatin1(`${headPrefix(bucket)}${key}`)
+export const VALUES = 'd/'
+export const contentKey = (bucket: string, key: string): Uint8Array => fromLatin1(`${VALUES}${bucket}/${key}`)
+export const LISTS = 'l/'
+export const listKey = (bucket: string, key: string): Uint8Array => fromLatin1(`${LISTS}${bucket}/${key}`)
+const nameOfShard = (shard: number): string => shard.toString(16).padStart(2, '0')
+export const SHARD_RECORDS = 's/'
+export const shardKey = (shard: number): Uint8Array => fromLatin1(`${SHARD_RECORDS}${nameOfShard(shard)}`)
+export const BLOB_RECORDS = 'c/'
+export const shardPrefix = (shard: number): string => `${BLOB_RECORDS}${nameOfShard(shard)}/`
+export const blobKey = ({ shard, id }: BlobName): Uint8Array => fromLatin1(`${shardPrefix(shard)}${id}`)
+export const LOST_BLOBS = 'm/'
+export const lostPrefix = (shard: number): string => `${LOST_BLOBS}${nameOfShard(shard)}/`
+export const lostKey = ({ shard, id }: BlobName): Uint8Array => fromLatin1(`${lostPrefix(shard)}${id}`)
+export const GARBAGE = 'g/'
+export const garbageKey = ({ id }: BlobName): Uint8Array => fromLatin1(`${GARBAGE}${id}`)
+
+export const HOLDS = 'h/'
+export const holdKey = (id: string): Uint8Array => fromLatin1(`${HOLDS}${id}`)
+
+export const LAST_BACKUP_KEY: Uint8Array = fromLatin1('t/backup')
+export const REPLICAS_PINNED_KEY: Uint8Array = fromLatin1('t/replicas')
+
+/** Returns the exclusive range end for a prefix, or the empty string if there is none. */
+export function behind(prefix: string): string {
+  let length = prefix.length
+  while (length > 0 && prefix.charCodeAt(length - 1) === 0xff) length--
+  if (length === 0) return ''
+  return prefix.slice(0, length - 1) + String.fromCharCode(prefix.charCodeAt(length - 1) + 1)
+}

@@ -1,0 +1,41 @@
+/** How the space of files is asked again while it does not answer. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { InnerCalls } from '../../api/etcd/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { openNodeWorld } from '../../platform/world/node/index.ts'
+import { createStore } from './store.ts'
+
+const NO_LEADER = { code: GRPC_STATUS.unavailable, message: '', metadata: new Map([['skein-code', 'no-leader']]) }
+const NOTHING = { compare: [], success: [], failure: [] }
+
+test('a write is not tried again after its client has gone', async (t) => {
+  const world = openNodeWorld({
+    onFail(violation) {
+      throw violation
+    },
+  })
+  t.after(() => world.stop())
+  let [attempts, isGone] = [0, false]
+  const calls: InnerCalls = {
+    ask(_outer, _method, _message, { decode, done }) {
+      const described = decode(new Uint8Array())
+      assert.ok(described.ok)
+      done(described.value)
+    },
+    txn(_outer, _request, _done, fail) {
+      attempts++
+      if (attempts === 3) isGone = true
+      fail(NO_LEADER)
+    },
+    range: () => assert.fail(),
+    stream: () => assert.fail(),
+    watch: () => assert.fail(),
+  }
+  const store = createStore({ world, calls, token: () => '' })
+  const untilMs = world.clock.monotonicMs() + 60_000
+  const code = await new Promise((resolve) =>
+    store.commit(NOTHING, { untilMs, isGone: () => isGone }, (result) => resolve(result.ok || result.error.code)),
+  )
+  assert.deepEqual([attempts, code], [3, 'ServiceUnavailable'])
+})

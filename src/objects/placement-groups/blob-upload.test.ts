@@ -1,0 +1,153 @@
+/** What becomes of an upload if servers stop taking it. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { memberId } from '../../platform/base/index.ts'
+import type { BlobEvents, BlobWriter } from '../../storage/blobs/index.ts'
+import type { BlobUploading } from './blob-upload.ts'
+import { createBlobUpload } from './blob-upload.ts'
+
+const BLOB = { shard: 1, id: '0'.repeat(32) }
+const PIECE_BYTES = 10
+
+/** A disk that takes nothing until `goOn` is called. */
+type Copy = { heard?: BlobEvents; finish?: () => void; isDropped: boolean }
+
+type Stage = {
+  readonly upload: BlobUploading
+  readonly copies: readonly Copy[]
+  readonly pass: (ms: number) => void
+  readonly heard: string[]
+  /** `counting` are the copies that the shard has at the end. It needs two of them. */
+  readonly open: (counting?: readonly bigint[]) => void
+}
+
+/** `onRoom` is called whenever the upload takes more. */
+function begin(onRoom: (upload: BlobUploading) => void = () => {}): Stage {
+  let nowMs = 0
+  const timers = new Map<object, { readonly atMs: number; readonly run: () => void }>()
+  const heard: string[] = []
+  const clock = {
+    setTimer(delayMs: number, run: () => void) {
+      const timer = { cancel: () => void timers.delete(timer) }
+      timers.set(timer, { atMs: nowMs + delayMs, run })
+      return timer
+    },
+  }
+  const upload: BlobUploading = createBlobUpload(
+    { clock },
+    {
+      onRoom() {
+        heard.push('room')
+        onRoom(upload)
+      },
+      onFailure: ({ code }) => void heard.push(code),
+    },
+  )
+  const copies: readonly Copy[] = [1, 2, 3].map(() => ({ isDropped: false }))
+  const writerOf = (copy: Copy): BlobWriter => ({
+    waitingBytes: 0,
+    write: () => false,
+    finish: (done) => void (copy.finish = done),
+    drop: () => void (copy.isDropped = true),
+  })
+  const targets = copies.map((copy, i) => ({
+    id: memberId(BigInt(i + 1)),
+    begin(_blob: unknown, events: BlobEvents) {
+      copy.heard = events
+      return writerOf(copy)
+    },
+  }))
+  return {
+    upload,
+    copies,
+    heard,
+    open: (counting = [1n, 2n, 3n]) =>
+      upload.open(BLOB, targets, (ids) => ids.filter((id) => counting.includes(id)).length >= 2, PIECE_BYTES),
+    pass(ms) {
+      for (const endMs = nowMs + ms; nowMs < endMs; nowMs += 1000)
+        for (const [timer, { atMs, run }] of Array.from(timers)) if (atMs <= nowMs && timers.delete(timer)) run()
+    },
+  }
+}
+
+test('a copy that never takes the first bytes is left behind', () => {
+  const { upload, copies, heard, open, pass } = begin()
+  assert.equal(upload.write(new Uint8Array(10)), false)
+  open()
+  copies[0]?.heard?.onRoom()
+  copies[1]?.heard?.onRoom()
+  assert.deepEqual(heard, [])
+  pass(10_000)
+  assert.deepEqual([heard, copies.map(({ isDropped }) => isDropped)], [['room'], [false, false, true]])
+})
+
+test('a copy is also left behind if the others were slow for a while', () => {
+  const { upload, copies, heard, open, pass } = begin()
+  open()
+  upload.write(new Uint8Array(10))
+  pass(12_000)
+  copies[0]?.heard?.onRoom()
+  copies[1]?.heard?.onRoom()
+  pass(10_000)
+  assert.deepEqual([heard, copies.map(({ isDropped }) => isDropped)], [['room'], [false, false, true]])
+})
+
+test('a copy is left behind also if the client sends more as soon as it may', () => {
+  const { upload, copies, heard, open, pass } = begin((uploading) => void uploading.write(new Uint8Array(10)))
+  open()
+  upload.write(new Uint8Array(10))
+  for (const copy of copies) copy.heard?.onRoom()
+  assert.deepEqual(heard, ['room'])
+  copies[0]?.heard?.onRoom()
+  copies[1]?.heard?.onRoom()
+  pass(10_000)
+  assert.deepEqual(
+    [heard, copies.map(({ isDropped }) => isDropped)],
+    [
+      ['room', 'room'],
+      [false, false, true],
+    ],
+  )
+})
+
+test('an upload fails if too few copies go on, in its middle or at its end', () => {
+  for (const isAtEnd of [false, true]) {
+    const { upload, copies, heard, open, pass } = begin()
+    open()
+    upload.write(new Uint8Array(10))
+    if (isAtEnd) upload.finish(() => void heard.push('safe'))
+    copies[0]?.heard?.onRoom()
+    copies[0]?.finish?.()
+    pass(50_000)
+    assert.deepEqual(heard, [])
+    pass(50_000)
+    assert.deepEqual([heard, copies.map(({ isDropped }) => isDropped)], [['connection-lost'], [true, true, true]])
+  }
+})
+
+test('a blob is safe once it is on enough of the copies that the shard has then', () => {
+  const { upload, copies, heard, open } = begin()
+  const counting = [1n, 2n, 3n]
+  open(counting)
+  // The third server has left the shard, and a fourth one has its place.
+  counting[2] = 4n
+  upload.finish(() => void heard.push('safe'))
+  copies[2]?.finish?.()
+  copies[0]?.finish?.()
+  assert.deepEqual(heard, [])
+  copies[1]?.finish?.()
+  assert.deepEqual(heard, ['safe'])
+})
+
+test('if its shard has moved away from too many servers, an upload says who has the blob once all of them do', () => {
+  const { upload, copies, heard, open } = begin()
+  const counting = [1n, 2n, 3n]
+  open(counting)
+  counting.splice(1, 2, 4n, 5n)
+  upload.finish((having, isSafe) => void heard.push(`${having.join()} ${isSafe}`))
+  copies[0]?.finish?.()
+  copies[1]?.finish?.()
+  assert.deepEqual(heard, [])
+  copies[2]?.finish?.()
+  assert.deepEqual(heard, ['1,2,3 false'])
+})

@@ -1,0 +1,131 @@
+/**
+ * Compares the files of one shard on this disk with the records. What no record names is removed, and what is missing
+ * is fetched.
+ *
+ * A record is older than the files of its blob, and never comes back. So a file may go if a linearizable read that
+ * began after the file was seen shows no record of it, whatever any clock says.
+ */
+import type { Done } from '../../platform/base/index.ts'
+import { ok } from '../../platform/base/index.ts'
+import type { ChunkName, ChunkStore, BlobName, Turnstile } from '../../storage/blobs/index.ts'
+import type { Missing } from './fetching.ts'
+import { missingOf } from './fetching.ts'
+import type { BlobState, BlobNote } from './lost-blobs.ts'
+import type { MendingContext } from './mending.ts'
+import { mend } from './mending.ts'
+import { findDamage } from './scrubbing.ts'
+import type { ReadingContext, ReadPages, ShardBlobs } from './shard-reading.ts'
+import type { ShardRecord } from './records.ts'
+import { readShard } from './shard-reading.ts'
+import type { World } from '../../platform/world/index.ts'
+
+export type ComparisonContext = MendingContext & ReadingContext & { readonly world: World }
+/** Lets one shard after the other do what takes long. */
+type InTurn = { readonly inTurn: Turnstile }
+
+/** What a server has of a shard. */
+export type ComparisonResult = {
+  /** Which servers had copies of the shard. */
+  readonly copies: ShardRecord['copies']
+  /** The blobs that belong on this disk, and their bytes. */
+  readonly blobs: number
+  readonly bytes: number
+  /** When these were counted. */
+  readonly pages: ReadPages
+  /** Blobs that are not whole here yet. */
+  readonly late: number
+  /** Blobs that are whole on no server. */
+  readonly lost: number
+  /** Blobs that were incomplete here and are not any more. */
+  readonly mended: number
+}
+
+export const EMPTY_SHARD: Omit<ComparisonResult, 'copies'> = {
+  blobs: 0,
+  bytes: 0,
+  pages: [],
+  late: 0,
+  lost: 0,
+  mended: 0,
+}
+
+export function compareShard(
+  context: ComparisonContext & InTurn,
+  chunks: ChunkStore,
+  shard: number,
+  done: Done<ComparisonResult>,
+): void {
+  chunks.list(shard, (listed) => {
+    if (!listed.ok) return done(listed)
+    return readShard(context, shard, (read) => {
+      if (!read.ok) return done(read)
+      const { blobs, isHere, pages } = read.value
+      // Whoever has left the shard keeps what the others have lost, until they have it again.
+      const isWanted = (note: BlobNote | undefined): boolean =>
+        note !== undefined && (isHere || note.lost !== undefined)
+      // An upload that began before this server has left the shard goes on, so that its client need not send it again.
+      const isComing = (blob: BlobName): boolean => blobs.has(blob.id) && chunks.stateOf(blob) === 'coming'
+      const surplus = listed.value.filter(({ blob }) => !isWanted(blobs.get(blob.id)) && !isComing(blob))
+      return removeAll(chunks, surplus, (removed) => {
+        if (!removed.ok) return done(removed)
+        const { copies } = read.value.shard
+        if (!isHere) return done(ok({ copies, ...EMPTY_SHARD }))
+        return mendAll(context, chunks, { shard, read: read.value, listed: listed.value }, (mended) => {
+          // A record without a size is that of a blob which is still being written.
+          const sizes = Array.from(blobs.values(), ({ sizeBytes }) => sizeBytes).filter((sizeBytes) => sizeBytes > 0)
+          const bytes = sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0)
+          done(ok({ copies, blobs: sizes.length, bytes, pages, ...mended }))
+        })
+      })
+    })
+  })
+}
+
+type ShardInventory = { readonly shard: number; readonly read: ShardBlobs; readonly listed: readonly ChunkName[] }
+
+/** Mends one blob after another, once it is this shard's turn. */
+function mendAll(
+  context: ComparisonContext & InTurn,
+  chunks: ChunkStore,
+  { shard, read, listed }: ShardInventory,
+  done: (mended: Pick<ComparisonResult, 'late' | 'lost' | 'mended'>) => void,
+): void {
+  const here = new Map<string, Set<number>>()
+  for (const { blob, number } of listed) here.set(blob.id, (here.get(blob.id) ?? new Set()).add(number))
+  const incomplete = Array.from(read.blobs, ([id, note]): { asked: BlobState; missing: readonly Missing[] } => {
+    const blob = { shard, id }
+    const missing = missingOf({ blob, sizeBytes: note.sizeBytes }, chunks, here.get(id))
+    return { asked: { blob, note, shard: read.shard }, missing }
+  }).filter(({ asked, missing }) => missing.length > 0 || asked.note.lost !== undefined)
+  // A full disk would refuse what the others send, again and again. Of what is lost something may be whole here.
+  const possible = chunks.hasRoom() ? incomplete : incomplete.filter(({ asked }) => asked.note.lost !== undefined)
+  const counts = { whole: 0, late: incomplete.length - possible.length, lost: 0 }
+  const tell = (): void => done({ late: counts.late, lost: counts.lost, mended: counts.whole })
+  const mendFrom = (at: number, ended: () => void): void => {
+    const one = possible[at]
+    if (one === undefined) return ended()
+    const go = (missing: readonly Missing[]): void =>
+      mend(context, chunks, { asked: one.asked, missing }, (outcome) => {
+        counts[outcome]++
+        mendFrom(at + 1, ended)
+      })
+    // A file that is there may be the one that is damaged.
+    if (one.asked.note.lost === undefined) return go(one.missing)
+    return findDamage(context.world, chunks, { blob: one.asked.blob, sizeBytes: one.asked.note.sizeBytes }, go)
+  }
+  if (possible.length === 0) return tell()
+  return context.inTurn<void>((ended) => mendFrom(0, () => ended(ok())), tell)
+}
+
+function removeAll(chunks: ChunkStore, surplus: readonly ChunkName[], done: Done<void>): void {
+  const blobs = new Map<string, ChunkName>()
+  for (const chunk of surplus)
+    if (chunk.number >= (blobs.get(chunk.blob.id)?.number ?? 0)) blobs.set(chunk.blob.id, chunk)
+  const left = Array.from(blobs.values())
+  const next = (): void => {
+    const chunk = left.pop()
+    if (chunk === undefined) return done(ok())
+    return chunks.remove(chunk.blob, chunk.number + 1, (removed) => (removed.ok ? next() : done(removed)))
+  }
+  next()
+}

@@ -1,0 +1,50 @@
+/** A space for files that has only what a test gives it. */
+import assert from 'node:assert/strict'
+import { latin1, memberId, ok } from '../../platform/base/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import { type FilesSpace, under } from '../metadata/index.ts'
+import { Surroundings } from '../s3/surroundings.testkit.ts'
+import type { ShardCopy } from './records.ts'
+
+export const copyOn = (server: number, state: ShardCopy['state'] = 'stays'): ShardCopy => ({
+  id: memberId(BigInt(server + 100)),
+  server: memberId(BigInt(server)),
+  state,
+  reason: 'created',
+  isChecked: false,
+})
+
+/** A space in memory and a clock. Questions must end in time, and transactions must be ones that the space takes. */
+export function memoryFiles(): { readonly around: Surroundings; readonly files: FilesSpace } {
+  const around = new Surroundings()
+  const files: Partial<FilesSpace> = {
+    ...(around.store as Pick<FilesSpace, 'read' | 'commit'>),
+    exists: () => true,
+    range: (prefix, untilMs, done) =>
+      around.store.read([under(prefix)], untilMs, (read) =>
+        done(read.ok ? (read.value[0] ?? assert.fail()) : undefined),
+      ),
+  }
+  return { around, files: files as FilesSpace }
+}
+
+export const storedAs = (key: Uint8Array, value: Uint8Array): KeyValue => {
+  const revisions = { createRevision: 7, modRevision: 7, version: 1, lease: 0n }
+  return { key, value, ...revisions }
+}
+
+export const readingOf =
+  (kvs: readonly KeyValue[]): FilesSpace['read'] =>
+  (ranges, _untilMs, done) =>
+    done(
+      ok(
+        ranges.map(({ key, rangeEnd }) => {
+          const [from, end] = [latin1(key), latin1(rangeEnd)]
+          const found = kvs.filter((one) => {
+            const name = latin1(one.key)
+            return end === '' ? name === from : name >= from && name < end
+          })
+          return { kvs: found, more: false, count: found.length }
+        }),
+      ),
+    )

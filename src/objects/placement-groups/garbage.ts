@@ -1,0 +1,85 @@
+/**
+ * Frees the blobs of objects that are gone, on the server that leads the space for files. It waits some minutes for
+ * reads that have begun. The records go first, and the servers remove the files once they hear of that. Nothing is
+ * freed that was listed after a hold has begun.
+ */
+import { fromLatin1, latin1, whenAll } from '../../platform/base/index.ts'
+import type { BlobName } from '../../storage/blobs/index.ts'
+import type { KeyValue, RangeRequest } from '../../protocol/etcd/index.ts'
+import type { EndStep, Task, Tasks } from '../../platform/tasks/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { FilesSpace } from '../metadata/index.ts'
+import { behind, decodeBlobList, deleting, GARBAGE, HOLDS, lostKey, blobKey, range, under } from '../metadata/index.ts'
+import type { ReadingContext } from './shard-reading.ts'
+
+const LOOK_MS = 60_000
+/** How long a read may go on after its object was deleted or replaced. */
+export const FREE_AFTER_MS = 600_000
+const PAGE = 100
+/** Each has two keys, and a transaction has at most 128 operations. */
+const BLOBS_AT_ONCE = 50
+const PATIENCE_MS = 15_000
+
+export type GarbageContext = Pick<ReadingContext, 'pageRecords'> & {
+  readonly world: Pick<World, 'clock'>
+  readonly tasks: Tasks
+  readonly files: FilesSpace
+  /** Whether this server leads the space for files. */
+  readonly leads: () => boolean
+}
+
+export function collectGarbage(context: GarbageContext): Task {
+  const { world, tasks, files, leads, pageRecords = PAGE } = context
+  const { clock } = world
+  /** When this server has seen an entry first. Its own clock counts, because others may be wrong. */
+  const seenMs = new Map<string, number>()
+  const untilMs = (): number => clock.monotonicMs() + PATIENCE_MS
+  const pageFrom = (from: string): RangeRequest => range(fromLatin1(from), fromLatin1(behind(GARBAGE)), pageRecords)
+
+  const readOn = (from: string, seen: Set<string>, ended: EndStep): void =>
+    // Both are read at one moment, so a hold that begins later has nothing to do with these entries.
+    files.read([pageFrom(from), under(HOLDS)], untilMs(), (answers) => {
+      if (!answers.ok) return ended(answers)
+      const [listed, holds] = answers.value
+      const entries = listed?.kvs ?? []
+      const heldFrom = Math.min(...(holds?.kvs ?? []).map(({ createRevision }) => createRevision))
+      const old: KeyValue[] = []
+      for (const entry of entries) {
+        const name = latin1(entry.key)
+        const firstMs = seenMs.get(name) ?? clock.monotonicMs()
+        seenMs.set(name, firstMs)
+        seen.add(name)
+        if (clock.monotonicMs() - firstMs >= FREE_AFTER_MS && entry.modRevision < heldFrom) old.push(entry)
+      }
+      // All entries are freed at the same time, because between regions each write takes long.
+      const freed = whenAll(old.length, (result) => {
+        const last = entries.at(-1)
+        if (!result.ok) return ended(result)
+        if (last !== undefined && entries.length === pageRecords) return readOn(`${latin1(last.key)}\0`, seen, ended)
+        for (const name of seenMs.keys()) if (!seen.has(name)) seenMs.delete(name)
+        return ended()
+      })
+      for (const entry of old) {
+        const list = decodeBlobList(entry.value)
+        free(entry, list.ok ? list.value.blobs : [], freed)
+      }
+    })
+
+  /** Removes the records of some blobs at a time, and the entry together with the last ones. */
+  const free = (entry: KeyValue, blobs: readonly BlobName[], done: EndStep): void => {
+    const isLast = blobs.length <= BLOBS_AT_ONCE
+    const records = blobs.slice(0, BLOBS_AT_ONCE).flatMap((blob) => [blobKey(blob), lostKey(blob)])
+    const success = [...records, ...(isLast ? [entry.key] : [])].map(deleting)
+    files.commit({ compare: [], success, failure: [] }, { untilMs: untilMs() }, (freed) => {
+      if (freed.ok && !isLast) free(entry, blobs.slice(BLOBS_AT_ONCE), done)
+      else done(freed)
+    })
+  }
+
+  const step = (ended: EndStep): void => {
+    if (leads()) return readOn(GARBAGE, new Set(), ended)
+    seenMs.clear()
+    return ended()
+  }
+  return tasks.begin({ name: 'free-deleted-files', everyMs: LOOK_MS, step })
+}

@@ -1,0 +1,67 @@
+/**
+ * Ends holds that nobody renews any more, on the server that leads the space for files. As long as a hold lasts,
+ * nothing is freed that was deleted after it has begun (`objects/s3/saving/holds.ts`).
+ */
+import { fromLatin1, latin1, ok, whenAll } from '../../platform/base/index.ts'
+import { deleting, HOLDS, unchanged, under } from '../metadata/index.ts'
+import type { EndStep, Task } from '../../platform/tasks/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { GarbageContext } from './garbage.ts'
+
+const LOOK_MS = 30_000
+const PATIENCE_MS = 15_000
+/** Whoever needs a hold renews it several times a minute. */
+const ABANDONED_MS = 180_000
+/**
+ * Holds end before a server has less room for files than this, because uploads count more than a backup that can
+ * begin again.
+ */
+const LEAST_ROOM_BYTES = 1_073_741_824
+
+export type HoldsContext = Omit<GarbageContext, 'world'> & {
+  readonly world: Pick<World, 'clock' | 'diagnostics'>
+  /** Calls back with the room of the fullest server. */
+  readonly leastRoomBytes: (done: (bytes: number) => void) => void
+}
+
+/** A hold, and since when it has been as it is by this server's clock. */
+type SeenHold = { readonly modRevision: number; readonly sinceMs: number }
+
+export function endHolds({ world, tasks, files, leads, leastRoomBytes }: HoldsContext): Task {
+  const { clock, diagnostics } = world
+  let seen: ReadonlyMap<string, SeenHold> = new Map()
+
+  const step = (ended: EndStep): void => {
+    if (!leads()) {
+      seen = new Map()
+      return ended()
+    }
+    const untilMs = clock.monotonicMs() + PATIENCE_MS
+    return files.read([under(HOLDS)], untilMs, (answers) => {
+      if (!answers.ok) return ended(answers)
+      const nowMs = clock.monotonicMs()
+      seen = new Map(
+        (answers.value[0]?.kvs ?? []).map(({ key, modRevision }) => {
+          const before = seen.get(latin1(key))
+          return [latin1(key), before?.modRevision === modRevision ? before : { modRevision, sinceMs: nowMs }]
+        }),
+      )
+      if (seen.size === 0) return ended()
+      return leastRoomBytes((roomBytes) => {
+        const isFull = roomBytes < LEAST_ROOM_BYTES
+        const over = Array.from(seen).filter(([, { sinceMs }]) => isFull || nowMs - sinceMs >= ABANDONED_MS)
+        if (isFull) diagnostics.log('warn', 'backup-ended-for-room', { roomBytes })
+        const done = whenAll(over.length, ended)
+        for (const [name, { modRevision }] of over) {
+          const key = fromLatin1(name)
+          // Somebody may have renewed it just now.
+          const compare = isFull ? [] : [unchanged(key, modRevision)]
+          files.commit({ compare, success: [deleting(key)], failure: [] }, { untilMs }, (deleted) =>
+            done(deleted.ok ? ok() : deleted),
+          )
+        }
+      })
+    })
+  }
+  return tasks.begin({ name: 'end-holds', everyMs: LOOK_MS, step })
+}

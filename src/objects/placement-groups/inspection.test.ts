@@ -1,0 +1,131 @@
+/** What a check of all files says of the servers, from what these tell of themselves. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { memberId } from '../../platform/base/index.ts'
+import type { FilesHealth } from '../metadata/index.ts'
+import { shardKey } from '../metadata/index.ts'
+import type { CopyPhase, ShardTallies, ShardTally } from '../../protocol/wire/index.ts'
+import { storedAs } from './fake-space.testkit.ts'
+import type { InspectionContext } from './inspection.ts'
+import { createInspection } from './inspection.ts'
+import type { ShardCopy } from './records.ts'
+import { encodeShard } from './records.ts'
+
+const NOW_MS = 5_000
+const copyOn = (server: number, state: CopyPhase = 'stays'): ShardCopy => {
+  const id = memberId(BigInt(server))
+  return { id, server: id, state, reason: 'created' }
+}
+const tally = (shard: number, told: Partial<ShardTally> = {}): ShardTally => ({
+  shard,
+  blobs: 2,
+  bytes: 70,
+  late: 0,
+  lost: 0,
+  ...told,
+})
+
+type Told = {
+  readonly awayMs?: number
+  readonly isSilent?: boolean
+  readonly roomBytes?: number
+  readonly shards?: readonly ShardTally[]
+}
+
+/** Asks the first of these servers. The others answer over the network. */
+function inspect(servers: readonly Told[], shards: readonly (readonly ShardCopy[])[], without: readonly bigint[] = []) {
+  const asked: number[] = []
+  const tallies = ({ roomBytes = 1e9, shards: known = [] }: Told): ShardTallies => ({
+    roomAndOne: roomBytes + 1,
+    shards: known,
+  })
+  const health: (FilesHealth | undefined)[] = []
+  createInspection({
+    self: memberId(1n),
+    places: () => servers.map(({ awayMs = 0 }, i) => ({ server: memberId(BigInt(i + 1)), awayMs, address: i + 1 })),
+    ownTallies: () => tallies(servers[0] ?? {}),
+    askTallies(address: number, _untilMs: number, done: (told: ShardTallies | undefined) => void) {
+      asked.push(address)
+      const told = servers[address - 1] ?? {}
+      done(told.isSilent === true ? undefined : tallies(told))
+    },
+    world: { clock: { monotonicMs: () => NOW_MS } },
+    files: {
+      exists: () => true,
+      range: (_prefix: string, _untilMs: number, done: (answer: unknown) => void) =>
+        done({ kvs: shards.map((copies, shard) => storedAs(shardKey(shard), encodeShard({ copies }))) }),
+    },
+    expected: () => servers.length,
+  } as unknown as InspectionContext)(without, NOW_MS + 1_000, (told) => void health.push(told))
+  const [told] = health
+  assert.ok(told !== undefined && health.length === 1)
+  const seen = new Map(told.servers.map(({ memberId: id, ...rest }) => [Number(id), rest]))
+  return { asked, seen, away: [...told.away].map(Number), endangered: [...told.endangered], missing: told.missing }
+}
+
+const WHOLE = { isAway: false, parts: 2, bytes: 70, late: 0, unchecked: 0, isFull: false }
+
+test('a server that takes no more files is named, whether it has some or not', () => {
+  const having = { shards: [tally(0)] }
+  const { seen, endangered, missing } = inspect(
+    [having, { ...having, roomBytes: 0 }, having, { roomBytes: 0 }, {}],
+    [[copyOn(1), copyOn(2), copyOn(3)]],
+  )
+  const none = { ...WHOLE, parts: 0, bytes: 0 }
+  assert.deepEqual(
+    [...seen],
+    [
+      [1, WHOLE],
+      [2, { ...WHOLE, isFull: true }],
+      [3, WHOLE],
+      [4, { ...none, isFull: true }],
+    ],
+  )
+  assert.deepEqual([endangered, missing], [[], 0])
+})
+
+test('what a copy lacks is late if it joins or its server is away, and unchecked if nobody has looked', () => {
+  const having = { shards: [tally(0)] }
+  const { asked, seen, away } = inspect(
+    [having, {}, {}, { awayMs: 1 }, { isSilent: true }],
+    [[copyOn(1), copyOn(2), copyOn(3, 'joining'), copyOn(4), copyOn(5)]],
+  )
+  const lacking = { ...WHOLE, bytes: 0 }
+  assert.deepEqual(
+    [...seen],
+    [
+      [1, WHOLE],
+      [2, { ...lacking, unchecked: 2 }],
+      [3, { ...lacking, late: 2 }],
+      [4, { ...lacking, late: 2, isAway: true }],
+      [5, { ...lacking, late: 2, isAway: true }],
+    ],
+  )
+  // Nobody waits for a server that is known to be away.
+  assert.deepEqual(
+    [asked, away],
+    [
+      [2, 3, 5],
+      [4, 5],
+    ],
+  )
+})
+
+test('a shard is endangered if no whole copy is left without the servers that are named', () => {
+  const told = [
+    { shards: [tally(0), tally(1), tally(2)] },
+    { shards: [tally(0), tally(1, { late: 1 })] },
+    { shards: [tally(2)] },
+  ]
+  const shards = [
+    [copyOn(1), copyOn(2)],
+    [copyOn(1), copyOn(2)],
+    [copyOn(1), copyOn(3, 'joining')],
+  ]
+  assert.deepEqual(inspect(told, shards).endangered, [])
+  assert.deepEqual(inspect(told, shards, [1n]).endangered, [1, 2])
+  assert.deepEqual(inspect(told, shards, [2n]).endangered, [])
+  assert.deepEqual(inspect(told, shards, [1n, 2n]).endangered, [0, 1, 2])
+  // Each shard could have a copy more on the third server, and has two blobs.
+  assert.equal(inspect(told, shards).missing, 3 * 2)
+})

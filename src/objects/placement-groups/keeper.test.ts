@@ -1,0 +1,316 @@
+/** When a copy of a shard counts as whole, and what happens to blobs that nobody has. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { FailureCode, Result } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, latin1, memberId, ok } from '../../platform/base/index.ts'
+import type { ChunkStore, BlobReading, BlobWriter } from '../../storage/blobs/index.ts'
+import { createChunkStore, SIZES } from '../../storage/blobs/index.ts'
+import { createSimulation } from '../../lab/index.ts'
+import type { TxnRequest } from '../../protocol/etcd/index.ts'
+import { hearWrites } from './heard-writes.ts'
+import type { Keeper, KeeperContext } from './keeper.ts'
+import { createTasks } from '../../platform/tasks/index.ts'
+import { createKeeper } from './keeper.ts'
+import type { ShardCopy, ShardRecord } from './records.ts'
+import { readingOf, storedAs } from './fake-space.testkit.ts'
+import { encodeShard, isConcerned, neededCopies, settled } from './records.ts'
+import { encodeBlobRecord, lostKey, blobKey, shardKey } from '../metadata/index.ts'
+
+const SELF = memberId(1n)
+const BLOB = { shard: 5, id: 'a'.repeat(32) }
+
+const copy = (server: bigint, state: ShardCopy['state'], isChecked: boolean = false): ShardCopy => ({
+  id: memberId(server + 100n),
+  server: memberId(server),
+  state,
+  reason: 'created',
+  isChecked,
+})
+
+const JOINING = [copy(1n, 'joining'), copy(2n, 'leaving'), copy(3n, 'stays')]
+
+/** This server joins a shard with one blob, for which the others give the answer that `other` says. */
+function bench(copies: readonly ShardCopy[] = JOINING): {
+  readonly run: (ms: number) => void
+  readonly states: readonly string[]
+  readonly commits: readonly TxnRequest[]
+  readonly keeper: Keeper
+  readonly chunks: ChunkStore
+  /** The paths of all files on this disk. */
+  readonly files: () => readonly string[]
+  /** Flips a bit of one of them. */
+  readonly flip: () => void
+  /** Other servers have copies of the shard from now on. */
+  readonly move: (copies: readonly ShardCopy[]) => void
+  other: FailureCode | Uint8Array
+  /** How often the others were asked for the blob. */
+  asked: number
+  /** How often records were read. */
+  reads: number
+  /** Whether the disk here takes anything. */
+  hasRoom: boolean
+  /** Whether the space for files takes changes of shards. */
+  isReached: boolean
+} {
+  const simulation = createSimulation({ seed: 1 })
+  const { world, disk } = simulation.process('a')
+  const record: ShardRecord = { copies }
+  const kvs = [
+    storedAs(shardKey(BLOB.shard), encodeShard(record)),
+    storedAs(blobKey(BLOB), encodeBlobRecord({ sizeBytes: 3 })),
+  ]
+  const states: string[] = []
+  const commits: TxnRequest[] = []
+  const own = { run: (ms: number) => void simulation.run({ untilMs: simulation.nowMs + ms }), states, commits }
+  const given = { other: EMPTY as FailureCode | Uint8Array, hasRoom: true, isReached: true }
+  const result = { ...own, ...given, asked: 0, reads: 0 }
+  const read = (): BlobReading => {
+    let left = result.other
+    result.asked++
+    return {
+      next: (done) =>
+        world.endOfTurn(() => {
+          if (typeof left === 'string') return done(err(failure(left, 'the other servers say so')))
+          const bytes = left
+          left = EMPTY
+          return done(ok(bytes))
+        }),
+      close() {},
+    }
+  }
+  let shard = { ...record, number: BLOB.shard, revision: 7 }
+  const files: Pick<KeeperContext['files'], 'read' | 'commit'> = {
+    // A copy of the space that is behind does not know the blob yet.
+    read(ranges, untilMs, done) {
+      result.reads++
+      readingOf(ranges.some(({ serializable }) => serializable) ? kvs.slice(0, 1) : kvs)(ranges, untilMs, done)
+    },
+    commit(request, _patience, done) {
+      commits.push(request)
+      done(ok({ succeeded: true, responses: [] }))
+    },
+  }
+  const context = {
+    world,
+    tasks: createTasks(world),
+    self: SELF,
+    files,
+    readAnywhere: read,
+    map: {
+      get: () => shard,
+      all: () => [shard],
+      change(_shard: unknown, copies: readonly ShardCopy[], done: (answered: Result<void>) => void) {
+        if (result.isReached) states.push(copies.map(({ state }) => state).join())
+        done(result.isReached ? ok() : err(failure('no-leader', 'nobody answers')))
+      },
+    },
+    chunks: createChunkStore(world, 'files', SIZES, () => (result.hasRoom ? 100 : 0)),
+  } as unknown as KeeperContext
+  const keeper = createKeeper(context)
+  keeper.compareAll()
+  const paths = (): readonly string[] => disk.files().map(({ path }) => path)
+  const flip = (): void => assert.notEqual(disk.damage('flip', 'files'), undefined)
+  const move = (moved: readonly ShardCopy[]): void => {
+    const before = shard
+    shard = { ...shard, copies: moved }
+    kvs[0] = storedAs(shardKey(BLOB.shard), encodeShard(shard))
+    keeper.onShard(shard, before)
+  }
+  return Object.assign(result, { keeper, chunks: context.chunks, files: paths, flip, move })
+}
+
+test('a copy stays only once it has everything that exists', () => {
+  const b = bench()
+  b.other = 'connection-lost'
+  b.run(20_000)
+  assert.deepEqual([b.states, b.commits], [[], []])
+  b.other = Uint8Array.of(1, 2, 3)
+  b.run(20_000)
+  assert.deepEqual([b.states, b.commits], [['stays,leaving,stays'], []])
+})
+
+test('a file stays that a copy of the space for files which is behind does not know yet', () => {
+  const b = bench()
+  b.other = Uint8Array.of(1, 2, 3)
+  b.run(20_000)
+  b.keeper.compareAll()
+  b.run(20_000)
+  assert.deepEqual(b.files(), [`files/05/${BLOB.id}-0`])
+})
+
+test('a blob that comes after its shard has left this server does not stay', () => {
+  const b = bench([copy(2n, 'stays'), copy(3n, 'stays')])
+  b.run(20_000)
+  const chunks = hearWrites(b.chunks, b.keeper.onWritten)
+  const writer = chunks.begin(BLOB, { onRoom() {}, onFailure() {} })
+  writer.write(Uint8Array.of(1, 2, 3))
+  let files: readonly string[] = []
+  writer.finish(() => void (files = b.files()))
+  b.run(40_000)
+  assert.deepEqual([files, b.files()], [[`files/05/${BLOB.id}-0`], []])
+})
+
+test('a blob whose record has gone does not stay, whether it is still being written or comes later', () => {
+  for (const isLate of [false, true]) {
+    const b = bench([copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')])
+    b.other = Uint8Array.of(1, 2, 3)
+    b.run(20_000)
+    const chunks = hearWrites(b.chunks, b.keeper.onWritten)
+    const deleted = { ...BLOB, id: 'b'.repeat(32) }
+    const heard: string[] = []
+    const begin = (): BlobWriter =>
+      chunks.begin(deleted, { onRoom() {}, onFailure: ({ code }) => void heard.push(code) })
+    const early = isLate ? undefined : begin()
+    early?.write(Uint8Array.of(1, 2, 3))
+    b.keeper.onBlob({ stored: storedAs(blobKey(deleted), EMPTY), isDeleted: true, before: undefined })
+    b.run(20_000)
+    const writer = early ?? begin()
+    writer.write(Uint8Array.of(4))
+    writer.finish(() => void heard.push('whole'))
+    b.run(20_000)
+    assert.deepEqual([heard, b.files()], [[isLate ? 'whole' : 'not-found'], [`files/05/${BLOB.id}-0`]])
+  }
+})
+
+test('a copy that could not say that it is whole says it again', () => {
+  const b = bench()
+  b.other = Uint8Array.of(1, 2, 3)
+  b.isReached = false
+  b.run(20_000)
+  b.isReached = true
+  b.run(40_000)
+  assert.deepEqual(b.states, ['stays,leaving,stays'])
+})
+
+test('what is missing is asked for every half minute, however often the shard was to be compared', () => {
+  const b = bench()
+  b.other = 'connection-lost'
+  for (let i = 0; i < 20; i++) {
+    b.keeper.compareAll()
+    b.run(1_000)
+  }
+  b.asked = 0
+  b.run(60_000)
+  assert.ok(b.asked >= 1 && b.asked <= 3, `${b.asked} times in a minute`)
+})
+
+test('what was not fetched yet is no damage, and a flipped bit is', () => {
+  const b = bench([copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')])
+  // This server has just started, and somebody reads the blob here before it has come.
+  b.other = 'connection-lost'
+  b.run(20_000)
+  b.other = Uint8Array.of(1, 2, 3)
+  b.keeper.check(BLOB)
+  b.run(5_000)
+  assert.deepEqual([b.files().length, b.keeper.damage], [1, { found: 0, mended: 0 }])
+  b.flip()
+  b.keeper.check(BLOB)
+  b.run(5_000)
+  assert.deepEqual(b.keeper.damage, { found: 1, mended: 1 })
+})
+
+test('a server with a full disk asks the others for nothing until it has room', () => {
+  const b = bench()
+  b.other = Uint8Array.of(1, 2, 3)
+  b.hasRoom = false
+  b.run(100_000)
+  assert.deepEqual([b.asked, b.states], [0, []])
+  b.hasRoom = true
+  b.run(40_000)
+  assert.deepEqual(b.states, ['stays,leaving,stays'])
+})
+
+test('what no server has is noted before the copy goes on without it', () => {
+  // A sector that cannot be read any more is as lost as a file that is gone.
+  for (const why of ['not-found', 'data-corrupt', 'disk-failed'] as const) noteLoss(why)
+})
+
+function noteLoss(why: FailureCode): void {
+  const b = bench()
+  b.other = why
+  b.run(20_000)
+  const [commit] = b.commits
+  assert.deepEqual(
+    commit?.success.map((one) => (one.type === 'put' ? latin1(one.put.key) : one.type)),
+    [latin1(lostKey(BLOB))],
+  )
+  // A server may have got the blob, or have left the shard, after it was asked.
+  assert.deepEqual(commit?.compare.map(({ key }) => latin1(key)).slice(0, 2), [
+    latin1(blobKey(BLOB)),
+    latin1(shardKey(5)),
+  ])
+  assert.deepEqual(b.states, ['stays,leaving,stays'])
+}
+
+test('servers that ask each other for a lost blob do not make each other ask more often', () => {
+  const b = bench()
+  b.other = 'not-found'
+  // A new loss is looked at once more.
+  b.run(100_000)
+  b.asked = 0
+  b.keeper.miss(BLOB)
+  b.run(100_000)
+  assert.equal(b.asked, 0)
+})
+
+test('a blob that is still being written here is no reason to compare its shard', () => {
+  const b = bench([copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')])
+  b.other = Uint8Array.of(1, 2, 3)
+  b.run(20_000)
+  const readsAfterMiss = (blob: typeof BLOB): number => {
+    b.reads = 0
+    b.keeper.miss(blob)
+    b.run(40_000)
+    return b.reads
+  }
+  const late = { ...BLOB, id: 'c'.repeat(32) }
+  const writer = b.chunks.begin(late, { onRoom() {}, onFailure() {} })
+  assert.equal(readsAfterMiss(late), 0)
+  writer.drop()
+  b.run(1_000)
+  assert.ok(readsAfterMiss(late) > 0)
+})
+
+test('a blob is on two disks before it counts, and a copy goes only once two others were compared', () => {
+  const copies = [copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')]
+  assert.deepEqual([neededCopies({ copies }), neededCopies({ copies: copies.slice(0, 1) })], [2, 1])
+  const leaving = [copy(1n, 'stays'), copy(2n, 'leaving'), copy(3n, 'stays')]
+  const first = settled({ copies: leaving }, SELF)
+  assert.deepEqual(
+    first?.map(({ state, isChecked }) => [state, isChecked]),
+    [
+      ['stays', true],
+      ['leaving', false],
+      ['stays', false],
+    ],
+  )
+  assert.deepEqual(
+    settled({ copies: first ?? [] }, memberId(3n))?.map(({ server }) => server),
+    [1n, 3n],
+  )
+})
+
+test('a server looks at its files again before it says of other copies that nothing is missing', () => {
+  const it = bench([copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')])
+  it.other = Uint8Array.of(1, 2, 3)
+  it.run(60_000)
+  const { reads } = it
+  it.move([copy(1n, 'stays'), copy(2n, 'leaving'), copy(3n, 'stays'), copy(4n, 'stays')])
+  assert.deepEqual([it.states, it.reads - reads], [[], 0])
+  it.run(60_000)
+  assert.ok(it.reads > reads)
+  assert.deepEqual(it.states, ['stays,leaving,stays,stays'])
+})
+
+test('only servers whose word or files are needed compare a shard that moves', () => {
+  const before = [copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')]
+  const moving = [copy(1n, 'stays'), copy(2n, 'leaving'), copy(3n, 'stays'), copy(4n, 'joining')]
+  const joined = [copy(1n, 'stays'), copy(2n, 'leaving'), copy(3n, 'stays'), copy(4n, 'stays')]
+  const after = [copy(1n, 'stays'), copy(3n, 'stays'), copy(4n, 'stays')]
+  const concerned = (now: readonly ShardCopy[], old: readonly ShardCopy[]): readonly bigint[] =>
+    [1n, 2n, 3n, 4n, 5n].filter((server) => isConcerned({ copies: now }, { copies: old }, memberId(server)))
+  assert.deepEqual(
+    [concerned(moving, before), concerned(joined, moving), concerned(after, joined)],
+    [[4n], [1n, 3n, 4n], [2n]],
+  )
+})

@@ -1,0 +1,76 @@
+/** The space for files may be made again after a loss. The content of its earlier life must still be there then. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { MemberId } from '../../platform/base/index.ts'
+import { err, failure, memberId, ok } from '../../platform/base/index.ts'
+import type { ChunkStore } from '../../storage/blobs/index.ts'
+import { createChunkStore, SHARDS } from '../../storage/blobs/index.ts'
+import { createSimulation } from '../../lab/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import { readingOf, storedAs } from './fake-space.testkit.ts'
+import { encodeShard } from './records.ts'
+import type { ShardsContext } from './shards.ts'
+import { createTasks } from '../../platform/tasks/index.ts'
+import { createShards } from './shards.ts'
+import { encodeBlobRecord, blobKey, shardKey } from '../metadata/index.ts'
+
+const SELF: MemberId = memberId(1n)
+const NO_LEADER = err(failure('no-leader', 'nobody leads'))
+const BLOB = { shard: 5, id: 'b'.repeat(32) }
+
+test('a server removes no content of another life of the space for files', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { world, disk } = simulation.process('a')
+  const run = (): void => void simulation.run({ untilMs: simulation.nowMs + 20_000 })
+  const shards = Array.from({ length: SHARDS }, (_, shard) =>
+    storedAs(shardKey(shard), encodeShard({ copies: [{ id: SELF, server: SELF, state: 'stays', reason: 'created' }] })),
+  )
+
+  /** Starts a server in one life of the space. */
+  const begin = (
+    life: bigint,
+    blobs: readonly KeyValue[],
+  ): { readonly chunks: () => ChunkStore; readonly stop: () => void } => {
+    let opened: ChunkStore | undefined
+    let asked = 0
+    const header = { clusterId: 0n, memberId: 0n, revision: 7, raftTerm: 1 }
+    const context = {
+      world,
+      tasks: createTasks(world),
+      self: SELF,
+      store: {
+        // A server that starts often finds no leader at first, and has to ask again.
+        life: (_untilMs: number, done: (life: unknown) => void) => done(asked++ === 0 ? NO_LEADER : ok(life)),
+        read: readingOf([...shards, ...blobs]),
+      },
+      calls: {
+        range: (_outer: unknown, _request: unknown, done: (answer: unknown) => void) => done({ header, kvs: shards }),
+        stream: () => ({ send() {}, cancel() {} }),
+      },
+      token: () => '',
+      exists: () => true,
+      places: () => [],
+      leads: () => false,
+      followers: [],
+      openChunks: (name: string) => (opened = createChunkStore(world, `files/${name}`)),
+    }
+    const running = createShards(context as unknown as ShardsContext)
+    running.look()
+    run()
+    return { chunks: () => opened as ChunkStore, stop: running.close }
+  }
+  const files = (): number => disk.files().filter(({ path }) => path.includes(BLOB.id)).length
+
+  const first = begin(1n, [storedAs(blobKey(BLOB), encodeBlobRecord({ sizeBytes: 0 }))])
+  const writer = first.chunks().begin(BLOB, { onRoom() {}, onFailure() {} })
+  writer.write(Uint8Array.of(1, 2, 3))
+  writer.finish(() => undefined)
+  run()
+  first.stop()
+  assert.equal(files(), 1)
+  begin(2n, []).stop()
+  assert.equal(files(), 1)
+  // In its own life the same content goes once no record names it.
+  begin(1n, []).stop()
+  assert.equal(files(), 0)
+})

@@ -1,0 +1,82 @@
+/**
+ * Notes which blobs have lost bytes on all servers. Without such a note a server would wait for them for ever, nobody
+ * would hear of the loss, and a server that returns with them later would delete them as surplus.
+ */
+import type { MemberId } from '../../platform/base/index.ts'
+import type { BlobName } from '../../storage/blobs/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { ShardRecord } from './records.ts'
+import { neededCopies, wholeCopies } from './records.ts'
+import type { LostBlob, FilesSpace } from '../metadata/index.ts'
+import { deleting, encodeLostBlob, lostKey, blobKey, putting, shardKey, unchanged } from '../metadata/index.ts'
+
+const PATIENCE_MS = 15_000
+
+/** The revisions name the records of the blob and of its note. The latter is 0 if there is none. */
+export type BlobNote = {
+  readonly sizeBytes: number
+  readonly revision: number
+  readonly lost: (LostBlob & { readonly revision: number }) | undefined
+}
+
+export type NotingContext = {
+  readonly world: Pick<World, 'clock'>
+  readonly self: MemberId
+  readonly files: Pick<FilesSpace, 'commit'>
+}
+
+/** The blob and its shard as they were when all servers were asked for it. */
+export type BlobState = {
+  readonly blob: BlobName
+  readonly note: BlobNote
+  readonly shard: ShardRecord & { readonly revision: number }
+}
+
+/**
+ * Notes how many bytes of the blob no server has. `done` gets false if the blob or its shard has changed meanwhile:
+ * then a server may have been asked before it got the blob.
+ */
+export function noteLoss(
+  context: NotingContext,
+  asked: BlobState,
+  lostBytes: number,
+  done: (isNoted: boolean) => void,
+): void {
+  const { self } = context
+  const { lost } = asked.note
+  const wholeOn = lost?.wholeOn.filter((server) => server !== self) ?? []
+  if (lost?.lostBytes === lostBytes && lost.wholeOn.length === wholeOn.length) return done(true)
+  return change(context, asked, { lostBytes, wholeOn }, done)
+}
+
+/** This server has the whole blob again. The note goes once so many servers have it as a new blob needs. */
+export function noteReturn(context: NotingContext, asked: BlobState, done: (isNoted: boolean) => void): void {
+  const { self } = context
+  const { note, shard } = asked
+  if (note.lost === undefined) return done(true)
+  const whole = wholeCopies(shard).map(({ server }) => server)
+  const others = note.lost.wholeOn.filter((server) => server !== self && whole.some((one) => one === server))
+  const isSafe = others.length + 1 >= neededCopies(shard)
+  if (!isSafe && note.lost.wholeOn.includes(self)) return done(true)
+  return change(context, asked, isSafe ? undefined : { ...note.lost, wholeOn: [...others, self] }, done)
+}
+
+function change(
+  { world, files }: NotingContext,
+  { blob, note, shard }: BlobState,
+  lost: LostBlob | undefined,
+  done: (isNoted: boolean) => void,
+): void {
+  const request = {
+    compare: [
+      unchanged(blobKey(blob), note.revision),
+      unchanged(shardKey(blob.shard), shard.revision),
+      unchanged(lostKey(blob), note.lost?.revision ?? 0),
+    ],
+    success: [lost === undefined ? deleting(lostKey(blob)) : putting(lostKey(blob), encodeLostBlob(lost))],
+    failure: [],
+  }
+  files.commit(request, { untilMs: world.clock.monotonicMs() + PATIENCE_MS }, (result) =>
+    done(result.ok && result.value.succeeded),
+  )
+}

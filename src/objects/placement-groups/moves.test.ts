@@ -1,0 +1,186 @@
+/**
+ * How copies of shards move: quickly also if each write takes long, and safely in whatever order servers are drained,
+ * lost and return.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import type { MemberId, Result } from '../../platform/base/index.ts'
+import { groupId, memberId, ok } from '../../platform/base/index.ts'
+import { SEED } from '../../platform/base/property-seed.testkit.ts'
+import { SHARDS } from '../../storage/blobs/index.ts'
+import { createSimulation } from '../../lab/index.ts'
+import { createTasks } from '../../platform/tasks/index.ts'
+import { moveShards } from './moves.ts'
+import type { Shard, ShardRecord } from './records.ts'
+import type { Rooms } from './rooms.ts'
+import { isConcerned, isSafe, nameOf, settled, takingCopies, unchecked } from './records.ts'
+import { planMoves, type Plan, type Site } from '../../cluster/placement/index.ts'
+
+const ENDLESS: Pick<Rooms, 'ask'> = { ask: (done) => done({ of: () => Number.POSITIVE_INFINITY, sizeOf: () => 0 }) }
+const SERVERS = [1n, 2n, 3n, 4n].map(memberId)
+const site = (server: MemberId, more: Partial<Site> = {}): Site => ({
+  server,
+  awayMs: 0,
+  isDrained: false,
+  isFull: false,
+  zone: '',
+  machine: '',
+  ...more,
+})
+
+let ids = 0n
+const drawId = (): MemberId => memberId(++ids)
+const planFor = (sites: readonly Site[], shards: readonly Shard[]): readonly Plan[] => {
+  const spaces = shards.map(({ number, copies }) => ({
+    number: groupId(number),
+    name: '',
+    wanted: 3,
+    version: 1,
+    copies,
+    founders: [],
+  }))
+  const rules = { ageMs: () => 0, replaceAfterMs: 60_000, isLed: () => true, mostMoves: 64, mayReturn: true }
+  return planMoves({ sites, spaces, drawId, ...rules }, shards.length)
+}
+const whole = (...servers: readonly MemberId[]): ShardRecord => ({
+  copies: servers.map((server) => ({ id: drawId(), server, state: 'stays', reason: 'created' })),
+})
+
+test('a server with copies of all shards is told at once to give them away', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('a')
+  const [, , going] = SERVERS as [MemberId, MemberId, MemberId]
+  const shards = Array.from({ length: SHARDS }, (_, number) => ({
+    ...whole(...SERVERS.slice(0, 3)),
+    number,
+    revision: 1,
+  }))
+  let writes = 0
+  const map = {
+    all: () => shards,
+    get: (number: number) => shards[number],
+    change({ number, revision }: Shard, copies: ShardRecord['copies'], done: (result: Result<void>) => void) {
+      writes++
+      // So long a write takes between regions.
+      world.clock.setTimer(170, () => {
+        shards[number] = { number, revision: revision + 1, copies }
+        done(ok())
+      })
+    },
+  }
+  const sites = SERVERS.slice(0, 3).map((server) => site(server, { isDrained: server === going }))
+  const tasks = createTasks(world)
+  moveShards({ world, tasks, map, leads: () => true, rooms: ENDLESS, plan: () => planFor(sites, shards) })
+  simulation.run({ untilMs: simulation.nowMs + 1_000 })
+  tasks.close()
+  assert.deepEqual([writes, shards.filter(({ copies }) => copies[2]?.state === 'leaving').length], [SHARDS, SHARDS])
+})
+
+/** `server` counts from 0. Each server looks at its files, and says later what it has found. */
+type Step =
+  | { readonly type: 'plan' | 'write' | 'undrain' | 'return' }
+  | { readonly type: 'look' | 'say' | 'drain' | 'leave'; readonly server: number }
+
+/** A cluster with one shard. One server at a time may be drained, and one away for longer than copies wait. */
+class Model {
+  readonly shard: { copies: ShardRecord['copies'] } = { copies: whole(...SERVERS.slice(0, 3)).copies }
+  readonly disks = new Map<MemberId, Set<number>>(SERVERS.map((server) => [server, new Set()]))
+  readonly found = new Map<MemberId, string>()
+  blobs = 0
+  drained: MemberId | undefined
+  away: MemberId | undefined
+
+  run(step: Step): void {
+    const server = 'server' in step ? (SERVERS[step.server] as MemberId) : (SERVERS[0] as MemberId)
+    if (step.type === 'plan') this.plan()
+    else if (step.type === 'write') this.write()
+    else if (step.type === 'drain') this.drained ??= server
+    else if (step.type === 'undrain') this.drained = undefined
+    else if (step.type === 'leave') this.away ??= server
+    else if (step.type === 'return') this.away = undefined
+    else if (server === this.away) this.found.delete(server)
+    else if (step.type === 'look') this.look(server)
+    else this.say(server)
+  }
+
+  plan(): void {
+    const sites = SERVERS.map((server) =>
+      site(server, { awayMs: server === this.away ? 1e9 : 0, isDrained: server === this.drained }),
+    )
+    const [plan] = planFor(sites, [{ ...this.shard, number: 0, revision: 1 }])
+    if (plan !== undefined) this.shard.copies = plan.copies.map(unchecked)
+  }
+
+  /** The slowest copy that is not needed is left behind. */
+  write(): void {
+    const able = takingCopies(this.shard).filter(({ server }) => server !== this.away)
+    const having = able.length > 2 ? able.filter((_, at) => at !== this.blobs % able.length) : able
+    const idsOf = (copies: ShardRecord['copies']): readonly MemberId[] => copies.map(({ id }) => id)
+    if (!isSafe(this.shard, idsOf(having), () => idsOf(able))) return
+    for (const { server } of having) this.disks.get(server)?.add(this.blobs)
+    this.blobs++
+  }
+
+  look(server: MemberId): void {
+    const disk = this.disks.get(server) as Set<number>
+    this.found.delete(server)
+    if (this.shard.copies.every((copy) => copy.server !== server)) return disk.clear()
+    for (let blob = 0; blob < this.blobs; blob++) {
+      const isReached = SERVERS.some((one) => one !== this.away && this.disks.get(one)?.has(blob) === true)
+      if (!isReached) return undefined
+      disk.add(blob)
+    }
+    return void this.found.set(server, nameOf(this.shard))
+  }
+
+  say(server: MemberId): void {
+    if (this.found.get(server) === nameOf(this.shard))
+      this.shard.copies = settled(this.shard, server) ?? this.shard.copies
+  }
+
+  /** Each blob is on two disks. */
+  check(): void {
+    for (let blob = 0; blob < this.blobs; blob++) {
+      const copies = SERVERS.filter((server) => this.disks.get(server)?.has(blob) === true).length
+      assert.ok(copies >= 2, `blob ${blob} is on ${copies} disks`)
+    }
+  }
+}
+
+const anyServer = fc.nat(SERVERS.length - 1)
+const step: fc.Arbitrary<Step> = fc.oneof(
+  { weight: 6, arbitrary: fc.record({ type: fc.constantFrom('look', 'say'), server: anyServer }) },
+  { weight: 4, arbitrary: fc.record({ type: fc.constantFrom('plan', 'write') }) },
+  { weight: 1, arbitrary: fc.record({ type: fc.constantFrom('undrain', 'return') }) },
+  { weight: 1, arbitrary: fc.record({ type: fc.constantFrom('drain', 'leave'), server: anyServer }) },
+)
+
+test('in whatever order servers are drained, stay away and return, each blob is on two disks, and on three in the end', () => {
+  fc.assert(
+    fc.property(fc.array(step, { minLength: 40, maxLength: 80 }), (steps) => {
+      const model = new Model()
+      for (const one of steps) {
+        model.run(one)
+        model.check()
+      }
+      model.run({ type: 'undrain' })
+      model.run({ type: 'return' })
+      for (let round = 0; round < 12; round++) {
+        model.run({ type: 'plan' })
+        for (const type of ['look', 'say'] as const)
+          for (let server = 0; server < SERVERS.length; server++) model.run({ type, server })
+        model.check()
+      }
+      const { copies } = model.shard
+      assert.deepEqual(
+        copies.map(({ state }) => state),
+        ['stays', 'stays', 'stays'],
+      )
+      for (const [server, disk] of model.disks)
+        assert.equal(disk.size, copies.some((copy) => copy.server === server) ? model.blobs : 0)
+      assert.ok(copies.every(({ server }) => !isConcerned(model.shard, model.shard, server)))
+    }),
+    { seed: SEED, numRuns: 500 },
+  )
+})

@@ -1,0 +1,34 @@
+/** A clock whose timers end together, so that none of them keeps a stopped process alive. */
+import type { Clock, Timer } from '../../platform/world/index.ts'
+
+export type OwnClock = { readonly clock: Clock; readonly close: () => void }
+
+export function createOwnClock(clock: Clock): OwnClock {
+  const timers = new Set<Timer>()
+  let isClosed = false
+  return {
+    clock: {
+      monotonicMs: () => clock.monotonicMs(),
+      wallMs: () => clock.wallMs(),
+      setTimer(delayMs, callback) {
+        if (isClosed) return { cancel() {} }
+        const timer = clock.setTimer(delayMs, () => {
+          timers.delete(own)
+          callback()
+        })
+        const own: Timer = {
+          cancel() {
+            timers.delete(own)
+            timer.cancel()
+          },
+        }
+        timers.add(own)
+        return own
+      },
+    },
+    close() {
+      isClosed = true
+      for (const timer of timers) timer.cancel()
+    },
+  }
+}

@@ -1,0 +1,174 @@
+/**
+ * Sends blobs to other servers and reads them there. The connections carry nothing else, so files never delay what
+ * servers agree on.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
+import type { BlobEvents, BlobName, BlobReading, BlobWriter } from '../../storage/blobs/index.ts'
+import type { Ended, OpenStream, ServerConnection } from '../../client/index.ts'
+import type { ShardTallies } from '../../protocol/wire/index.ts'
+import { CHUNKS_PATHS, decodeShardTallies, encodeBlobRange } from '../../protocol/wire/index.ts'
+import type { Address, World } from '../../platform/world/index.ts'
+
+/** A blob of 5 GiB takes its time. Servers that are gone are noticed much earlier, because they answer no PING. */
+const WRITE_MS = 86_400_000
+const READ_MS = 10_000
+/**
+ * No more is sent while so much was not taken. With another piece it is less than the window of a call, so nothing
+ * waits on the way.
+ */
+const MAX_WAITING_BYTES = 524_288
+
+export type Peers = {
+  readonly write: (server: Address, blob: BlobName, heard: BlobEvents) => BlobWriter
+  readonly read: (server: Address, blob: BlobName, from: number, to: number) => BlobReading
+  /** Asks what the server has of each shard. Calls back with nothing if it does not say so in time. */
+  readonly tallies: (server: Address, untilMs: number, done: (told: ShardTallies | undefined) => void) => void
+}
+
+export type PeersContext = {
+  readonly world: World
+  readonly token: () => string
+  /** Returns a connection for one call. `release` must be called at its end. */
+  readonly lineTo: (server: Address) => { readonly connection: ServerConnection; readonly release: () => void }
+}
+
+export function createPeers({ world, token, lineTo }: PeersContext): Peers {
+  const metadata = (): ReadonlyMap<string, string> => new Map([['token', token()]])
+  return {
+    write(server, blob, { onRoom, onFailure }) {
+      const { connection, release } = lineTo(server)
+      let stream: OpenStream | undefined
+      /** What came before the stream was open. */
+      let early: Uint8Array[] = []
+      /** The sizes of what the other server has not taken yet. It says so for each message. */
+      let sent: number[] = []
+      let waitingBytes = 0
+      let isFull = false
+      let finished: (() => void) | undefined
+      let isOver = false
+      const end = (): void => {
+        isOver = true
+        early = []
+        sent = []
+        waitingBytes = 0
+        release()
+      }
+      const taken = (): void => {
+        waitingBytes -= sent.shift() ?? 0
+        if (!isFull || waitingBytes >= MAX_WAITING_BYTES) return
+        isFull = false
+        if (finished === undefined) onRoom()
+      }
+      const cancel = connection.stream(
+        { path: CHUNKS_PATHS.write, metadata: metadata(), deadlineMs: world.clock.monotonicMs() + WRITE_MS },
+        (opened) => {
+          stream = opened
+          opened.send(encodeBlobRange({ ...blob, from: 0, to: 0 }))
+          for (const bytes of early) opened.send(bytes)
+          early = []
+          if (finished !== undefined) opened.halfClose()
+        },
+        {
+          onMessage(message) {
+            if (isOver) return
+            if (message.length === 0) return taken()
+            end()
+            finished?.()
+          },
+          onEnd(ended) {
+            if (isOver) return
+            end()
+            onFailure(failureOf(server, ended))
+          },
+        },
+      )
+      return {
+        get waitingBytes() {
+          return waitingBytes
+        },
+        write(bytes) {
+          if (isOver) return true
+          waitingBytes += bytes.length
+          sent.push(bytes.length)
+          if (stream === undefined) early.push(bytes)
+          else stream.send(bytes)
+          isFull = waitingBytes >= MAX_WAITING_BYTES
+          return !isFull
+        },
+        finish(done) {
+          finished = done
+          stream?.halfClose()
+        },
+        drop() {
+          if (isOver) return
+          end()
+          cancel()
+        },
+      }
+    },
+
+    read(server, blob, from, to) {
+      let at = from
+      let settle: (() => void) | undefined
+      return {
+        next(done) {
+          if (at >= to) return world.endOfTurn(() => done(ok(EMPTY)))
+          const { connection, release } = lineTo(server)
+          /** Returns false if the call is over already. */
+          const isFirst = (): boolean => {
+            if (settle !== own) return false
+            settle = undefined
+            release()
+            return true
+          }
+          let abandon = (): unknown => undefined
+          const own = (): void => void (isFirst() && abandon())
+          // The call may end before `call` returns, because a closed connection answers at once.
+          settle = own
+          abandon = connection.call(
+            {
+              path: CHUNKS_PATHS.read,
+              metadata,
+              message: encodeBlobRange({ ...blob, from: at, to }),
+              deadlineMs: world.clock.monotonicMs() + READ_MS,
+              // Another copy can answer at once.
+              onSilent: () => isFirst() && done(err(failure('connection-lost', `${server} does not answer`))),
+            },
+            (ended) => {
+              if (!isFirst()) return undefined
+              const { message } = ended
+              if (message === undefined || message.length === 0) return done(err(failureOf(server, ended)))
+              at += message.length
+              return done(ok(message))
+            },
+          )
+          return undefined
+        },
+        close: () => settle?.(),
+      }
+    },
+
+    tallies(server, untilMs, done) {
+      const ask = (isFirst: boolean): void => {
+        const { connection, release } = lineTo(server)
+        const request = { path: CHUNKS_PATHS.tallies, metadata, message: EMPTY, deadlineMs: untilMs }
+        connection.call(request, ({ message, outcome }) => {
+          release()
+          // If a machine has started again, only the next call shows that the old connection to it is gone.
+          if (isFirst && outcome === 'unknown' && world.clock.monotonicMs() < untilMs) return ask(false)
+          const told = message === undefined ? undefined : decodeShardTallies(message)
+          return done(told?.ok === true ? told.value : undefined)
+        })
+      }
+      ask(true)
+    },
+  }
+}
+
+function failureOf(server: Address, { status, outcome }: Ended): Failure {
+  const code = status.metadata?.get('skein-code')
+  if (code === 'disk-full' || code === 'not-found' || code === 'data-corrupt' || code === 'disk-failed')
+    return failure(code, `${server}: ${status.message}`)
+  return failure('connection-lost', `${server} did not complete the transfer: ${status.message || outcome}`)
+}

@@ -1,0 +1,42 @@
+/** Joins the bytes of a stream into pieces of one size. */
+import { EMPTY } from '../../platform/base/index.ts'
+
+export interface Pieces {
+  /** How many bytes wait for the rest of their piece. */
+  readonly waitingBytes: number
+  push(bytes: Uint8Array): void
+  /** Hands over what waits, although it is shorter. */
+  end(): void
+  clear(): void
+}
+
+export function createPieces(sizeBytes: number, take: (piece: Uint8Array) => void): Pieces {
+  let piece = EMPTY
+  let filledBytes = 0
+  const clear = (): void => {
+    piece = EMPTY
+    filledBytes = 0
+  }
+  const end = (): void => {
+    const filled = piece.subarray(0, filledBytes)
+    clear()
+    if (filled.length > 0) take(filled)
+  }
+  return {
+    get waitingBytes() {
+      return filledBytes
+    },
+    push(bytes) {
+      for (let at = 0; at < bytes.length;) {
+        if (filledBytes === 0) piece = new Uint8Array(sizeBytes)
+        const some = bytes.subarray(at, at + sizeBytes - filledBytes)
+        piece.set(some, filledBytes)
+        filledBytes += some.length
+        at += some.length
+        if (filledBytes === sizeBytes) end()
+      }
+    },
+    end,
+    clear,
+  }
+}

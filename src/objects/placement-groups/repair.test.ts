@@ -1,0 +1,196 @@
+/** What servers repair of large objects without anybody's help, and what they say of the rest. */
+import assert from 'node:assert/strict'
+import type { Client, FilesCheck } from '../../client/index.ts'
+import { connectClient } from '../../client/index.ts'
+import type { SimServer } from '../../lab/index.ts'
+import type { Bench } from './story.testkit.ts'
+import { areEqual, contentOf, filesOf, story, until } from './story.testkit.ts'
+
+const pathsOf = ({ process }: SimServer): readonly string[] =>
+  process.disk.files().flatMap(({ path }) => (path.includes('/files/') ? [path] : []))
+
+const put = async (b: Bench, name: string, salt: number): Promise<Uint8Array> => {
+  const body = contentOf(40_000, salt)
+  assert.equal((await b.ask(0, { method: 'PUT', path: `/photos/${name}`, body })).status, 200)
+  return body
+}
+
+const remove = (b: Bench, { process }: SimServer, path: string): Promise<unknown> =>
+  b.simulation.call((done) => process.world.disk.remove(path, done))
+
+const write = (b: Bench, { process }: SimServer, path: string, bytes: Uint8Array): Promise<unknown> =>
+  b.simulation.call((done) => process.world.disk.replace(path, [bytes], done))
+
+async function withClient<T>(b: Bench, run: (client: Client) => Promise<T>): Promise<T> {
+  const client = connectClient(b.simulation.process('operator').world, {
+    endpoints: b.cluster.endpoints,
+    timeoutMs: 30_000,
+  })
+  const result = await run(client)
+  client.close()
+  return result
+}
+
+const idOf = (server: SimServer | undefined): bigint => server?.running?.memberId ?? 0n
+const drainOf = (b: Bench, server: SimServer): Promise<unknown> =>
+  withClient(b, (client) => client.spaces.drain(idOf(server)))
+
+const checked = (b: Bench, without: readonly SimServer[] = []): Promise<FilesCheck> =>
+  withClient(b, (client) => client.buckets.check({ without: without.map(idOf) }))
+
+story('a check names what would be lost without some servers', { servers: 4, seed: 14 }, async (b) => {
+  await put(b, 'first', 1)
+  await until(b, 'three copies', () => b.cluster.servers.filter((server) => filesOf(server).length === 3).length === 3)
+  const having = b.cluster.servers.filter((server) => filesOf(server).length > 0)
+  const whole = await checked(b)
+  assert.deepEqual([whole.files, whole.servers.filter(({ isAway, late }) => isAway || late > 0)], [[], []])
+  assert.deepEqual((await checked(b, having.slice(1))).files, [])
+  const lost = [{ bucket: 'photos', key: 'first', sizeBytes: 40_000, lostBytes: 0 }]
+  assert.deepEqual((await checked(b, having)).files, lost)
+  const elsewhere = await withClient(b, async (client) => {
+    await client.buckets.create('other')
+    return client.buckets.check({ bucket: 'other', without: having.map(idOf) })
+  })
+  assert.deepEqual(elsewhere.files, [])
+})
+
+story('a check does not count on a server that is away', { seed: 14 }, async (b) => {
+  await put(b, 'first', 1)
+  await until(b, 'three copies', () => areEqual(b))
+  const [first, second] = b.cluster.servers as readonly [SimServer, SimServer]
+  const firstId = idOf(first)
+  const check = (): Promise<FilesCheck> => withClient(b, (client) => client.buckets.check({ without: [firstId] }))
+  assert.deepEqual([(await check()).nameCopies, (await check()).nameCopiesLeft], [3, 2])
+  second.crash()
+  await b.simulation.sleep(10_000)
+  assert.equal((await check()).nameCopiesLeft, 1)
+})
+
+story('flipped bits are found without a reader, and mended', { seed: 11, scrubMs: 60_000 }, async (b) => {
+  const content = await put(b, 'first', 1)
+  await until(b, 'three copies', () => areEqual(b))
+  const [first, , third] = b.cluster.servers as readonly [SimServer, SimServer, SimServer]
+  // Only what is stored for good can be damaged at rest.
+  for (const { process } of [first, third])
+    await until(b, 'a damaged file', () => process.disk.damage('flip', 'data/files') !== undefined)
+  await until(b, 'whole copies', () => b.cluster.servers.every(({ process }) => !process.disk.isDamaged))
+  assert.ok(b.events.includes('files-damaged'))
+  assert.deepEqual((await b.ask(2, { method: 'GET', path: '/photos/first' })).body, content)
+})
+
+story('a drained server loses nothing', { servers: 4, seed: 12 }, async (b) => {
+  const names = ['a', 'b', 'c', 'd', 'e', 'f']
+  const contents: Uint8Array[] = []
+  for (const [salt, name] of names.entries()) contents.push(await put(b, name, salt))
+  const going = b.cluster.servers.findLast((server) => filesOf(server).length > 0 && server !== b.cluster.leader())
+  assert.ok(going)
+  await drainOf(b, going)
+  await until(b, 'no files on the drained server', () => filesOf(going).length === 0, 300_000)
+  const staying = b.cluster.servers.filter((server) => server !== going)
+  await until(b, 'three copies elsewhere', () => staying.every((server) => filesOf(server).length === 3 * names.length))
+  going.crash()
+  const asked = b.cluster.servers.findIndex((server) => server !== going)
+  for (const [at, name] of names.entries())
+    assert.deepEqual((await b.ask(asked, { method: 'GET', path: `/photos/${name}` })).body, contents[at])
+})
+
+story(
+  'what is lost on all servers is said, holds nothing up, and comes back with its bytes',
+  { servers: 4, seed: 13 },
+  async (b) => {
+    const content = await put(b, 'lost', 1)
+    await until(
+      b,
+      'three copies',
+      () => b.cluster.servers.filter((server) => filesOf(server).length === 3).length === 3,
+    )
+    const having = b.cluster.servers.filter((server) => filesOf(server).length > 0)
+    const [path = ''] = pathsOf(having[0] as SimServer)
+    const bytes = having[0]?.process.disk.peek(path)
+    assert.ok(bytes)
+    for (const server of having) await remove(b, server, path)
+    // The server that is asked has no copy itself, so the others hear only from it that theirs are missing.
+    const without = b.cluster.servers.findIndex((server) => !having.includes(server))
+    assert.equal((await b.ask(without, { method: 'GET', path: '/photos/lost' })).isWhole, false)
+    await until(b, 'the loss is said', () => b.events.includes('files-lost'))
+    assert.deepEqual((await checked(b)).files, [
+      { bucket: 'photos', key: 'lost', sizeBytes: 40_000, lostBytes: bytes.length - 64 },
+    ])
+    const going = having.find((server) => server !== b.cluster.leader()) as SimServer
+    await drainOf(b, going)
+    await until(
+      b,
+      'the shard has moved',
+      () => b.cluster.servers.every((server) => server === going || filesOf(server).length === 2),
+      300_000,
+    )
+    const [found] = having.filter((server) => server !== going) as [SimServer]
+    await write(b, found, path, bytes)
+    // Servers compare everything when they start. Otherwise they ask again after ten minutes.
+    for (const server of b.cluster.servers) {
+      server.crash()
+      server.start()
+    }
+    await until(b, 'whole copies', () =>
+      b.cluster.servers.every((server) => server === going || filesOf(server).length === 3),
+    )
+    const asked = b.cluster.servers.findIndex((server) => server !== going)
+    assert.deepEqual((await b.ask(asked, { method: 'GET', path: '/photos/lost' })).body, content)
+  },
+)
+
+/** As `skein bucket check` judges it. */
+const isWell = ({ files, servers, missing }: FilesCheck): boolean =>
+  files.length + missing === 0 && servers.every(({ isAway, late, unchecked }) => !isAway && late + unchecked === 0)
+
+story('what a replaced server had is missing until the new one has it', { seed: 16 }, async (b) => {
+  await put(b, 'first', 1)
+  await until(b, 'three copies', () => areEqual(b))
+  const gone = b.cluster.servers.findLast((server) => server !== b.cluster.leader()) as SimServer
+  const replaces = idOf(gone)
+  gone.crash()
+  await withClient(b, (client) => client.memberAdd({ peerUrls: ['http://N1:2379'], replaces }))
+  // The new server has not started, and will not for a while.
+  for (let i = 0; i < 20; i++) {
+    assert.equal(isWell(await checked(b)), false, `after ${i} s`)
+    await b.simulation.sleep(1_000)
+  }
+  b.cluster.join('N1')
+  const isWhole = (): boolean => b.cluster.servers.filter((server) => filesOf(server).length === 3).length === 4
+  const endMs = b.simulation.nowMs + 120_000
+  for (let check = await checked(b); !isWell(check); check = await checked(b)) {
+    assert.ok(
+      b.simulation.nowMs < endMs,
+      JSON.stringify(check, (_, value: unknown) => String(value)),
+    )
+    await b.simulation.sleep(50)
+  }
+  assert.ok(isWhole(), 'all is said to be well before the new server has the files')
+})
+
+story('after a restart of all servers nothing counts as whole before somebody has looked', { seed: 17 }, async (b) => {
+  await put(b, 'first', 1)
+  await until(b, 'three copies', () => areEqual(b))
+  const [first] = b.cluster.servers as readonly [SimServer]
+  const [path = ''] = pathsOf(first)
+  await remove(b, first, path)
+  await b.simulation.call((done) => first.process.world.disk.syncDirectory(path.replace(/\/[^/]*$/, ''), done))
+  for (const server of b.cluster.servers) server.crash()
+  for (const server of b.cluster.servers) server.start()
+  const answers: boolean[] = []
+  while (filesOf(first).length < 3) {
+    answers.push(await checked(b).then(isWell, () => false))
+    await b.simulation.sleep(10)
+  }
+  assert.ok(answers.length > 0 && !answers.includes(true), answers.join())
+})
+
+story('a server with a wrong clock goes on keeping files', { seed: 15 }, async (b) => {
+  b.cluster.servers[1]?.process.clock.jumpWall(2_000_000)
+  await put(b, 'first', 1)
+  await until(b, 'three copies', () => areEqual(b))
+  assert.deepEqual(
+    (await checked(b)).servers.map(({ isAway, late }) => isAway || late > 0),
+    [false, false, false],
+  )
+})

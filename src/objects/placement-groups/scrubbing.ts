@@ -1,0 +1,87 @@
+/**
+ * Finds damage before somebody reads it: every chunk is read once in a month, and a damaged one is made again from
+ * other copies.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import type { ChunkStore } from '../../storage/blobs/index.ts'
+import { SHARDS } from '../../storage/blobs/index.ts'
+import type { EndStep, Task, Tasks } from '../../platform/tasks/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { Missing, SizedBlob } from './fetching.ts'
+import { missingOf } from './fetching.ts'
+import type { BlobState } from './lost-blobs.ts'
+import type { ReadingContext } from './shard-reading.ts'
+import { readShard } from './shard-reading.ts'
+
+/** The disk rests for so many times as long as a chunk took. */
+const REST = 9
+const SCRUB_MS = 30 * 86_400_000
+
+/**
+ * Reads every chunk of the blob. `done` gets those that are damaged or not there, and how many of them the disk has
+ * returned damaged. A chunk that is not there may never have been fetched, so it says nothing about the disk.
+ */
+export function findDamage(
+  { clock }: Pick<World, 'clock'>,
+  chunks: ChunkStore,
+  blob: SizedBlob,
+  done: (missing: readonly Missing[], damaged: number) => void,
+): void {
+  const all = missingOf(blob, chunks, undefined)
+  const missing: Missing[] = []
+  let damaged = 0
+  const next = (at: number): void => {
+    const one = all[at]
+    if (one === undefined) return done(missing, damaged)
+    const beganMs = clock.monotonicMs()
+    return readThrough(chunks, one, (why) => {
+      if (why !== undefined) missing.push(one)
+      if (why !== undefined && why.code !== 'not-found') damaged++
+      clock.setTimer((clock.monotonicMs() - beganMs) * REST, () => next(at + 1))
+    })
+  }
+  next(0)
+}
+
+/** `done` gets nothing if the chunk is whole. */
+function readThrough(chunks: ChunkStore, { chunk, from, to }: Missing, done: (why: Failure | undefined) => void): void {
+  const reading = chunks.read(chunk.blob, from, to)
+  const next = (): void =>
+    reading.next((read) => {
+      if (read.ok && read.value.length > 0) next()
+      else done(read.ok ? undefined : read.error)
+    })
+  next()
+}
+
+export type ScrubbingContext = ReadingContext & {
+  readonly world: Pick<World, 'clock' | 'random'>
+  readonly tasks: Tasks
+  /** In which time everything is read once. */
+  readonly scrubMs?: number
+  /** Reads one blob, and mends it if it is damaged. */
+  readonly check: (asked: BlobState, done: () => void) => void
+}
+
+/**
+ * Reads one shard after another. It begins anywhere, so that a server which often restarts reads all of them in
+ * the end.
+ */
+export function scrub(context: ScrubbingContext): Task {
+  const { world, tasks, scrubMs = SCRUB_MS, check } = context
+  let shard = Math.floor(world.random.fraction() * SHARDS)
+  const step = (ended: EndStep): void =>
+    readShard(context, shard, (read) => {
+      if (!read.ok) return ended(read)
+      const blobs = read.value.isHere ? Array.from(read.value.blobs).filter(([, { sizeBytes }]) => sizeBytes > 0) : []
+      const next = (at: number): void => {
+        const [id, note] = blobs[at] ?? []
+        if (id !== undefined && note !== undefined)
+          return check({ blob: { shard, id }, note, shard: read.value.shard }, () => next(at + 1))
+        shard = (shard + 1) % SHARDS
+        return ended()
+      }
+      return next(0)
+    })
+  return tasks.begin({ name: 'check-files', everyMs: scrubMs / SHARDS, step })
+}

@@ -1,0 +1,35 @@
+/** How changes of shards are joined, so that a write to another region is not needed for each. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { latin1, memberId, ok } from '../../platform/base/index.ts'
+import { createSimulation } from '../../lab/index.ts'
+import type { RequestOp } from '../../protocol/etcd/index.ts'
+import type { Shard } from './records.ts'
+import { createChanges } from './shard-changes.ts'
+
+const id = memberId(1n)
+const shard = (number: number): Shard => ({
+  number,
+  revision: 7,
+  copies: [{ id, server: id, state: 'stays', reason: 'created' }],
+})
+
+test('changes of the same moment are one transaction, in which each has its own condition, and none is made twice', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('a')
+  const sent: (readonly RequestOp[])[] = []
+  let answers = 0
+  const change = createChanges(world, {
+    commit({ success }, _patience, done) {
+      sent.push(success)
+      done(ok({ succeeded: true, responses: [] }))
+    },
+  })
+  // Two blobs of the server want to change the first shard.
+  for (const number of [0, 0, 1, 2]) change(shard(number), [], (answered) => void (answers += Number(answered.ok)))
+  simulation.run({ untilMs: simulation.nowMs + 1_000 })
+  const conditions = sent.map((ops) =>
+    ops.map((op) => (op.type === 'txn' ? op.txn.compare.map(({ key }) => latin1(key)).join() : op.type)),
+  )
+  assert.deepEqual([conditions, answers], [[['s/00', 's/01', 's/02'], ['s/00']], 4])
+})

@@ -1,0 +1,92 @@
+/** What the leader of the home group learns of files before it lets a server leave. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { memberId } from '../../platform/base/index.ts'
+import { createSimulation } from '../../lab/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { encodeShard } from './records.ts'
+import type { ShardMap } from './shard-map.ts'
+import { createShardMap } from './shard-map.ts'
+import type { Follower } from '../metadata/index.ts'
+import { shardKey } from '../metadata/index.ts'
+
+const recordOf = (revision: number, servers: readonly number[]): KeyValue => ({
+  key: shardKey(0),
+  value: encodeShard({
+    copies: servers.map((server) => ({
+      id: memberId(BigInt(100 + server)),
+      server: memberId(BigInt(server)),
+      state: 'stays',
+      reason: 'created',
+    })),
+  }),
+  modRevision: revision,
+  createRevision: 1,
+  version: 1,
+  lease: 0n,
+})
+
+type Stage = { record: KeyValue; isReached: boolean }
+
+const mapOf = (world: World, stage: Stage): ShardMap =>
+  createShardMap({
+    world,
+    files: {
+      exists: () => true,
+      range: (_prefix: string, _untilMs: number, done: (answer: unknown) => void) =>
+        void world.clock.setTimer(5, () =>
+          done(stage.isReached ? { kvs: [stage.record], more: false, count: 1 } : undefined),
+        ),
+      follow({ onRead, onHearing }: Follower) {
+        onRead([stage.record])
+        onHearing?.(true)
+        return () => {}
+      },
+    } as unknown as Parameters<typeof createShardMap>[0]['files'],
+    places: () => [],
+    need() {},
+    onChange() {},
+    onNew() {},
+    onLoad() {},
+  })
+
+test('a server counts as empty only after the records were read anew, also if the watch hears nothing', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('a')
+  const stage = { record: recordOf(5, [1, 2, 3]), isReached: true }
+  const map = mapOf(world, stage)
+  const four = memberId(4n)
+  const pass = (ms: number): void => void simulation.run({ untilMs: simulation.nowMs + ms })
+  map.look()
+  pass(100)
+  assert.deepEqual([map.isOn(four), map.mayBeOn(four)], [false, true])
+  pass(100)
+  assert.equal(map.mayBeOn(four), false)
+  // The shard moves from 2 to 4 while this server is cut off and its watch hears of nothing.
+  stage.isReached = false
+  stage.record = recordOf(9, [1, 4, 3])
+  pass(60_000)
+  assert.equal(map.mayBeOn(four), true)
+  stage.isReached = true
+  pass(60_000)
+  assert.equal(map.mayBeOn(four), true)
+  pass(100)
+  assert.equal(map.mayBeOn(four), true)
+  map.close()
+})
+
+test('a server that keeps its files holds up no other one that leaves', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const map = mapOf(simulation.process('a').world, { record: recordOf(5, [1, 2, 3]), isReached: true })
+  const [three, four] = [memberId(3n), memberId(4n)]
+  map.look()
+  // The leader asks about all of them in the same order, again and again.
+  const ask = (): readonly boolean[] => [map.mayBeOn(three), map.mayBeOn(four)]
+  for (let i = 0; i < 3; i++) {
+    ask()
+    simulation.run({ untilMs: simulation.nowMs + 100 })
+  }
+  assert.deepEqual(ask(), [true, false])
+  map.close()
+})

@@ -1,0 +1,125 @@
+/** Reads what the space for files says of the blobs of a shard. */
+import type { Done, MemberId } from '../../platform/base/index.ts'
+import { err, failure, fromLatin1, latin1, ok } from '../../platform/base/index.ts'
+import type { BlobName } from '../../storage/blobs/index.ts'
+import type { KeyValue, RangeResponse } from '../../protocol/etcd/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { BlobState, BlobNote } from './lost-blobs.ts'
+import type { ShardRecord } from './records.ts'
+import { decodeShard } from './records.ts'
+import type { FilesSpace } from '../metadata/index.ts'
+import {
+  behind,
+  decodeLostBlob,
+  decodeBlobRecord,
+  lostKey,
+  lostPrefix,
+  blobKey,
+  range,
+  shardKey,
+  shardPrefix,
+} from '../metadata/index.ts'
+
+const PATIENCE_MS = 15_000
+/** Records of a shard that are read at once. Dozens of shards are read at the same time. */
+const PAGE = 250
+
+export type ReadingContext = {
+  readonly world: Pick<World, 'clock'>
+  readonly self: MemberId
+  readonly files: Pick<FilesSpace, 'read'>
+  /** How many records are read at once. They are fewer in tests, so that a few files fill many pages. */
+  readonly pageRecords?: number | undefined
+}
+
+/** Each page has the blobs whose ids sort behind `after`, up to the next page, as they were at its revision. */
+export type ReadPages = readonly { readonly after: string; readonly revision: number }[]
+
+/** All blobs of a shard by their ids. `isHere` says whether this server has a copy. */
+export type ShardBlobs = {
+  readonly shard: ShardRecord & { readonly revision: number }
+  readonly isHere: boolean
+  readonly blobs: ReadonlyMap<string, BlobNote>
+  readonly pages: ReadPages
+}
+
+/** Records of one kind. */
+type RecordKind = { readonly prefix: string; readonly take: (id: string, stored: KeyValue) => void }
+/** The place at which the next page begins. */
+type PageStart = { readonly kind: RecordKind; readonly from: string }
+
+/** Reads the records of all blobs, and which of them are lost. */
+export function readShard(context: ReadingContext, number: number, done: Done<ShardBlobs>): void {
+  const { world, self, files, pageRecords = PAGE } = context
+  const records = new Map<string, Omit<BlobNote, 'lost'>>()
+  const lost = new Map<string, BlobNote['lost']>()
+  const read: ReadPages[number][] = []
+  const blobs: RecordKind = { prefix: shardPrefix(number), take: (id, stored) => records.set(id, blobIn(stored)) }
+  const losses: RecordKind = { prefix: lostPrefix(number), take: (id, stored) => lost.set(id, lossIn(stored)) }
+
+  /** Reads a page of each kind that has more. */
+  const page = (open: readonly PageStart[], revision: number): void => {
+    const pages = open.map(({ kind, from }) => range(fromLatin1(from), fromLatin1(behind(kind.prefix)), pageRecords))
+    const ranges = [range(shardKey(number)), ...pages]
+    return files.read(ranges, world.clock.monotonicMs() + PATIENCE_MS, (answers) => {
+      if (!answers.ok) return done(err(failure('no-leader', answers.error.message)))
+      const [first, ...others] = answers.value
+      const shard = shardIn(first)
+      // Without a record nobody knows whose blobs these are, so all of them stay.
+      if (shard === undefined) return done(err(failure('not-found', `nothing is known of the shard ${number}`)))
+      // The shard has moved while its records were read, so perhaps other blobs belong here now.
+      if (revision !== 0 && revision !== shard.revision) return readShard(context, number, done)
+      const left = open.flatMap(({ kind, from }, at): readonly PageStart[] => {
+        // A page begins at the last id of the one before, followed by a zero.
+        if (kind === blobs)
+          read.push({ after: from.slice(kind.prefix.length, -1), revision: others[at]?.header?.revision ?? 0 })
+        const stored = others[at]?.kvs ?? []
+        for (const one of stored) kind.take(latin1(one.key).slice(kind.prefix.length), one)
+        const last = stored.at(-1)
+        return last !== undefined && stored.length === pageRecords ? [{ kind, from: `${latin1(last.key)}\0` }] : []
+      })
+      if (left.length > 0) return page(left, shard.revision)
+      const all = new Map(Array.from(records, ([id, record]) => [id, { ...record, lost: lost.get(id) }]))
+      return done(ok({ shard, isHere: shard.copies.some(({ server }) => server === self), blobs: all, pages: read }))
+    })
+  }
+  page(
+    [blobs, losses].map((kind) => ({ kind, from: kind.prefix })),
+    0,
+  )
+}
+
+/** Reads the records of one blob. Calls back with nothing if it has none, or if nobody answers. */
+export function readNote(
+  { world, files }: ReadingContext,
+  blob: BlobName,
+  done: (asked: BlobState | undefined) => void,
+): void {
+  const ranges = [range(shardKey(blob.shard)), range(blobKey(blob)), range(lostKey(blob))]
+  files.read(ranges, world.clock.monotonicMs() + PATIENCE_MS, (answers) => {
+    if (!answers.ok) return done(undefined)
+    const [first, record, lost] = answers.value
+    const shard = shardIn(first)
+    const [stored] = record?.kvs ?? []
+    const [loss] = lost?.kvs ?? []
+    if (shard === undefined || stored === undefined) return done(undefined)
+    return done({ blob, shard, note: { ...blobIn(stored), lost: loss === undefined ? undefined : lossIn(loss) } })
+  })
+}
+
+/** Reads the answer to a question for the record of a shard. */
+export function shardIn(answer: RangeResponse | undefined): ShardBlobs['shard'] | undefined {
+  const [stored] = answer?.kvs ?? []
+  const record = stored === undefined ? undefined : decodeShard(stored.value)
+  return stored !== undefined && record?.ok === true ? { ...record.value, revision: stored.modRevision } : undefined
+}
+
+function blobIn({ value, modRevision }: KeyValue): Omit<BlobNote, 'lost'> {
+  const blob = decodeBlobRecord(value)
+  return { sizeBytes: blob.ok ? blob.value.sizeBytes : 0, revision: modRevision }
+}
+
+function lossIn({ value, modRevision }: KeyValue): NonNullable<BlobNote['lost']> {
+  const loss = decodeLostBlob(value)
+  return { ...(loss.ok ? loss.value : { lostBytes: 0, wholeOn: [] }), revision: modRevision }
+}

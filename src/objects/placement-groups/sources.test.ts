@@ -1,0 +1,141 @@
+/** What can be read of a blob whose copies are damaged or away, and when it counts as lost. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import type { FailureCode } from '../../platform/base/index.ts'
+import { concatBytes, err, failure, memberId, ok } from '../../platform/base/index.ts'
+import { SEED } from '../../platform/base/property-seed.testkit.ts'
+import type { ChunkStore, BlobReading } from '../../storage/blobs/index.ts'
+import type { ServerPlace } from '../../cluster/placement/index.ts'
+import type { Source } from './blob-reading.ts'
+import { isGone, readCopies } from './blob-reading.ts'
+import type { ShardCopy } from './records.ts'
+import { everySource, othersWith } from './sources.ts'
+
+const BLOB = { shard: 1, id: 'a'.repeat(32) }
+const CONTENT = Uint8Array.from({ length: 12 }, (_, at) => at + 1)
+
+/** A copy that lacks some bytes, and says so with `code`. */
+type Copy = { readonly lacks: ReadonlySet<number>; readonly code: FailureCode; readonly pieceBytes: number }
+
+function reading({ lacks, code, pieceBytes }: Copy, from: number, to: number): BlobReading {
+  let at = from
+  let isOver = false
+  return {
+    next(done) {
+      assert.ok(!isOver, 'nothing is read after a failure')
+      if (at < to && lacks.has(at)) {
+        isOver = true
+        return done(err(failure(code, 'it lacks this byte')))
+      }
+      const first = at
+      while (at < to && at < first + pieceBytes && !lacks.has(at)) at++
+      return done(ok(CONTENT.slice(first, at)))
+    },
+    close() {},
+  }
+}
+
+/** Returns the bytes, or the code of the failure. */
+function readAll(sources: readonly Source[], from: number, to: number): Uint8Array | FailureCode {
+  const blobs: Uint8Array[] = []
+  let failed: FailureCode | undefined
+  const whole = readCopies(BLOB, from, to, sources)
+  const next = (): void =>
+    whole.next((read) => {
+      if (!read.ok) failed = read.error.code
+      else if (read.value.length > 0) {
+        blobs.push(read.value)
+        next()
+      }
+    })
+  next()
+  return failed ?? concatBytes(blobs)
+}
+
+test('a blob is read as long as each byte is whole somewhere, and is lost only if every copy lacks one', () => {
+  const copy = fc.record({
+    lacks: fc.uniqueArray(fc.nat(CONTENT.length - 1), { maxLength: 9 }).map((list) => new Set(list)),
+    code: fc.constantFrom<FailureCode>('not-found', 'data-corrupt', 'disk-failed', 'connection-lost'),
+    pieceBytes: fc.integer({ min: 1, max: 5 }),
+  })
+  const ends = fc.tuple(fc.nat(CONTENT.length), fc.nat(CONTENT.length))
+  fc.assert(
+    fc.property(fc.array(copy, { minLength: 1, maxLength: 4 }), ends, (copies, [one, other]) => {
+      const [from, to] = [Math.min(one, other), Math.max(one, other)]
+      const told = new Set<Copy>()
+      const sources = copies.map((each) => ({
+        read: (_blob: unknown, first: number, end: number) => reading(each, first, end),
+        onFailure: () => void told.add(each),
+      }))
+      const read = readAll(sources, from, to)
+      const missing = Array.from(CONTENT.keys()).find(
+        (at) => at >= from && at < to && copies.every(({ lacks }) => lacks.has(at)),
+      )
+      if (missing === undefined) return assert.deepEqual(read, CONTENT.slice(from, to))
+      const isLost = copies.every(({ code }) => isGone(failure(code, '')))
+      assert.equal(typeof read === 'string' && isGone(failure(read, '')), isLost)
+      assert.equal(told.size, copies.length, 'each copy that was asked in vain is heard of')
+    }),
+    { seed: SEED },
+  )
+})
+
+const SELF = 1n
+type Stage = {
+  readonly copies: Readonly<Record<string, ShardCopy['state']>>
+  /** For how long each server is away. One that is missing here is unknown. */
+  readonly awayMs: Readonly<Record<string, number>>
+  /** Servers that do not answer although they seem to be there. */
+  readonly silent?: readonly string[]
+}
+
+/** Asks everybody for a blob that nobody has. */
+function judged({ copies, awayMs, silent = [] }: Stage): { readonly code: unknown; readonly asked: readonly string[] } {
+  const asked: string[] = []
+  const answer = (server: string): BlobReading => ({
+    next(done) {
+      asked.push(server)
+      done(err(failure(silent.includes(server) ? 'connection-lost' : 'not-found', server)))
+    },
+    close() {},
+  })
+  const shard = Object.entries(copies).map(([server, state]) => ({ server: memberId(BigInt(server)), state }))
+  const context = {
+    world: { endOfTurn: (run: () => void) => run() },
+    self: memberId(SELF),
+    map: { get: () => ({ copies: shard }) },
+    peers: { read: (address: string) => answer(address) },
+    places: () =>
+      Object.entries(awayMs).map(
+        ([server, away]) => ({ server: memberId(BigInt(server)), address: server, awayMs: away }) as ServerPlace,
+      ),
+  } as unknown as Parameters<typeof everySource>[0]
+  const own = { read: () => answer('1') } as unknown as ChunkStore
+  const code = readAll(everySource(context, own, BLOB, 0), 0, 3)
+  asked.sort()
+  const others = othersWith(context, BLOB).length
+  assert.equal(others, Object.keys(awayMs).filter((server) => server !== '1' && server in copies).length)
+  return { code, asked }
+}
+
+test('nothing counts as lost while a server is away that should have a copy, and all others are asked', () => {
+  const [here, all] = [{ 1: 0, 2: 0, 3: 0, 4: 0 }, ['1', '2', '3', '4']]
+  const copies = { 1: 'stays', 2: 'stays', 3: 'stays' } as const
+  const leaving = { ...copies, 3: 'leaving' } as const
+  assert.deepEqual(judged({ copies, awayMs: here }), { code: 'not-found', asked: all })
+  const cases: readonly (readonly [Stage, string])[] = [
+    [{ copies, awayMs: { ...here, 3: 1 } }, 'connection-lost'],
+    [{ copies, awayMs: { 1: 0, 2: 0 } }, 'connection-lost'],
+    [{ copies, awayMs: { ...here, 3: 1e9 } }, 'connection-lost'],
+    [{ copies, awayMs: here, silent: ['2'] }, 'connection-lost'],
+    // Whoever has no copy is asked in case of luck, and nobody waits for it.
+    [{ copies, awayMs: here, silent: ['4'] }, 'not-found'],
+    [{ copies, awayMs: { ...here, 4: 1 } }, 'not-found'],
+    // A server that is to lose its copy is waited for as long as a restart takes.
+    [{ copies: leaving, awayMs: { ...here, 3: 30_000 } }, 'connection-lost'],
+    [{ copies: leaving, awayMs: { ...here, 3: 61_000 } }, 'not-found'],
+    [{ copies: leaving, awayMs: { 1: 0, 2: 0 } }, 'not-found'],
+  ]
+  for (const [stage, code] of cases) assert.equal(judged(stage).code, code, JSON.stringify(stage))
+})

@@ -1,0 +1,41 @@
+/** The servers to which a new blob is sent. */
+import type { MemberId } from '../../platform/base/index.ts'
+import type { ChunkStore } from '../../storage/blobs/index.ts'
+import type { ServerPlace } from '../../cluster/placement/index.ts'
+import type { Target } from './blob-upload.ts'
+import type { Peers } from './peers.ts'
+import type { ShardRecord } from './records.ts'
+import { takingCopies } from './records.ts'
+import type { ShardChoice } from './shard-choice.ts'
+
+export type TargetsContext = {
+  readonly self: MemberId
+  readonly places: () => readonly ServerPlace[]
+  readonly peers: Pick<Peers, 'write'>
+}
+
+/** Returns the copies of the shard that can be reached now. `own` are the blobs on this disk, if they are open. */
+export function targetsOf(
+  { self, places, peers }: TargetsContext,
+  { onFull }: Pick<ShardChoice, 'onFull'>,
+  shard: ShardRecord,
+  own: Pick<ChunkStore, 'begin'> | undefined,
+): readonly Target[] {
+  const noting =
+    (server: MemberId, begin: Target['begin']): Target['begin'] =>
+    (blob, heard) =>
+      begin(blob, {
+        ...heard,
+        onFailure(why) {
+          if (why.code === 'disk-full') onFull(server)
+          heard.onFailure(why)
+        },
+      })
+  return takingCopies(shard).flatMap(({ id, server }): Target[] => {
+    if (server === self) return own === undefined ? [] : [{ id, begin: noting(self, own.begin) }]
+    const place = places().find((one) => one.server === server)
+    if (place?.address === undefined || place.awayMs > 0) return []
+    const { address } = place
+    return [{ id, begin: noting(server, (blob, heard) => peers.write(address, blob, heard)) }]
+  })
+}

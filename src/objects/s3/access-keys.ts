@@ -1,0 +1,104 @@
+/**
+ * Creates, lists and revokes access keys. A secret is derived from the id and the cluster key, so it appears in no log,
+ * snapshot or backup. The id encodes the owner:
+ *
+ * - `SKEINA…`: created while auth was disabled, when anyone could. Invalid once auth is enabled.
+ * - `SKEINR…`: root, with all permissions.
+ * - `SKEINU…`: the user whose number follows.
+ * - `SKEIND` plus the rest of such an id: used in a download URL that a server presigns for a user. Its secret is
+ *   never disclosed, it has no record to revoke, and the URL expires after a minute.
+ */
+import type { Done } from '../../platform/base/index.ts'
+import { latin1, ok } from '../../platform/base/index.ts'
+import type { Problem } from './problem.ts'
+import type { Context } from './service-types.ts'
+import {
+  ACCESS_KEYS,
+  accessKeyKey,
+  decodeCreation,
+  encodeCreation,
+  deleting,
+  putting,
+  under,
+} from '../metadata/index.ts'
+
+/** Access key id prefixes. Ids have 20 characters like AWS's, which some clients check. */
+const KINDS = { open: 'SKEINA', root: 'SKEINR', user: 'SKEINU' } as const
+const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'
+const ID_CHARACTERS = 20
+const NUMBER_CHARACTERS = 5
+export const ID_RANDOM_BYTES = 14
+
+export type AccessKey = { readonly id: string; readonly createdMs: number }
+/** An access key's owner: `open` (created while auth was disabled), root, or a user number. */
+export type KeyOwner = 'open' | 'root' | number
+
+export function accessKeyId(owner: KeyOwner, random: Uint8Array): string {
+  const start = typeof owner === 'number' ? KINDS.user + digitsOf(owner) : KINDS[owner]
+  return (start + Array.from(random, (byte) => LETTERS[byte & 31]).join('')).slice(0, ID_CHARACTERS)
+}
+
+const PLAIN = 'SKEIN'
+const OF_ADDRESS = `${PLAIN}D`
+
+/** Returns an access key id for a download URL that a server presigns for this owner. */
+export const addressId = (owner: KeyOwner, random: Uint8Array): string =>
+  (OF_ADDRESS + accessKeyId(owner, random).slice(PLAIN.length)).slice(0, ID_CHARACTERS)
+
+export const isOfAddress = (id: string): boolean => id.startsWith(OF_ADDRESS)
+
+/** Whether the id has the format of a Skein access key id. */
+export const isKeyId = (id: string): boolean => /^SKEIN[ARU][A-Z2-7]{14}$/.test(id)
+
+function digitsOf(user: number): string {
+  const digits = Array.from({ length: NUMBER_CHARACTERS }, (_, at) => LETTERS[Math.floor(user / 32 ** at) % 32])
+  return digits.reverse().join('')
+}
+
+export function ownerOf(id: string): KeyOwner {
+  if (isOfAddress(id)) return ownerOf(PLAIN + id.slice(OF_ADDRESS.length))
+  if (id.startsWith(KINDS.root)) return 'root'
+  if (!id.startsWith(KINDS.user)) return 'open'
+  const digits = id.slice(KINDS.user.length, KINDS.user.length + NUMBER_CHARACTERS)
+  return Array.from(digits).reduce((number, digit) => number * 32 + LETTERS.indexOf(digit), 0)
+}
+
+export function addKey(
+  { store, clock }: Pick<Context, 'store' | 'clock'>,
+  id: string,
+  untilMs: number,
+  done: Done<AccessKey, Problem>,
+): void {
+  const key = { id, createdMs: Math.floor(clock.wallMs()) }
+  const request = { compare: [], success: [putting(accessKeyKey(id), encodeCreation(key))], failure: [] }
+  store.commit(request, { untilMs }, (result) => done(result.ok ? ok(key) : result))
+}
+
+/** Deletes an access key. This takes effect at once, because every S3 request reads the key's record. */
+export function revokeKey(
+  { store }: Pick<Context, 'store'>,
+  id: string,
+  untilMs: number,
+  done: Done<void, Problem>,
+): void {
+  const request = { compare: [], success: [deleting(accessKeyKey(id))], failure: [] }
+  store.commit(request, { untilMs }, (result) => done(result.ok ? ok() : result))
+}
+
+export function listKeys(
+  { store }: Pick<Context, 'store'>,
+  untilMs: number,
+  done: Done<readonly AccessKey[], Problem>,
+): void {
+  store.read([under(ACCESS_KEYS)], untilMs, (answers) => {
+    if (!answers.ok) return done(answers)
+    return done(
+      ok(
+        (answers.value[0]?.kvs ?? []).map((stored) => {
+          const made = decodeCreation(stored.value)
+          return { id: latin1(stored.key).slice(ACCESS_KEYS.length), createdMs: made.ok ? made.value.createdMs : 0 }
+        }),
+      ),
+    )
+  })
+}

@@ -1,0 +1,21 @@
+/** How a path is divided into a bucket and the name of an object. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { utf8 } from '../../platform/base/index.ts'
+import { nameOf, placeOf } from './ask.ts'
+
+test('a name has up to 1,024 bytes of UTF-8, and everything behind the bucket belongs to it', () => {
+  const read = (path: string): string => {
+    const place = placeOf(path)
+    return place.ok ? `${place.value.bucket} ${nameOf(place.value.key)}` : place.error.code
+  }
+  assert.deepEqual(
+    ['/photos', '/photos/', '/photos/2026//a/', '/photos/a%2Fb%20c', '/photos/%C3%A4', '/photos/%FF'].map(read),
+    ['photos ', 'photos ', 'photos 2026//a/', 'photos a/b c', 'photos ä', 'InvalidArgument'],
+  )
+  for (const letter of ['a', 'ä', '🦊']) {
+    const longest = letter.repeat(1_024 / utf8(letter).length)
+    assert.equal(read(`/b/${encodeURIComponent(longest)}`), `b ${longest}`)
+    assert.equal(read(`/b/${encodeURIComponent(longest)}a`), 'KeyTooLongError')
+  }
+})

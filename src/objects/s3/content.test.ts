@@ -1,0 +1,59 @@
+/** What a body is compared with. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { crc32, utf8 } from '../../platform/base/index.ts'
+import { checkPayload, comparing } from './content.ts'
+import { digestsOf } from './digests.ts'
+
+/** The SHA-256 of `hello`. */
+const HELLO = '2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824'
+const FRAMED = 'STREAMING-UNSIGNED-PAYLOAD-TRAILER'
+
+/** Returns the checksums that are stored, or the code of the refusal. */
+function judged(payload: string, body: string, fields: Readonly<Record<string, string>> = {}, needed?: 'crc32') {
+  const signature = {
+    payload,
+    keyId: '',
+    scope: '',
+    time: '',
+    timeMs: 0,
+    expiresMs: 0,
+    signedFields: [],
+    signature: '',
+  }
+  const comparison = comparing(
+    { fields: new Map(Object.entries(fields)) },
+    { signature, secret: '' },
+    digestsOf({ checksum: crc32 }),
+    { needed, onContent() {} },
+  )
+  const pushed = comparison.push(utf8(body))
+  const described = pushed.ok ? comparison.end() : pushed
+  return described.ok ? described.value.checksums.map(({ value }) => value) : described.error.code
+}
+
+test('a hash of the body is compared however it is written, and anything else in its place is refused', () => {
+  for (const payload of [HELLO, HELLO.toUpperCase()]) {
+    assert.equal(checkPayload({ payload }).ok, true)
+    assert.deepEqual(judged(payload, 'hello'), [])
+    assert.equal(judged(payload, 'hallo'), 'XAmzContentSHA256Mismatch')
+  }
+  for (const payload of ['', 'none', HELLO.slice(1), 'unsigned-payload', 'STREAMING-SOMETHING'])
+    assert.equal(checkPayload({ payload }).ok, false, payload)
+})
+
+test('a checksum that was announced must follow the body', () => {
+  const fields = { 'x-amz-trailer': 'x-amz-checksum-crc32' }
+  assert.deepEqual(judged(FRAMED, '5\r\nhello\r\n0\r\nx-amz-checksum-crc32:NhCmhg==\r\n\r\n', fields), ['NhCmhg=='])
+  assert.equal(judged(FRAMED, '5\r\nhello\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n', fields), 'BadDigest')
+  assert.equal(judged(FRAMED, '5\r\nhello\r\n0\r\n\r\n', fields), 'InvalidRequest')
+  // Nobody would compare one that was not announced.
+  assert.equal(judged(FRAMED, '5\r\nhello\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n'), 'InvalidRequest')
+  // Other fields say nothing about the bytes.
+  assert.deepEqual(judged(FRAMED, '5\r\nhello\r\n0\r\nx-note:1\r\n\r\n'), [])
+})
+
+test('the checksum that an upload needs is computed if its client does not send it', () => {
+  assert.deepEqual(judged(HELLO, 'hello', {}, 'crc32'), ['NhCmhg=='])
+  assert.equal(judged(HELLO, 'hello', { 'x-amz-checksum-crc32': 'AAAAAA==' }, 'crc32'), 'BadDigest')
+})

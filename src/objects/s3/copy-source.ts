@@ -1,0 +1,36 @@
+/** Parses `x-amz-copy-source`: a URL-encoded `BUCKET/KEY`, optionally followed by `?versionId=ID`. */
+import type { Result } from '../../platform/base/index.ts'
+import { latin1, ok } from '../../platform/base/index.ts'
+import type { Ask } from './ask.ts'
+import { placeOf } from './ask.ts'
+import { percentDecoded } from './percent.ts'
+import type { Problem } from './problem.ts'
+import { problem } from './problem.ts'
+
+export type CopySource = {
+  /** The objects that the header can mean. The first that exists is the source. */
+  readonly places: readonly Pick<Ask, 'bucket' | 'key'>[]
+  readonly version: string | undefined
+}
+
+/** Clients that encode the whole path in one piece also encode its slashes. */
+const SOURCE = /^(?:\/|%2[Ff])*([^/?%]+)(\/|%2[Ff])([^?]+)(?:\?versionId=([^&]*))?$/
+
+export function parseCopySource(header: string): Result<CopySource, Problem> {
+  const [, bucket, separator, key = '', version = ''] = SOURCE.exec(header) ?? []
+  if (bucket === undefined)
+    return problem(
+      'InvalidArgument',
+      'x-amz-copy-source must be a URL-encoded BUCKET/KEY, with ?versionId=ID or without.',
+    )
+  // AWS decodes a plus sign as a space, which is what Go's and Java's form encoders need. Skein up to 0.4.0 read it
+  // literally, so that meaning comes first in the form that those versions accepted.
+  const spaced = key.replaceAll('+', ' ')
+  const places: CopySource['places'][number][] = []
+  for (const one of new Set(separator === '/' ? [key, spaced] : [spaced])) {
+    const place = placeOf(`/${bucket}/${one}`)
+    if (!place.ok) return place
+    places.push(place.value)
+  }
+  return ok({ places, version: latin1(percentDecoded(version)) || undefined })
+}

@@ -1,0 +1,93 @@
+/**
+ * The table of header fields and parameters has everything that AWS' reference has, and `docs/files.md` says the same
+ * as the table.
+ */
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import * as aws from '@aws-sdk/client-s3'
+import type { Ask } from './ask.ts'
+import { DECIDED, decisionOf } from './decisions.ts'
+import { operationOf } from './operations.ts'
+
+const askOf = (method: string, path: string, query: string, fields: Readonly<Record<string, string>> = {}): Ask => ({
+  method,
+  bucket: 'photos',
+  key: path.includes('{Key+}') ? 'cat' : '',
+  origin: '',
+  path,
+  parameters: new Map(new URLSearchParams(query)),
+  fields: new Map(Object.entries(fields)),
+  accessKey: '',
+  user: undefined,
+  right: 'read',
+  untilMs: 0,
+})
+
+/**
+ * What the SDK knows of an operation: its method, path and query, and the names of the fields and parameters that it
+ * can send.
+ */
+type Known = {
+  readonly name: string
+  readonly http: readonly [method: string, target: string]
+  readonly names: readonly string[]
+}
+
+/**
+ * Reads the model from which AWS makes its SDK. An operation is `[9, namespace, name, traits, input, output]` there.
+ */
+function knownOperations(): readonly Known[] {
+  return Object.values(aws).flatMap((schema: unknown) => {
+    if (!Array.isArray(schema) || schema[0] !== 9) return []
+    const [, , name, { http }, input] = schema
+    const members: readonly unknown[] = input()[5]
+    const names = members.flatMap((member) => {
+      const traits: unknown = Array.isArray(member) ? member[1] : undefined
+      if (typeof traits !== 'object' || traits === null) return []
+      const { httpHeader, httpQuery, httpPrefixHeaders } = traits as Readonly<Record<string, string | undefined>>
+      return [httpHeader, httpQuery, httpPrefixHeaders && `${httpPrefixHeaders}x`].flatMap((one) => one || [])
+    })
+    return [{ name, http, names }]
+  })
+}
+
+const isServed = ({ http: [method, target], names }: Known): boolean => {
+  const [path = '', query = ''] = target.split('?')
+  const needed = names.filter((name) => name === 'uploadId' || (name === 'partNumber' && method === 'PUT'))
+  return operationOf(askOf(method, path, [query, ...needed].join('&'))).ok
+}
+
+test('something is decided about each header field and parameter that AWS has for what is served', () => {
+  // Directory buckets are another service of AWS, whose listing looks like one of ordinary buckets.
+  const served = knownOperations().filter((known) => known.name !== 'ListDirectoryBuckets' && isServed(known))
+  const names = served.map(({ name }) => name)
+  for (const name of ['PutObject', 'UploadPartCopy', 'ListObjectsV2', 'CreateBucket', 'DeleteObjects', 'ListParts'])
+    assert.ok(names.includes(name), name)
+  assert.ok(!names.includes('PutObjectTagging') && !names.includes('GetBucketPolicy'))
+  const open = served.flatMap(({ name, names: all }) =>
+    all.filter((one) => decisionOf(one) === undefined).map((one) => `${name}: ${one}`),
+  )
+  assert.deepEqual(open, [])
+})
+
+test('docs/files.md has the same list', () => {
+  const page = readFileSync(new URL('../../../../docs/files.md', import.meta.url), 'utf8')
+  const section = page.slice(page.indexOf('### Header fields and parameters')).split('\n## ')[0] ?? ''
+  const wordsIn = (text: string): readonly string[] => Array.from(text.matchAll(/`([^`]+)`/g), ([, word = '']) => word)
+  const [, , served = '', , taken = ''] = section.split('\n\n')
+  const decided = (wanted: 'served' | 'taken'): readonly string[] =>
+    DECIDED.filter((name) => decisionOf(name) === wanted)
+  assert.deepEqual(wordsIn(served), decided('served'))
+  assert.deepEqual(wordsIn(taken), decided('taken'))
+  const rows = Array.from(section.matchAll(/^\| `([^`]+)` *\|([^|]*)\| *(.*?) *\|$/gm), ([, name, fits = '', set]) => [
+    name,
+    wordsIn(fits),
+    set,
+  ])
+  const refusals = DECIDED.flatMap((name) => {
+    const decision = decisionOf(name)
+    return typeof decision === 'object' ? [[name, decision.fits ?? [], decision.set]] : []
+  })
+  assert.deepEqual(rows, refusals)
+})

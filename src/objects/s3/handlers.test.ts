@@ -1,0 +1,38 @@
+/** Which calls of an operator make the space for files. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ok } from '../../platform/base/index.ts'
+import { createSimulation } from '../../lab/index.ts'
+import type { UnaryHandler } from '../../api/listener/index.ts'
+import { encodeFilesRequest, FILES_PATHS } from '../../protocol/wire/index.ts'
+import { filesHandlers } from './handlers.ts'
+import { MemorySpace, NO_USERS } from './memory-space.testkit.ts'
+
+test('only a new bucket or access key makes the space for files, and every call is answered', () => {
+  const { world } = createSimulation({ seed: 1 }).process('a')
+  const space = new MemorySpace()
+  let prepared = 0
+  const handlers = filesHandlers({
+    world,
+    store: space.store,
+    prepare(_untilMs, done) {
+      prepared++
+      done(ok())
+    },
+    secretOf: (id) => id,
+    users: NO_USERS,
+  })
+  const making = Object.values(FILES_PATHS).flatMap((path) => {
+    const handler = handlers.get(path)
+    if (handler === undefined) return []
+    let answers = 0
+    const answered = (): void => void answers++
+    const call = { deadlineMs: 1e9, metadata: new Map(), respond: answered, fail: answered }
+    prepared = 0
+    handler(encodeFilesRequest({ name: 'photos', user: '', right: 0 }), call as unknown as Parameters<UnaryHandler>[1])
+    space.settle()
+    assert.equal(answers, 1, path)
+    return prepared > 0 ? [path] : []
+  })
+  assert.deepEqual(new Set(making), new Set([FILES_PATHS.createBucket, FILES_PATHS.createKey]))
+})

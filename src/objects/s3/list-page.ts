@@ -1,0 +1,42 @@
+/** Parses a ListObjectsV2 response, for clients that request `encoding-type=url`. */
+import type { Result } from '../../platform/base/index.ts'
+import { err, failure, latin1, ok, text, utf8 } from '../../platform/base/index.ts'
+import { percentDecoded } from './percent.ts'
+import type { Element } from './xml.ts'
+import { readXml } from './xml.ts'
+
+/** `modified` is an ISO 8601 timestamp. */
+export type ListedFile = { readonly key: string; readonly sizeBytes: number; readonly modified: string }
+export type ListPage = {
+  readonly files: readonly ListedFile[]
+  /** `CommonPrefixes`, if the request had a delimiter. */
+  readonly folders: readonly string[]
+  /** The continuation token. Undefined on the last page. */
+  readonly next: string | undefined
+}
+
+const textOf = ({ children }: Element, name: string): string => children.find((one) => one.name === name)?.text ?? ''
+
+export function readListPage(body: Uint8Array): Result<ListPage> {
+  const read = readXml(body)
+  if (!read.ok || read.value.name !== 'ListBucketResult')
+    return err(failure('protocol-error', 'the answer to ListObjectsV2 is no list: is this an S3 server?'))
+  const list = read.value
+  const isEncoded = textOf(list, 'EncodingType') === 'url'
+  const nameIn = (element: Element, field: string): string => {
+    const name = textOf(element, field)
+    return isEncoded ? text(percentDecoded(latin1(utf8(name.replaceAll('+', ' '))))) : name
+  }
+  const all = (name: string): readonly Element[] => list.children.filter((one) => one.name === name)
+  const files = all('Contents').map((one) => ({
+    key: nameIn(one, 'Key'),
+    sizeBytes: Number(textOf(one, 'Size')),
+    modified: textOf(one, 'LastModified'),
+  }))
+  const folders = all('CommonPrefixes').map((one) => nameIn(one, 'Prefix'))
+  if (textOf(list, 'IsTruncated') !== 'true') return ok({ files, folders, next: undefined })
+  const next = textOf(list, 'NextContinuationToken')
+  // A caller that mistook a truncated listing for a complete one would delete data that it needs.
+  if (next === '') return err(failure('protocol-error', 'the server lists only some names, and not the rest'))
+  return ok({ files, folders, next })
+}

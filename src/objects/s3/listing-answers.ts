@@ -1,0 +1,143 @@
+/** ListObjects and ListObjectsV2: one listing, two response formats. */
+import type { Result } from '../../platform/base/index.ts'
+import { fromBase64, fromLatin1, latin1, ok, toBase64, utf8 } from '../../platform/base/index.ts'
+import { xmlAnswer } from './answer.ts'
+import type { Ask } from './ask.ts'
+import { MAX_KEY_BYTES, nameOf } from './ask.ts'
+import { PREFIX } from './checksum-names.ts'
+import type { Entry, Page } from './listing.ts'
+import { listObjects } from './listing.ts'
+import { percentEncoded } from './percent.ts'
+import type { Problem } from './problem.ts'
+import { problem } from './problem.ts'
+import type { Operation } from './service-types.ts'
+import { isoDate } from './times.ts'
+import type { Tree } from './xml.ts'
+import { isWritable } from './xml.ts'
+import type { ObjectHead } from '../metadata/index.ts'
+
+const MOST = 1000
+
+export const listAll: Operation = (context, ask, reply) => {
+  const { parameters } = ask
+  const isSecond = parameters.get('list-type') === '2'
+  const find = (name: string): string => latin1(utf8(parameters.get(name) ?? ''))
+  const most = mostOf(ask)
+  if (!most.ok) return reply(most)
+  const token = parameters.get('continuation-token')
+  const before = token === undefined ? undefined : fromBase64(token)
+  if (token !== undefined && before === undefined)
+    return reply(problem('InvalidArgument', 'The continuation token is not one of this server.'))
+  const after = isSecond ? (before === undefined ? find('start-after') : latin1(before)) : markedIn(ask, 'marker')
+  const wanted = { prefix: find('prefix'), delimiter: find('delimiter'), after, most: most.value }
+  return listObjects(context, ask, wanted, (page) => {
+    if (!page.ok) return reply(page)
+    const { entries, next } = page.value
+    // With `max-keys=0` the response is never truncated.
+    const isTruncated = next !== undefined && wanted.most > 0
+    const written = writerOf(ask)
+    const common: Tree = [
+      ['Name', ask.bucket],
+      ['Prefix', written(wanted.prefix)],
+      ['Delimiter', wanted.delimiter === '' ? undefined : written(wanted.delimiter)],
+      ['MaxKeys', wanted.most],
+      ['EncodingType', parameters.get('encoding-type')],
+      ['IsTruncated', isTruncated],
+    ]
+    const own = isSecond
+      ? secondVersion(ask, page.value, isTruncated)
+      : firstVersion(ask, page.value, isTruncated, after)
+    return reply(ok(xmlAnswer('ListBucketResult', [...common, ...own, ...entriesOf(entries, ask, isSecond)])))
+  })
+}
+
+/** Parses `max-keys`. */
+export function mostOf({ parameters }: Ask): Result<number, Problem> {
+  const asked = parameters.get('max-keys') ?? String(MOST)
+  if (/^\d{1,9}$/.test(asked)) return ok(Math.min(MOST, Number(asked)))
+  return problem('InvalidArgument', 'max-keys must be a number.')
+}
+
+function secondVersion(ask: Ask, { entries, next = '' }: Page, isTruncated: boolean): Tree {
+  const { parameters } = ask
+  const startAfter = parameters.get('start-after')
+  return [
+    ['KeyCount', entries.length],
+    ['StartAfter', startAfter === undefined ? undefined : writerOf(ask)(latin1(utf8(startAfter)))],
+    ['ContinuationToken', parameters.get('continuation-token')],
+    ['NextContinuationToken', isTruncated ? toBase64(fromLatin1(next)) : undefined],
+  ]
+}
+
+function firstVersion(ask: Ask, { next = '' }: Page, isTruncated: boolean, after: string): Tree {
+  return [
+    ['Marker', writerOf(ask)(after)],
+    ['NextMarker', isTruncated ? markerOf(ask, next) : undefined],
+  ]
+}
+
+/** The prefix of base64-encoded markers. It is longer than any object key, so it cannot be mistaken for one. */
+const ENCODED = '~'.repeat(MAX_KEY_BYTES + 1)
+
+/**
+ * Formats a pagination marker. A key that XML cannot represent is base64-encoded: the client echoes the marker, and a
+ * lossy one would skip or repeat objects.
+ */
+export function markerOf(ask: Ask, name: string): string {
+  const marker = writerOf(ask)(name)
+  return isWritable(marker) ? marker : ENCODED + toBase64(fromLatin1(name))
+}
+
+/** Parses a pagination marker; the inverse of `markerOf`. */
+export function markedIn({ parameters }: Ask, parameter: string): string {
+  const marker = parameters.get(parameter) ?? ''
+  const encoded = marker.startsWith(ENCODED) ? fromBase64(marker.slice(ENCODED.length)) : undefined
+  return latin1(encoded ?? utf8(marker))
+}
+
+/** Returns the formatter for object keys. Clients request URL encoding because XML cannot hold every character. */
+export function writerOf({ parameters }: Ask): (key: string) => string {
+  return parameters.get('encoding-type') === 'url' ? (key) => percentEncoded(fromLatin1(key), true) : nameOf
+}
+
+function entriesOf(entries: readonly Entry[], ask: Ask, isSecond: boolean): Tree {
+  const written = writerOf(ask)
+  const hasOwner = !isSecond || ask.parameters.get('fetch-owner') === 'true'
+  const hasMetadata = ask.parameters.get('metadata') === 'true'
+  return entries.map((entry) =>
+    'group' in entry
+      ? ['CommonPrefixes', [['Prefix', written(entry.group)]]]
+      : [
+          'Contents',
+          [
+            ['Key', written(entry.key)],
+            ['LastModified', isoDate(entry.head.modifiedMs)],
+            ['ETag', `"${entry.head.etag}"`],
+            ['Size', entry.head.sizeBytes],
+            ['StorageClass', 'STANDARD'],
+            ['Owner', hasOwner ? OWNER : undefined],
+            ['UserMetadata', hasMetadata ? metadataOf(entry.head) : undefined],
+          ],
+        ],
+  )
+}
+
+/**
+ * Formats `UserMetadata` for MinIO's client, which compares it between source and target: `x-amz-meta-*` names are
+ * capitalized. Names that are invalid in XML are omitted.
+ */
+function metadataOf({ fields }: ObjectHead): Tree {
+  return fields.flatMap(({ name, value }) => {
+    if (name.startsWith(PREFIX) || !/^[a-z][\w.-]*$/.test(name)) return []
+    const own = name.startsWith('x-amz-meta-')
+      ? name.replaceAll(/(?<=^|-)[a-z]/g, (first) => first.toUpperCase())
+      : name
+    return [[own, nameOf(value)] as const]
+  })
+}
+
+/** The owner of every bucket and object is the cluster. */
+export const OWNER: Readonly<Tree> = [
+  ['ID', 'skein'],
+  ['DisplayName', 'skein'],
+]

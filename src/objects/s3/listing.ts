@@ -1,0 +1,137 @@
+/**
+ * Lists a bucket's objects in byte order. With a delimiter, keys roll up into common prefixes, and the scan seeks past
+ * each. A page that needs too many reads is truncated early.
+ */
+import type { Done, Result } from '../../platform/base/index.ts'
+import { fromLatin1, latin1, ok } from '../../platform/base/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import type { Ask } from './ask.ts'
+import { PATIENCE_MS } from './ask.ts'
+import { guardRanges, headOf, judgeGuards } from './guard.ts'
+import type { Problem } from './problem.ts'
+import type { Context } from './service-types.ts'
+import type { ObjectHead } from '../metadata/index.ts'
+import { behind, headPrefix, range, readAt } from '../metadata/index.ts'
+
+const MAX_READS = 1_000
+/** A page is truncated when this much time is left: reads may be slow, and after a timeout the client starts over. */
+const LEFT_MS = PATIENCE_MS / 2
+export const LEAST_SPAN = 2
+
+export type ListingRequest = {
+  readonly prefix: string
+  readonly delimiter: string
+  /** The last entry of the previous page. */
+  readonly after: string
+  readonly most: number
+}
+
+export type Entry = { readonly key: string; readonly head: ObjectHead } | { readonly group: string }
+
+export type Page = {
+  readonly entries: readonly Entry[]
+  /** The marker for the next page. Undefined on the last page. */
+  readonly next: string | undefined
+}
+
+export type ListingContext = Pick<Context, 'store' | 'clock'>
+
+export function listObjects(
+  context: ListingContext,
+  ask: Ask,
+  wanted: ListingRequest,
+  done: Done<Page, Problem>,
+): void {
+  const { prefix, after } = wanted
+  const groupBefore = groupOf(after, wanted)
+  const next = after === '' ? '' : groupBefore === after ? behind(after) : `${after}\0`
+  const from = next > prefix ? next : prefix
+  readOn(context, ask, { wanted, entries: [], from, reads: 0, span: wanted.most + 1, revision: 0 }, done)
+}
+
+type State = {
+  readonly wanted: ListingRequest
+  readonly entries: Entry[]
+  readonly from: string
+  readonly reads: number
+  /** The limit of the next range read. */
+  readonly span: number
+  /**
+   * The revision for serializable follow-up reads. 0 forces a linearizable read: the first one, or when the replica
+   * lacks the revision.
+   */
+  readonly revision: number
+}
+
+/** Returns the key's common prefix, or undefined if the key is listed individually. */
+export function groupOf(
+  key: string,
+  { prefix, delimiter }: Pick<ListingRequest, 'prefix' | 'delimiter'>,
+): string | undefined {
+  if (delimiter === '') return undefined
+  const at = key.indexOf(delimiter, prefix.length)
+  return at === -1 ? undefined : key.slice(0, at + delimiter.length)
+}
+
+function readOn(context: ListingContext, ask: Ask, state: State, done: Done<Page, Problem>): void {
+  const { store } = context
+  const { wanted, entries, from, reads, span, revision } = state
+  const base = headPrefix(ask.bucket)
+  const end = behind(`${base}${wanted.prefix}`)
+  const start = `${base}${from}`
+  const known = entries.length
+  // Read one extra key to learn whether the listing is truncated.
+  const most = Math.min(span, wanted.most - known + 1)
+  const objects = start < end ? [range(fromLatin1(start), fromLatin1(end), most)] : []
+  const ranges = [...guardRanges(ask), ...objects]
+  store.read(revision === 0 ? ranges : ranges.map((one) => readAt(one, revision)), ask.untilMs, (answers) => {
+    if (!answers.ok && revision > 0) return readOn(context, ask, { ...state, revision: 0 }, done)
+    const rest = answers.ok ? judgeGuards(ask, answers.value) : answers
+    if (!rest.ok) return done(rest)
+    const [found] = rest.value
+    const taken = take(found?.kvs ?? [], base.length, state)
+    if (!taken.ok) return done(taken)
+    const { isFull, next } = taken.value
+    if (isFull || (found?.more === true && isLong(context, ask, reads)))
+      return done(ok({ entries, next: lastOf(entries) }))
+    if (found?.more !== true) return done(ok({ entries, next: undefined }))
+    // Size the next read by what this one yielded: under large common prefixes, most keys read are skipped.
+    const wider = Math.max(LEAST_SPAN, 2 * (entries.length - known))
+    const further = { from: next, reads: reads + 1, span: wider, revision: store.revision() }
+    return readOn(context, ask, { ...state, ...further }, done)
+  })
+}
+
+/** Whether a page has used up its reads or time, and must be truncated early. */
+export const isLong = ({ clock }: Pick<ListingContext, 'clock'>, { untilMs }: Ask, reads: number): boolean =>
+  reads >= MAX_READS || clock.monotonicMs() > untilMs - LEFT_MS
+
+function lastOf(entries: readonly Entry[]): string {
+  const last = entries.at(-1)
+  return last === undefined ? '' : 'group' in last ? last.group : last.key
+}
+
+/** Appends listing entries for the keys read, and returns where to resume. */
+function take(
+  kvs: readonly KeyValue[],
+  skip: number,
+  { wanted, entries, from }: State,
+): Result<{ readonly isFull: boolean; readonly next: string }, Problem> {
+  let next = from
+  for (const stored of kvs) {
+    const key = latin1(stored.key, stored.key.length, skip)
+    const group = groupOf(key, wanted)
+    const last = entries.at(-1)
+    next = group === undefined ? `${key}\0` : behind(group)
+    if (group !== undefined && last !== undefined && 'group' in last && last.group === group) continue
+    if (entries.length >= wanted.most) return ok({ isFull: true, next })
+    if (group !== undefined) {
+      entries.push({ group })
+      continue
+    }
+    const head = headOf(stored)
+    if (!head.ok) return head
+    entries.push({ key, head: head.value })
+  }
+  return ok({ isFull: false, next })
+}

@@ -1,0 +1,195 @@
+/**
+ * The space of files in memory, for tests of what happens at the same time. Questions wait until `step` answers one of them, so that a test
+ * decides their order. An answer can be lost, and then nobody knows whether the transaction has taken effect.
+ */
+import { failure, fromLatin1, latin1, ok, toHex } from '../../platform/base/index.ts'
+import type { BlobName, Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
+import type {
+  Compare,
+  KeyValue,
+  RangeRequest,
+  RangeResponse,
+  RequestOp,
+  TxnRequest,
+  TxnResponse,
+} from '../../protocol/etcd/index.ts'
+import { COMPARE_RESULT } from '../../protocol/etcd/index.ts'
+import type { FileUsers } from './access.ts'
+import { problem } from './problem.ts'
+import { rememberRules } from './rules/known-rules.ts'
+import type { Context } from './service-types.ts'
+import type { Store } from './store.ts'
+import { rememberKept } from './versions/kept-buckets.ts'
+import { createLines } from './versions/lines.ts'
+import { blobKey, shardKey } from '../metadata/index.ts'
+
+/** A cluster in which nobody has to log in. */
+export const NO_USERS: FileUsers = {
+  learn: (_untilMs, done) => done(ok()),
+  areNeeded: () => false,
+  callerOf: () => undefined,
+  standingOf: () => 'gone',
+  nameOf: () => undefined,
+  numberOf: () => undefined,
+  number: (_name, _deadlineMs, done) => done({ ok: false, error: failure('invalid-request', 'there is no such user') }),
+}
+
+/** What operations need besides, in a cluster whose servers all know versions. */
+export const knowsVersions = (): Pick<Context, 'kept' | 'lines' | 'rules' | 'dayMs' | 'needVersions'> => ({
+  kept: rememberKept(),
+  lines: createLines(),
+  rules: rememberRules(),
+  dayMs: 86_400_000,
+  needVersions: (_untilMs, done) => done(ok()),
+})
+
+type Stored = Pick<KeyValue, 'value' | 'createRevision' | 'modRevision' | 'version'>
+export type Fate = 'answered' | 'lost before' | 'lost after'
+
+const LOST = problem('ServiceUnavailable', 'lost')
+
+export class MemorySpace {
+  readonly #kvs = new Map<string, Stored>()
+  readonly #waiting: ((fate: Fate) => void)[] = []
+  #revision = 1
+  #drawn = 0
+
+  readonly store: Store = {
+    revision: () => this.#revision,
+    read: (ranges, _untilMs, done) =>
+      void this.#waiting.push((fate) => done(fate === 'answered' ? ok(ranges.map((one) => this.#range(one))) : LOST)),
+    commit: (request, _patience, done) =>
+      void this.#waiting.push((fate) => {
+        const answer = fate === 'lost before' ? undefined : this.#commit(request)
+        done(answer === undefined || fate !== 'answered' ? LOST : ok(answer))
+      }),
+  }
+
+  /** Every blob has a record until it is given up, as in the cluster, and content is not kept at all. */
+  readonly blobs: Blobs = {
+    begin: () => ({
+      waitingBytes: 0,
+      write: () => true,
+      finish: (done) => done(this.blob()),
+      drop() {},
+    }),
+    secure: (blob, done) => this.#secure(blob, done),
+    giveUp: (blob) => this.#giveUp(blob),
+    read: () => ({ next: (done) => done(ok(new Uint8Array())), close() {} }),
+  }
+
+  /** Whether a blob whose shard has moved can be written again. */
+  canCopy = true
+
+  /** Returns a new blob that no transaction keeps yet. */
+  blob(sizeBytes = 9): WrittenBlob {
+    const blob = {
+      shard: 0,
+      id: toHex(Uint8Array.from({ length: 16 }, (_, i) => (i < 2 ? this.#drawn >> (8 * i) : 0))),
+    }
+    this.#drawn++
+    this.#put(latin1(blobKey(blob)), new Uint8Array())
+    return { ...blob, sizeBytes, copies: [], shardRevision: this.#kvs.get(latin1(shardKey(0)))?.modRevision ?? 0 }
+  }
+
+  /** Returns another space with the same records, so that many trials can begin with them. */
+  copy(): MemorySpace {
+    const other = new MemorySpace()
+    for (const [key, stored] of this.#kvs) other.#kvs.set(key, stored)
+    other.#revision = this.#revision
+    other.#drawn = this.#drawn
+    return other
+  }
+
+  get waiting(): number {
+    return this.#waiting.length
+  }
+
+  /** Answers one question. */
+  step(which: number, fate: Fate = 'answered'): void {
+    this.#waiting.splice(which, 1)[0]?.(fate)
+  }
+
+  /** Answers all questions in their order, also those that follow from the answers. */
+  settle(): void {
+    while (this.#waiting.length > 0) this.step(0)
+  }
+
+  /** All keys that begin with this text, with their values. */
+  under(prefix: string): readonly (readonly [key: string, value: Uint8Array])[] {
+    return this.#sorted().flatMap(([key, { value }]) => (key.startsWith(prefix) ? [[key, value] as const] : []))
+  }
+
+  /** Writes the blob again if its shard has changed. */
+  #secure(blob: WrittenBlob, done: (blob: WrittenBlob | undefined) => void): void {
+    this.#waiting.push(() => {
+      const isThere = this.#kvs.has(latin1(blobKey(blob)))
+      const copy = this.blob(blob.sizeBytes)
+      this.#giveUp(blob)
+      if (isThere && this.canCopy && copy.shardRevision !== blob.shardRevision) return done(copy)
+      this.#giveUp(copy)
+      return done(undefined)
+    })
+  }
+
+  #giveUp(blob: BlobName): void {
+    const key = latin1(blobKey(blob))
+    if (this.#kvs.get(key)?.version === 1) this.#kvs.delete(key)
+  }
+
+  #sorted(): readonly (readonly [string, Stored])[] {
+    return [...this.#kvs].sort(([a], [b]) => (a < b ? -1 : 1))
+  }
+
+  #in({ key, rangeEnd }: Pick<RangeRequest, 'key' | 'rangeEnd'>): readonly (readonly [string, Stored])[] {
+    const [from, end] = [latin1(key), latin1(rangeEnd)]
+    const found = this.#kvs.get(from)
+    if (end === '') return found === undefined ? [] : [[from, found]]
+    return this.#sorted().filter(([name]) => name >= from && name < end)
+  }
+
+  #range(request: RangeRequest): RangeResponse {
+    const found = this.#in(request).map(([name, { value, createRevision, modRevision, version }]) => {
+      const key = fromLatin1(name)
+      return { key, value, createRevision, modRevision, version, lease: 0n }
+    })
+    const kvs = request.limit > 0 ? found.slice(0, request.limit) : found
+    return { kvs, more: kvs.length < found.length, count: found.length }
+  }
+
+  #holds(compare: Compare): boolean {
+    const { target, operand, result } = compare
+    if (operand === undefined || !('revision' in operand)) throw new Error(`no comparison of ${target}`)
+    const found = this.#in(compare).map(([, stored]) => stored)
+    return (found.length === 0 ? [undefined] : found).every((stored) => {
+      const own =
+        { version: stored?.version, create: stored?.createRevision, mod: stored?.modRevision }[operand.type] ?? 0
+      if (result === COMPARE_RESULT.equal) return own === operand.revision
+      return result === COMPARE_RESULT.less ? own < operand.revision : own > operand.revision
+    })
+  }
+
+  #commit({ compare, success, failure }: TxnRequest): TxnResponse {
+    const succeeded = compare.every((one) => this.#holds(one))
+    this.#revision++
+    const responses = (succeeded ? success : failure).flatMap((operation) => this.#run(operation))
+    return { header: { clusterId: 1n, memberId: 1n, raftTerm: 1, revision: this.#revision }, succeeded, responses }
+  }
+
+  #run(operation: RequestOp): { readonly type: 'range'; readonly range: RangeResponse }[] {
+    if (operation.type === 'range') return [{ type: 'range', range: this.#range(operation.range) }]
+    if (operation.type === 'txn') {
+      const { compare, success, failure: otherwise } = operation.txn
+      for (const inner of compare.every((one) => this.#holds(one)) ? success : otherwise) this.#run(inner)
+    } else if (operation.type === 'put') this.#put(latin1(operation.put.key), operation.put.value)
+    else if (operation.type === 'deleteRange')
+      for (const [key] of this.#in(operation.deleteRange)) this.#kvs.delete(key)
+    return []
+  }
+
+  #put(key: string, value: Uint8Array): void {
+    const old = this.#kvs.get(key)
+    const createRevision = old?.createRevision ?? this.#revision
+    this.#kvs.set(key, { value, createRevision, modRevision: this.#revision, version: (old?.version ?? 0) + 1 })
+  }
+}

@@ -1,0 +1,258 @@
+/** What operators and users can do with calls, and with the access keys that they get by them. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EMPTY, text, utf8 } from '../../platform/base/index.ts'
+import type { Result } from '../../platform/base/index.ts'
+import * as wire from '../../protocol/wire/index.ts'
+import { HOST, Service, switching, textsIn, valueOf } from './service.testkit.ts'
+
+const { FILES_PATHS } = wire
+const [READ, WRITE, READWRITE] = [1, 2, 3]
+const PLACE = { bucket: 'photos', prefix: EMPTY, after: EMPTY }
+const UNDELETE = { ...PLACE, withinMs: 1_000, isDryRun: false, withExpired: false }
+
+/** `writer` and `reader` have rights to the bucket, and `stranger` has none. */
+function withUsers(): Service {
+  const service = Service.withBucket(['writer', 'reader', 'stranger', 'admin'])
+  service.entries('allow', { name: 'photos', user: 'writer', right: READWRITE })
+  service.entries('allow', { name: 'photos', user: 'reader', right: READ })
+  service.must('PUT /photos?versioning', switching('Enabled'))
+  service.must('PUT /photos/a/cat', { body: 'cat' })
+  return service
+}
+const keyOf = (service: Service, user: string): string => service.entries('createKey', {}, user)[0]?.name ?? ''
+const codeOf = (told: Uint8Array | string): string => (typeof told === 'string' ? told : 'ok')
+const answerOf = <T>(decode: (bytes: Uint8Array) => Result<T>, told: Uint8Array | string): T =>
+  typeof told === 'string' ? assert.fail(told) : valueOf(decode(told))
+const refusalOf = (service: Service, path: string, asked: object, user = 'root'): string =>
+  codeOf(service.call(path, wire.encodeFilesRequest({ name: '', user: '', right: 0, ...asked }), { user }))
+
+test('each user may do what their right says, by a key, by a call and by an address', () => {
+  const start = withUsers()
+  const rules = '<LifecycleConfiguration><Rule><Status>Disabled</Status></Rule></LifecycleConfiguration>'
+  const [readers, writers, roots] = ['root admin writer reader', 'root admin writer', 'root admin']
+  const requests = [
+    ['GET /photos/a/cat', readers],
+    ['PUT /photos', readers],
+    ['PUT /photos/dog', writers],
+    ['DELETE /photos/a/cat', writers],
+    ['DELETE /photos/a/cat?versionId=null', roots],
+    ['PUT /films', roots],
+    ['PUT /photos?versioning', roots, switching('Suspended')],
+    ['PUT /photos?lifecycle', roots, { body: rules }],
+    ['DELETE /photos?lifecycle', roots],
+  ] as const
+  const calls = [
+    [FILES_PATHS.list, readers, wire.encodeListFilesRequest({ ...PLACE, most: 0 })],
+    [FILES_PATHS.measure, readers, wire.encodeMeasureRequest(PLACE)],
+    [FILES_PATHS.undelete, writers, wire.encodeUndeleteRequest(UNDELETE)],
+  ] as const
+  for (const user of ['root', 'admin', 'writer', 'reader', 'stranger', 'unnumbered']) {
+    const service = new Service(start)
+    for (const [path, allowed, message] of calls)
+      assert.equal(codeOf(service.call(path, message, { user })) === 'ok', allowed.includes(user), `${user} ${path}`)
+    assert.equal(service.entries('listBuckets', {}, user).length, Number(readers.includes(user)))
+    const asked = wire.encodeAddressRequest({ bucket: 'photos', key: utf8('a/cat'), host: HOST })
+    const address = service.call(FILES_PATHS.address, asked, { user })
+    if (user === 'unnumbered') {
+      assert.equal(address, 'invalid-request')
+      continue
+    }
+    const opened = service.ask(`GET ${answerOf(wire.decodeAddressResponse, address).path}`, { isUnsigned: true })
+    assert.equal(opened.outcome, readers.includes(user) ? '200' : '403 AccessDenied')
+    const key = keyOf(service, user)
+    for (const [line, allowed, sent] of requests)
+      assert.match(
+        service.ask(line, { ...sent, key }).outcome,
+        allowed.includes(user) ? /^2/ : /^403 AccessDenied/,
+        `${user} ${line}`,
+      )
+  }
+  const key = keyOf(start, 'writer')
+  const many = start.must('POST /photos?delete', {
+    key,
+    body: '<Delete><Quiet>true</Quiet><Object><Key>a</Key><VersionId>a</VersionId></Object></Delete>',
+  })
+  assert.deepEqual(textsIn(many, 'Error/Code'), ['AccessDenied'])
+  start.must('PUT /films')
+  start.entries('allow', { name: 'films', user: 'writer', right: READWRITE })
+  assert.equal(start.ask('DELETE /films', { key }).outcome, '403 AccessDenied')
+  start.entries('deleteKey', { name: key })
+  assert.equal(start.ask('PUT /films', { key }).outcome, '403 InvalidAccessKeyId')
+})
+
+test('users make, see and revoke their own keys only, and a key ends with its user', () => {
+  const service = withUsers()
+  const [own, other] = [keyOf(service, 'reader'), service.entries('createKey', { user: 'writer' }, 'admin')[0]]
+  assert.deepEqual([other?.user, other?.secret], ['writer', `secret of ${other?.name}`])
+  const seenBy = (user: string): readonly string[] => service.entries('listKeys', {}, user).map((one) => one.user)
+  assert.deepEqual([seenBy('admin'), seenBy('reader')], [['', 'writer', 'reader'], ['reader']])
+  assert.equal(refusalOf(service, FILES_PATHS.createKey, { user: 'writer' }, 'reader'), 'permission-denied')
+  assert.deepEqual(
+    [service.key, other?.name, own].map((name) => refusalOf(service, FILES_PATHS.deleteKey, { name }, 'reader')),
+    ['permission-denied', 'permission-denied', 'ok'],
+  )
+  assert.deepEqual(seenBy('root'), ['', 'writer'])
+  const outcome = (): string => service.ask('GET /photos', { key: other?.name ?? '' }).outcome
+  service.onQuestion = () => void (service.users = ['admin'])
+  assert.equal(service.ask('PUT /photos/a/cat', { key: other?.name ?? '' }).outcome, '503 ServiceUnavailable')
+  service.onQuestion = () => {}
+  service.users = []
+  assert.equal(outcome(), '503 ServiceUnavailable')
+  service.users = [undefined, 'reader']
+  assert.deepEqual([outcome(), seenBy('root')], ['403 InvalidAccessKeyId', ['']])
+  assert.deepEqual(
+    service.entries('listUsers', { name: 'photos' }).map(({ name }) => name),
+    ['reader'],
+  )
+})
+
+test('a key from before there were users opens nothing once there are some', () => {
+  const service = Service.withBucket()
+  assert.equal(refusalOf(service, FILES_PATHS.createKey, { user: 'ann' }), 'invalid-request')
+  const made = (sequence: string): string => {
+    const told = service.call(FILES_PATHS.createKey, EMPTY, { 'skein-session': 'a', 'skein-seq': sequence })
+    return answerOf(wire.decodeFilesResponse, told).entries[0]?.name ?? ''
+  }
+  assert.equal(new Set(['1', '1', '2'].map(made)).size, 2)
+  assert.equal(refusalOf(service, FILES_PATHS.deleteKey, { name: made('1') }), 'ok')
+  assert.equal(service.entries('listKeys').length, 2)
+  service.users = []
+  assert.equal(service.ask('GET /photos').outcome, '403 AccessDenied')
+})
+
+test('rights are given, changed and taken back, and end with their bucket', () => {
+  const service = withUsers()
+  const rights = (name: string): string =>
+    service
+      .entries('listUsers', { name })
+      .map((one) => `${one.name} ${one.right}`)
+      .join()
+  assert.equal(rights('photos'), 'reader 1,writer 3')
+  for (const [name, user, right] of [
+    ['photos', 'reader', WRITE],
+    ['photos', 'reader', 9],
+    ['photos', 'stranger', 0],
+    ['photos', 'nobody', 0],
+    ['photos', 'nobody', READ],
+    ['films', 'reader', READ],
+  ])
+    assert.equal(refusalOf(service, FILES_PATHS.allow, { name, user, right }), 'invalid-request')
+  assert.equal(refusalOf(service, FILES_PATHS.listUsers, { name: 'films' }), 'invalid-request')
+  service.entries('allow', { name: 'photos', user: 'reader', right: 0 })
+  service.entries('allow', { name: 'photos', user: 'writer', right: READ })
+  assert.equal(rights('photos'), 'writer 1')
+  service.must('DELETE /photos/a/cat')
+  assert.equal(service.ask('DELETE /photos').outcome, '409 BucketNotEmpty')
+  for (const id of service.must('GET /photos?versions').text.match(/(?<=<VersionId>)\w+/g) ?? [])
+    service.must(`DELETE /photos/a/cat?versionId=${id}`)
+  service.must('DELETE /photos')
+  service.must('PUT /photos')
+  assert.deepEqual([rights('photos'), service.must('PUT /photos/cat').fields['x-amz-version-id']], ['', undefined])
+})
+
+test('versions are switched on together with a rule that ends them, and other rules stay', () => {
+  const service = Service.withBucket()
+  const keep = (act: string, days = 0, bucket = 'photos'): string => {
+    const told = service.call(FILES_PATHS.keep, wire.encodeKeepRequest({ bucket, act, days }))
+    if (typeof told === 'string') return told
+    const answer = valueOf(wire.decodeKeepResponse(told))
+    return `${answer.state} ${answer.days}`
+  }
+  for (const told of [
+    keep('on', 0),
+    keep('on', 36_501),
+    keep('other', 1),
+    ...['on', 'off', 'show'].map((act) => keep(act, 1, 'films')),
+  ])
+    assert.equal(told, 'invalid-request')
+  assert.deepEqual([keep('show'), service.space.under('r/')], ['never 0', []])
+  const body = '<LifecycleConfiguration><Rule><ID>other</ID><Status>Disabled</Status></Rule></LifecycleConfiguration>'
+  let questions = 0
+  service.onQuestion = () =>
+    void (++questions === 3 && new Service(service, service.space).must('PUT /photos?lifecycle', { body }))
+  assert.deepEqual([keep('on', 1), keep('on', 36_500), keep('off')], ['on 1', 'on 36500', 'off 36500'])
+  const rules = service.must('GET /photos?lifecycle')
+  assert.deepEqual(textsIn(rules, 'Rule/ID'), ['other', 'skein-versions'])
+  assert.deepEqual(textsIn(rules, 'Rule/Expiration/ExpiredObjectDeleteMarker'), ['true'])
+})
+
+test('files are put back in pages, also from under many markers, and only within the prefix and the time', () => {
+  const start = Service.withBucket()
+  const undelete = (service: Service, asked: object): readonly string[] => {
+    const keys: string[] = []
+    let after = EMPTY
+    do {
+      const told = service.call(FILES_PATHS.undelete, wire.encodeUndeleteRequest({ ...UNDELETE, ...asked, after }))
+      const page = answerOf(wire.decodeUndeleteResponse, told)
+      keys.push(...page.keys.map((key) => text(key)))
+      after = page.next
+    } while (after.length > 0)
+    return keys
+  }
+  assert.equal(start.call(FILES_PATHS.undelete, wire.encodeUndeleteRequest(UNDELETE)), 'invalid-request')
+  const names = Array.from({ length: 102 }, (_, i) => `b/${100 + i}`)
+  for (const name of ['a', 'b/old', ...names]) start.must(`PUT /photos/${name}`)
+  start.must('PUT /photos?versioning', switching('Enabled'))
+  start.pass(1)
+  start.must('DELETE /photos/b/old')
+  start.pass(1_001)
+  for (const name of ['a', ...names, ...[...names, ...names.slice(70)].flatMap(() => ['b/100', 'b/none'])])
+    start.must(`DELETE /photos/${name}`)
+  // Slow answers make pages shorter.
+  for (const takesMs of [0, 500]) {
+    const service = new Service(start)
+    service.onQuestion = () => void ((service.nowMs += takesMs), (service.offsetMs -= takesMs))
+    assert.deepEqual(undelete(service, { prefix: utf8('b/'), isDryRun: true }), names)
+    assert.deepEqual(undelete(service, { prefix: utf8('b/') }), names)
+    assert.deepEqual(textsIn(service.must('GET /photos'), 'Contents/Key'), names)
+    assert.deepEqual(service.space.under('v/photos/b/1'), [])
+  }
+})
+
+test('people look into folders page by page, measure them, and get an address that saves a file for a minute', () => {
+  const service = Service.withBucket()
+  for (const name of ['a/1', 'a/b/2', 'a/b/3', 'a/c%20%C3%A4', 'b'])
+    service.must(`PUT /photos/${name}`, { body: 'cat' })
+  const prefix = utf8('a/')
+  const list = (after: string, most: number): readonly string[] => {
+    const asked = wire.encodeListFilesRequest({ ...PLACE, prefix, after: utf8(after), most })
+    const { entries, next } = answerOf(wire.decodeListFilesResponse, service.call(FILES_PATHS.list, asked))
+    return [...entries.map((one) => `${text(one.name)} ${one.sizeBytes} ${one.modifiedMs > 0}`), text(next)]
+  }
+  assert.deepEqual(
+    [list('', 2), list('a/b/', 0)],
+    [
+      ['a/1 3 true', 'a/b/ 0 false', 'a/b/'],
+      ['a/c ä 3 true', ''],
+    ],
+  )
+  const [head] = service.space.under('o/')
+  for (let i = 0; i < 1_000; i++) service.plant(utf8(`o/photos/a/${1_000 + i}`), head?.[1] ?? EMPTY)
+  assert.deepEqual([list('', 0).length, list('', 5_000).length], [1_001, 1_001])
+  const measure = (after: string): readonly unknown[] => {
+    const asked = wire.encodeMeasureRequest({ ...PLACE, prefix, after: utf8(after) })
+    const { files, sizeBytes, next } = answerOf(wire.decodeMeasureResponse, service.call(FILES_PATHS.measure, asked))
+    return [files, sizeBytes, text(next)]
+  }
+  assert.deepEqual(measure(''), [1_004, 3_012, ''])
+  service.onQuestion = () => void (service.nowMs += 1_000)
+  assert.deepEqual(
+    [measure(''), measure('a/1998')],
+    [
+      [1_000, 3_000, 'a/1998'],
+      [4, 12, ''],
+    ],
+  )
+  service.onQuestion = () => {}
+  const asked = wire.encodeAddressRequest({ bucket: 'photos', key: utf8('a/c ä'), host: HOST })
+  const line = `GET ${answerOf(wire.decodeAddressResponse, service.call(FILES_PATHS.address, asked)).path}`
+  service.pass(60_000)
+  const { fields } = service.must(line, { isUnsigned: true })
+  assert.deepEqual(
+    [fields['content-type'], fields['content-disposition']],
+    ['application/octet-stream', "attachment; filename*=UTF-8''c%20%C3%A4"],
+  )
+  service.pass(1)
+  assert.equal(service.ask(line, { isUnsigned: true }).outcome, '403 AccessDenied')
+})

@@ -1,0 +1,109 @@
+/**
+ * Counts requests for S3 by what they ask for and how they end. A slow client costs nobody time, so the time of a request runs from the end
+ * of its body to the beginning of its answer.
+ */
+import { exponentialBounds, Histogram } from '../../platform/base/index.ts'
+import type { HttpExchange } from '../../protocol/http/index.ts'
+import type { HttpOutput } from '../../api/listener/index.ts'
+import type { Clock } from '../../platform/world/index.ts'
+import type { Answering } from './answering.ts'
+
+/** The same as those of gRPC calls: from 0.25 ms to 8 s. */
+const BOUNDS = exponentialBounds(0.00025, 2, 16)
+/** Requests that were refused before it was known what they ask for, and those for what is not served. */
+export const OTHER = 'other'
+const SERVED = 'OK'
+
+export type OperationFigures = {
+  /** Ended requests by S3's code, or `OK`. */
+  readonly ended: ReadonlyMap<string, number>
+  readonly seconds: Histogram
+}
+
+export type RequestFigures = {
+  readonly operations: ReadonlyMap<string, OperationFigures>
+  readonly open: number
+  readonly receivedBytes: number
+  readonly sentBytes: number
+}
+
+/** One request that is being counted. */
+export type CountedRequest = {
+  readonly out: HttpOutput
+  /** Says what the request asks for, in the words of AWS. */
+  readonly named: (operation: string) => void
+  readonly answering: (answering: Answering) => Answering
+  readonly exchange: (exchange: HttpExchange) => HttpExchange
+}
+
+export type RequestCounts = {
+  readonly figures: () => RequestFigures
+  readonly begin: (out: HttpOutput) => CountedRequest
+}
+
+export function createRequestCounts(clock: Clock): RequestCounts {
+  const operations = new Map<string, { readonly ended: Map<string, number>; readonly seconds: Histogram }>()
+  const figuresOf = (name: string): { readonly ended: Map<string, number>; readonly seconds: Histogram } => {
+    const known = operations.get(name) ?? { ended: new Map<string, number>(), seconds: new Histogram(BOUNDS) }
+    operations.set(name, known)
+    return known
+  }
+  // Both are watched from the beginning, so that an alert can compare them with what comes.
+  for (const name of ['GetObject', 'PutObject']) figuresOf(name).ended.set(SERVED, 0)
+  let open = 0
+  let receivedBytes = 0
+  let sentBytes = 0
+
+  const begin = (out: HttpOutput): CountedRequest => {
+    let operation = OTHER
+    let sinceMs = clock.monotonicMs()
+    let isOpen = true
+    open++
+    const end = (code: string | undefined): void => {
+      if (!isOpen) return
+      isOpen = false
+      open--
+      if (code === undefined) return
+      const { ended, seconds } = figuresOf(operation)
+      ended.set(code, (ended.get(code) ?? 0) + 1)
+      seconds.observe((clock.monotonicMs() - sinceMs) / 1000)
+    }
+    return {
+      out: {
+        ...out,
+        reply(reply) {
+          sentBytes += reply.body.length
+          out.reply(reply)
+        },
+        write(bytes) {
+          sentBytes += bytes.length
+          return out.write(bytes)
+        },
+      },
+      named: (name) => void (operation = name),
+      answering: ({ reply, ...rest }) => ({
+        ...rest,
+        reply(answer) {
+          end(answer.ok ? SERVED : answer.error.code)
+          reply(answer)
+        },
+      }),
+      exchange: (taker) => ({
+        ...taker,
+        onBody(bytes) {
+          receivedBytes += bytes.length
+          taker.onBody(bytes)
+        },
+        onBodyEnd() {
+          sinceMs = clock.monotonicMs()
+          taker.onBodyEnd()
+        },
+        onCancel() {
+          end(undefined)
+          taker.onCancel()
+        },
+      }),
+    }
+  }
+  return { figures: () => ({ operations, open, receivedBytes, sentBytes }), begin }
+}

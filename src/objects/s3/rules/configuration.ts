@@ -1,0 +1,133 @@
+/**
+ * Validates and writes the lifecycle configuration of a bucket. `r/BUCKET` keeps it in the form in which it came,
+ * because programs compare what they read with what they wrote. A new rule is applied exactly or rejected.
+ */
+import type { Result } from '../../../platform/base/index.ts'
+import { err, ok } from '../../../platform/base/index.ts'
+import type { Problem } from '../problem.ts'
+import { problem } from '../problem.ts'
+import type { Shape } from '../xml-shape.ts'
+import { shapeProblem } from '../xml-shape.ts'
+import type { Element, Tree } from '../xml.ts'
+import { childOf, isWritable, readXml, xmlOf } from '../xml.ts'
+import { CONDITIONS, conditionsOf, hasOuterConditions, isUnreadable, prefixesOf, withOneFilter } from './filter.ts'
+import { hasSizeFilter, ruleOf, textOf } from './rules.ts'
+
+const MOST_RULES = 1_000
+const MOST_ID = 255
+const NAME = 'LifecycleConfiguration'
+const ACTIONS: readonly string[] = ['Expiration', 'NoncurrentVersionExpiration', 'AbortIncompleteMultipartUpload']
+
+const SHAPE: Shape = {
+  children: {
+    [NAME]: ['Rule'],
+    Rule: ['ID', 'Status', 'Prefix', 'Filter', ...ACTIONS],
+    Filter: ['And', ...CONDITIONS],
+    And: CONDITIONS,
+    Expiration: ['Days', 'Date', 'ExpiredObjectDeleteMarker'],
+    NoncurrentVersionExpiration: ['NoncurrentDays', 'NewerNoncurrentVersions'],
+    AbortIncompleteMultipartUpload: ['DaysAfterInitiation'],
+  },
+  repeated: ['Rule'],
+}
+
+const invalid = (message: string): Result<never, Problem> => problem('InvalidArgument', message)
+
+/** Validates the rules of a request, and gives an id to those that have none. Returns what is stored. */
+export function readRules(bytes: Uint8Array, random: () => string): Result<Uint8Array, Problem> {
+  const xml = readXml(bytes)
+  if (!xml.ok) return xml
+  const { name, children: rules } = xml.value
+  if (name !== NAME || rules.length === 0 || rules.length > MOST_RULES)
+    return problem('MalformedXML', `The body must be a ${NAME} with 1 to ${MOST_RULES} rules.`)
+  const misshapen = shapeProblem(xml.value, SHAPE)
+  if (misshapen !== undefined) return err(misshapen)
+  const named = rules.map((rule) => (textOf(rule, 'ID') ? rule : withId(rule, random())))
+  const ids = named.map((rule) => textOf(rule, 'ID') ?? '')
+  if (ids.some((id) => id.length > MOST_ID)) return invalid(`The id of a rule has at most ${MOST_ID} characters.`)
+  if (new Set(ids).size < ids.length) return invalid('Two rules have the same id.')
+  for (const rule of named) {
+    const checked = validate(rule)
+    if (!checked.ok) return checked
+  }
+  return ok(xmlOf(NAME, named.map(withOneFilter).map(treeOf)))
+}
+
+const withId = (rule: Element, id: string): Element => ({
+  ...rule,
+  children: [{ name: 'ID', text: id, children: [] }, ...rule.children.filter(({ name }) => name !== 'ID')],
+})
+
+/** White space is significant in a prefix, and nowhere else. */
+const treeOf = ({ name, text, children }: Element): Tree[number] => [
+  name,
+  children.length > 0 ? children.map(treeOf) : name === 'Prefix' ? text : text.trim(),
+]
+
+/** Rejects a rule that contradicts itself, or of which a part would have no effect. */
+function validate(element: Element): Result<void, Problem> {
+  const read = ruleOf(element)
+  if (!read.ok) return read
+  const rule = read.value
+  const prefixes = prefixesOf(element)
+  if (prefixes.length > 1) return problem('MalformedXML', 'A rule must not have two different prefixes.')
+  if (!prefixes.every(isWritable)) return invalid('A prefix must not have characters that XML 1.0 forbids.')
+  if (CONDITIONS.some((name) => name !== 'Prefix' && conditionsOf(element, name).length > 1))
+    return problem('MalformedXML', 'A rule must not have the same size limit twice.')
+  if (!['true', 'false'].includes(textOf(childOf(element, 'Expiration'), 'ExpiredObjectDeleteMarker') ?? 'false'))
+    return problem('MalformedXML', 'ExpiredObjectDeleteMarker must be true or false.')
+  if (rule.mostOld > 0 && rule.oldDays === undefined)
+    return problem('MalformedXML', 'NewerNoncurrentVersions has no effect without NoncurrentDays.')
+  if (rule.sizes[1] - rule.sizes[0] <= 1) return invalid('No object has a size within the limits of the rule.')
+  if (hasSizeFilter(rule) && (rule.uploadDays !== undefined || rule.endsMarkers))
+    return problem('InvalidRequest', 'A size filter cannot select incomplete uploads or delete markers.')
+  const hasAction = ACTIONS.some((name) => (childOf(element, name)?.children.length ?? 0) > 0)
+  return hasAction || !rule.isOn ? ok() : problem('InvalidRequest', 'An enabled rule has no effect without an action.')
+}
+
+const storedElements = (stored: Uint8Array | undefined): readonly Element[] => {
+  const xml = stored === undefined ? undefined : readXml(stored)
+  return xml?.ok === true ? xml.value.children : []
+}
+
+/** Describes the rules that an older version has stored and that do not do what they say, by their ids. */
+export function storedFlaws(stored: Uint8Array | undefined): ReadonlyMap<string, string> {
+  const flaws = new Map<string, string>()
+  for (const element of storedElements(stored)) {
+    const id = textOf(element, 'ID') ?? ''
+    const flaw = flawOf(withId(element, id))
+    if (flaw !== undefined) flaws.set(id, flaw)
+  }
+  return flaws
+}
+
+function flawOf(element: Element): string | undefined {
+  if (isUnreadable(element)) return 'Its filter is malformed, so the rule is not applied.'
+  const checked = validate(element)
+  const rejected = shapeProblem(element, SHAPE) ?? (checked.ok ? undefined : checked.error)
+  const ambiguous = hasOuterConditions(element)
+    ? `It has two prefixes or filters; the prefix ${JSON.stringify(prefixesOf(element)[0] ?? '')} applies.`
+    : undefined
+  return [ambiguous, rejected?.message].filter((one) => one !== undefined).join(' ') || undefined
+}
+
+/** The rule that `skein bucket versions` writes. Others stay as they are. */
+export const OWN_RULE = 'skein-versions'
+const UPLOAD_DAYS = 7
+
+/** Adds or changes that rule: noncurrent versions expire after `days`, and delete markers once they hide nothing. */
+export function withOwnRule(stored: Uint8Array | undefined, days: number): Uint8Array {
+  const others = storedElements(stored).filter((rule) => textOf(rule, 'ID') !== OWN_RULE)
+  const own: Tree[number] = [
+    'Rule',
+    [
+      ['ID', OWN_RULE],
+      ['Status', 'Enabled'],
+      ['Filter', [['Prefix', '']]],
+      ['Expiration', [['ExpiredObjectDeleteMarker', true]]],
+      ['NoncurrentVersionExpiration', [['NoncurrentDays', days]]],
+      ['AbortIncompleteMultipartUpload', [['DaysAfterInitiation', UPLOAD_DAYS]]],
+    ],
+  ]
+  return xmlOf(NAME, [...others.map(treeOf), own])
+}

@@ -1,0 +1,144 @@
+/**
+ * Applies the rules of all buckets once a day, and counts what these have, on the server that leads the space for files, by the clock on which
+ * the servers agree. `q/BUCKET` says on which day the rules were applied last. A rule that is written today begins at the next midnight in UTC.
+ */
+import type { Done } from '../../../platform/base/index.ts'
+import { latin1, ok } from '../../../platform/base/index.ts'
+import {
+  bucketExists,
+  bucketIn,
+  BUCKETS,
+  decodeCreation,
+  encodeCreation,
+  putting,
+  range,
+  under,
+} from '../../metadata/index.ts'
+import type { KeyValue, RequestOp } from '../../../protocol/etcd/index.ts'
+import type { EndStep, Task, Tasks } from '../../../platform/tasks/index.ts'
+import type { BucketCounts } from '../../../protocol/wire/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { Problem } from '../problem.ts'
+import type { Context } from '../service-types.ts'
+import { endUploads } from '../uploads/ending.ts'
+import { uploadPrefix } from '../uploads/records.ts'
+import { countsKey, encodeCounts } from './counts.ts'
+import { dayKey, DAYS, RULES } from './keys.ts'
+import type { Moment, Rule } from './rules.ts'
+import { abortDaysOf, endMs, storedRules } from './rules.ts'
+import { walkBucket } from './walk.ts'
+
+const PATIENCE_MS = 15_000
+/** How many times a day it looks whether a day has begun. */
+const LOOKS = 1_440
+/** If the agreed clock has jumped, nothing ends before it has gone on steadily for this part of a day. */
+const STEADY = 1 / 24
+const JUMP_MS = 60_000
+
+const dayOf = (ms: number, dayMs: number): number => Math.floor(ms / dayMs) * dayMs
+
+/** Notes that the rules of a bucket were applied today. */
+export const notingDay = (bucket: string, { nowMs, dayMs }: Moment): RequestOp =>
+  putting(dayKey(bucket), encodeCreation({ createdMs: dayOf(nowMs, dayMs) }))
+
+/** Returns the day on which a bucket was made, or its rules were applied. */
+function dayIn(value: Uint8Array, dayMs: number): number {
+  const noted = decodeCreation(value)
+  return noted.ok ? dayOf(noted.value.createdMs, dayMs) : 0
+}
+
+export type RulesContext = {
+  readonly world: Pick<World, 'clock'>
+  readonly tasks: Tasks
+  readonly context: Context
+  readonly leads: () => boolean
+}
+
+export function applyRules({ world: { clock }, tasks, context, leads }: RulesContext): Task {
+  const { store, dayMs } = context
+  /** The agreed clock less the monotonic one, and since when this is the same. */
+  const steady = { offsetMs: Number.NaN, sinceMs: 0 }
+
+  const isSteady = (): boolean => {
+    const nowMs = clock.monotonicMs()
+    const offsetMs = clock.wallMs() - nowMs
+    if (!(Math.abs(offsetMs - steady.offsetMs) < JUMP_MS)) Object.assign(steady, { offsetMs, sinceMs: nowMs })
+    return nowMs - steady.sinceMs >= dayMs * STEADY
+  }
+
+  const walk = (bucket: string, stored: KeyValue | undefined, done: Done<void, Problem>): void => {
+    const moment: Moment = { nowMs: Math.floor(clock.wallMs()), dayMs }
+    const rules = stored === undefined ? [] : storedRules(stored.value)
+    let areRulesCurrent = true
+    const goesOn = (): boolean => areRulesCurrent && leads()
+    // A pass can take hours. An operator who corrects or deletes a rule meanwhile stops it at the next page.
+    const checkRules = (then: () => void): void => {
+      if (stored === undefined) return then()
+      return store.read([range(stored.key)], clock.monotonicMs() + PATIENCE_MS, (answers) => {
+        if (!answers.ok) return done(answers)
+        areRulesCurrent = answers.value[0]?.kvs[0]?.modRevision === stored.modRevision
+        return then()
+      })
+    }
+    const pause = (ms: number, then: () => void): void => void clock.setTimer(ms, () => checkRules(then))
+    const finish: Done<BucketCounts, Problem> = (walked) => {
+      if (!walked.ok || !goesOn()) return done(walked.ok ? ok() : walked)
+      return endUploadsBy(bucket, rules, moment, (ended) => {
+        if (!ended.ok) return done(ended)
+        const counts = putting(countsKey(bucket), encodeCounts({ ...walked.value, countedMs: moment.nowMs }))
+        // The bucket can have been deleted meanwhile.
+        const request = { compare: [bucketExists(bucket)], success: [notingDay(bucket, moment), counts], failure: [] }
+        return store.commit(request, { untilMs: clock.monotonicMs() + PATIENCE_MS, frees: true }, (noted) =>
+          done(noted.ok ? ok() : noted),
+        )
+      })
+    }
+    checkRules(() => walkBucket({ context, bucket, rules, moment, goesOn, pause }, finish))
+  }
+
+  const endUploadsBy = (
+    bucket: string,
+    [rule, ...others]: readonly Rule[],
+    moment: Moment,
+    done: Done<void, Problem>,
+  ): void => {
+    if (rule === undefined) return done(ok())
+    const uploadDays = abortDaysOf(rule)
+    if (uploadDays === undefined) return endUploadsBy(bucket, others, moment, done)
+    const which = {
+      prefix: uploadPrefix(bucket) + rule.prefix,
+      isOver: ({ createdMs, etag }: { readonly createdMs: number; readonly etag: string }) =>
+        etag === '' && moment.nowMs >= endMs(createdMs, uploadDays, dayMs),
+      untilMs: () => clock.monotonicMs() + PATIENCE_MS,
+    }
+    return endUploads(store, which, (ended) => (ended.ok ? endUploadsBy(bucket, others, moment, done) : done(ended)))
+  }
+
+  /** Looks at one bucket after the other. */
+  const walkAll = (
+    [bucket, ...others]: readonly string[],
+    rules: ReadonlyMap<string, KeyValue>,
+    ended: EndStep,
+  ): void => {
+    if (bucket === undefined || !leads()) return ended()
+    return walk(bucket, rules.get(bucket), (walked) => (walked.ok ? walkAll(others, rules, ended) : ended(walked)))
+  }
+
+  const step = (ended: EndStep): void => {
+    if (!isSteady() || !leads()) return ended()
+    return store.read([under(BUCKETS), under(RULES), under(DAYS)], clock.monotonicMs() + PATIENCE_MS, (answers) => {
+      if (!answers.ok) return ended(answers)
+      const [buckets, rules, noted] = answers.value.map(({ kvs }) => kvs)
+      // A bucket that was made today has to wait for the next day, as a rule does.
+      const days = new Map([
+        ...(buckets ?? []).map(({ key, value }) => [bucketIn(key), dayIn(value, dayMs)] as const),
+        ...(noted ?? []).map(({ key, value }) => [latin1(key).slice(DAYS.length), dayIn(value, dayMs)] as const),
+      ])
+      const names = new Set((buckets ?? []).map(({ key }) => bucketIn(key)))
+      const due = Array.from(names).filter((bucket) => (days.get(bucket) ?? 0) + dayMs <= clock.wallMs())
+      const byBucket = new Map((rules ?? []).map((stored) => [latin1(stored.key).slice(RULES.length), stored]))
+      return walkAll(due, byBucket, ended)
+    })
+  }
+  return tasks.begin({ name: 'apply-file-rules', everyMs: dayMs / LOOKS, step })
+}

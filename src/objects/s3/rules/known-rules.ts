@@ -1,0 +1,46 @@
+/**
+ * Remembers the rules of all buckets, so that an answer can say when an object ends without another read. A rule of a moment ago may be
+ * missing there.
+ */
+import { latin1, utf8 } from '../../../platform/base/index.ts'
+import type { Follower, ObjectHead } from '../../metadata/index.ts'
+import type { Fields } from '../answer.ts'
+import type { Ask } from '../ask.ts'
+import { percentEncoded } from '../percent.ts'
+import { httpDate } from '../times.ts'
+import { DAY_MS, RULES } from './keys.ts'
+import type { Rule } from './rules.ts'
+import { endOf, storedRules } from './rules.ts'
+
+export type KnownRules = {
+  readonly follower: Follower
+  /** Notes at once what this server has written. `rules` are undefined if the bucket has none any more. */
+  readonly note: (bucket: string, rules: Uint8Array | undefined) => void
+  /** Says in the header when the current version of an object ends, and by which rule. */
+  readonly fieldsFor: (place: Pick<Ask, 'bucket' | 'key'>, head: Pick<ObjectHead, 'sizeBytes' | 'modifiedMs'>) => Fields
+}
+
+export function rememberRules(dayMs: number = DAY_MS): KnownRules {
+  const known = new Map<string, readonly Rule[]>()
+  const note: KnownRules['note'] = (bucket, rules) =>
+    void (rules === undefined ? known.delete(bucket) : known.set(bucket, storedRules(rules)))
+  const bucketOf = (key: Uint8Array): string => latin1(key).slice(RULES.length)
+  return {
+    note,
+    follower: {
+      prefix: RULES,
+      onRead(stored) {
+        known.clear()
+        for (const { key, value } of stored) note(bucketOf(key), value)
+      },
+      onChange: ({ stored, isDeleted }) => note(bucketOf(stored.key), isDeleted ? undefined : stored.value),
+    },
+    fieldsFor({ bucket, key }, head) {
+      const end = endOf(known.get(bucket) ?? [], key, head, dayMs)
+      if (end === undefined) return []
+      return [
+        ['x-amz-expiration', `expiry-date="${httpDate(end.atMs)}", rule-id="${percentEncoded(utf8(end.rule.id))}"`],
+      ]
+    },
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * A bucket that is being restored is closed: its record stands under another key, so for all requests there is no such bucket. Otherwise programs
+ * would take a file that has not come back yet for one that was deleted. One transaction opens it once it has all its files.
+ */
+import type { Done, Result } from '../../../platform/base/index.ts'
+import { err, ok } from '../../../platform/base/index.ts'
+import {
+  bucketIsMissing,
+  bucketKey,
+  closedBucketRange,
+  closedKey,
+  deleting,
+  headKey,
+  keepingIn,
+  keptBucketKey,
+  putting,
+  range,
+  unchanged,
+} from '../../metadata/index.ts'
+import type { RequestOp } from '../../../protocol/etcd/index.ts'
+import type { RestoreResponse } from '../../../protocol/wire/index.ts'
+import type { Ask } from '../ask.ts'
+import { failureOf } from '../handlers.ts'
+import type { Problem } from '../problem.ts'
+import { problem } from '../problem.ts'
+import { notingDay } from '../rules/ending.ts'
+import type { Moment } from '../rules/rules.ts'
+import type { Store } from '../store.ts'
+import type { Restored } from './restored-version.ts'
+
+/** Calls back with `isNew: false` if the bucket is not closed. */
+export function openBucket(
+  store: Store,
+  bucket: string,
+  now: Moment,
+  untilMs: number,
+  done: Done<RestoreResponse>,
+): void {
+  store.read([closedBucketRange(bucket)], untilMs, (answers) => {
+    if (!answers.ok) return done(err(failureOf(answers.error)))
+    const [found] = answers.value
+    const [closed] = found?.kvs ?? []
+    if (closed === undefined) return done(ok({ isNew: false, missingUsers: [] }))
+    const key = keepingIn(found) === undefined ? bucketKey(bucket) : keptBucketKey(bucket)
+    const request = {
+      compare: [unchanged(closed.key, closed.modRevision), bucketIsMissing(bucket)],
+      // Restored objects keep their dates. Lifecycle rules first run at the next midnight, so the operator can change them.
+      success: [putting(key, closed.value), deleting(closed.key), notingDay(bucket, now)],
+      failure: [],
+    }
+    return store.commit(request, { untilMs }, (opened) =>
+      done(opened.ok ? ok({ isNew: opened.value.succeeded, missingUsers: [] }) : err(failureOf(opened.error))),
+    )
+  })
+}
+
+/** Calls back with a store in which the bucket looks like an open one, for those who bring its files back. */
+export function insideOf(store: Store, bucket: string, untilMs: number, done: Done<Store>): void {
+  store.read([closedBucketRange(bucket)], untilMs, (answers) => {
+    if (!answers.ok) return done(err(failureOf(answers.error)))
+    return done(ok(answers.value[0]?.kvs.length === 0 ? store : closedStore(store)))
+  })
+}
+
+const BUCKET = 0x62
+type Keyed = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
+const meant = <T extends Keyed>(one: T): T =>
+  one.key[0] === BUCKET
+    ? { ...one, key: closedKey(one.key), rangeEnd: one.rangeEnd.length === 0 ? one.rangeEnd : closedKey(one.rangeEnd) }
+    : one
+
+/** Looks for the records of buckets where those of closed ones are. Whoever restores files only reads them. */
+function closedStore(store: Store): Store {
+  const reading = (one: RequestOp): RequestOp => (one.type === 'range' ? { ...one, range: meant(one.range) } : one)
+  return {
+    revision: store.revision,
+    read: (ranges, untilMs, done) => store.read(ranges.map(meant), untilMs, done),
+    commit: ({ compare, success, failure }, patience, done) =>
+      store.commit({ compare: compare.map(meant), success, failure: failure.map(reading) }, patience, done),
+  }
+}
+
+/** Says what would become of the current version of a file, so that its content is not sent in vain. */
+export function isWanted(
+  store: Store,
+  { bucket, key }: { readonly bucket: string; readonly key: string },
+  untilMs: number,
+  done: Done<Restored>,
+): void {
+  store.read([range(headKey(bucket, key))], untilMs, (answers) =>
+    done(answers.ok ? ok(answers.value[0]?.kvs.length === 0 ? 'new' : 'kept') : err(failureOf(answers.error))),
+  )
+}
+
+/** Calls back with what to answer instead if the bucket is only missing because it is being restored. */
+export function whyMissing(
+  store: Store,
+  { bucket, untilMs }: Pick<Ask, 'bucket' | 'untilMs'>,
+  done: (why: Result<never, Problem> | undefined) => void,
+): void {
+  store.read([closedBucketRange(bucket)], untilMs, (answers) =>
+    done(answers.ok && answers.value[0]?.kvs.length === 1 ? CLOSED : undefined),
+  )
+}
+
+const CLOSED = problem(
+  'ServiceUnavailable',
+  'The bucket is being restored from a backup, and can be used once it has all its files. If the restore was interrupted, it goes on when it is repeated; skein bucket open opens the bucket as it is.',
+)

@@ -1,0 +1,20 @@
+/** What the calls share by which root saves all files and brings them back. */
+import type { Done, Failure } from '../../../platform/base/index.ts'
+import type { Blobs } from '../../../storage/blobs/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { FileUsers } from '../access.ts'
+import type { HandlersContext } from '../handlers.ts'
+import type { Store } from '../store.ts'
+
+export type SavingContext = Pick<HandlersContext, 'prepare'> & {
+  readonly world: World
+  readonly store: Store
+  readonly blobs: Blobs
+  readonly users: FileUsers
+  /** The length of a day for lifecycle rules. */
+  readonly dayMs: number
+  /** Calls back without a failure once every server knows versions, now and for ever. */
+  readonly needVersions: (untilMs: number, done: Done<void>) => void
+  /** Returns a failure until every server knows holds. */
+  readonly lacksHolds: () => Failure | undefined
+}

@@ -1,0 +1,90 @@
+/**
+ * Takes the content of a file that is restored, as one blob. The blob is listed as garbage at once, and the hold of the restore keeps it until
+ * the file gets it (`restored-file.ts`).
+ */
+import type { Failure } from '../../../platform/base/index.ts'
+import { EMPTY, failure, fromLatin1 } from '../../../platform/base/index.ts'
+import { encodeBlobList, exists, holdKey, putting } from '../../metadata/index.ts'
+import type { BlobUpload, WrittenBlob } from '../../../storage/blobs/index.ts'
+import { toStatus } from '../../../api/etcd/index.ts'
+import { GRPC_STATUS } from '../../../protocol/http/index.ts'
+import type { StreamHandler } from '../../../api/listener/index.ts'
+import type { FileBlob } from '../../../protocol/wire/index.ts'
+import { decodeFileBlob } from '../../../protocol/wire/index.ts'
+import { failureOf } from '../handlers.ts'
+import { keepingBlob } from '../writing.ts'
+import type { SavingContext } from './context.ts'
+import { HOLD_ENDED, isDrawnName } from './holds.ts'
+import { writtenPrefix } from './restored-file.ts'
+
+const PATIENCE_MS = 15_000
+
+export const newBlobHandler =
+  ({ world, store, blobs }: Pick<SavingContext, 'world' | 'store' | 'blobs'>): StreamHandler =>
+  (call) => {
+    let name: FileBlob | undefined
+    let upload: BlobUpload | undefined
+    let isOver = false
+    /** How many messages were not acknowledged yet. */
+    let owed = 0
+    const fail = (why: Failure): void => {
+      if (isOver) return
+      isOver = true
+      upload?.drop()
+      call.finish(toStatus(why))
+    }
+    const acknowledge = (): void => {
+      for (; owed > 0; owed--) call.send(EMPTY)
+    }
+    const begin = (message: Uint8Array): void => {
+      const asked = decodeFileBlob(message)
+      if (!asked.ok) return fail(asked.error)
+      if (!isDrawnName(asked.value.hold) || !isDrawnName(asked.value.file)) return fail(UNNAMED)
+      name = asked.value
+      upload = blobs.begin({ onRoom: acknowledge, onFailure: fail })
+      return undefined
+    }
+    /** The shard of the blob may have moved while it was written. Then it is made safe first, and this is tried again. */
+    const keep = (blob: WrittenBlob, under: FileBlob): void => {
+      const kept = keepingBlob(blob)
+      const listed = putting(fromLatin1(writtenPrefix(under) + blob.id), encodeBlobList({ blobs: [blob] }))
+      const request = {
+        compare: [exists(holdKey(under.hold)), ...kept.compare],
+        success: [...kept.success, listed],
+        failure: [],
+      }
+      store.commit(request, { untilMs: world.clock.monotonicMs() + PATIENCE_MS }, (result) => {
+        if (!result.ok) {
+          blobs.giveUp(blob)
+          return fail(failureOf(result.error))
+        }
+        if (!result.value.succeeded)
+          return blobs.secure(blob, (again) => (again === undefined ? fail(HOLD_ENDED) : keep(again, under)))
+        if (isOver) return undefined
+        isOver = true
+        call.send(encodeBlobList({ blobs: [blob] }))
+        return call.finish({ code: GRPC_STATUS.ok, message: '' })
+      })
+    }
+    return {
+      onMessage(message) {
+        if (isOver) return undefined
+        if (upload === undefined) return begin(message)
+        owed++
+        return upload.write(message) ? acknowledge() : undefined
+      },
+      onHalfClose() {
+        const under = name
+        if (isOver) return undefined
+        if (upload === undefined || under === undefined) return fail(UNNAMED)
+        return upload.finish((blob) => keep(blob, under))
+      },
+      onWritable() {},
+      onCancel() {
+        isOver = true
+        upload?.drop()
+      },
+    }
+  }
+
+const UNNAMED = failure('invalid-request', 'the first message must name a hold and a file')

@@ -1,0 +1,166 @@
+/**
+ * Brings a version back into a bucket that keeps versions. It gets the id that it had. If the name has other versions by now, a file that was
+ * deleted, or is to be replaced, becomes the newest of them, and none of them is lost.
+ */
+import type { Done, Result } from '../../../platform/base/index.ts'
+import { err, failure, fromLatin1, ok, toHex } from '../../../platform/base/index.ts'
+import type { ObjectHead, StoredBlob } from '../../metadata/index.ts'
+import {
+  bucketRange,
+  contentNames,
+  deletingUnder,
+  exists,
+  FIRST_ID,
+  holdKey,
+  isNullVersion,
+  keepingIn,
+  range,
+  rangesOf,
+  reading,
+  unchanged,
+  versionKey,
+} from '../../metadata/index.ts'
+import type { Compare, RangeRequest, RangeResponse, RequestOp } from '../../../protocol/etcd/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import { blobListOf, headOf } from '../guard.ts'
+import { failureOf } from '../handlers.ts'
+import type { Problem } from '../problem.ts'
+import type { Store } from '../store.ts'
+import type { NameState, Place } from '../versions/state.ts'
+import { asRead, STATE_RANGES, stateIn, stateRanges } from '../versions/state.ts'
+import { adding, placing, placingOld } from '../versions/steps.ts'
+import type { ObjectContent } from '../writing.ts'
+import { HOLD_ENDED } from './holds.ts'
+
+export type RestoredVersion = Place & {
+  /** Names the file among those that are restored. */
+  readonly file: string
+  readonly hold: string
+  readonly head: ObjectHead
+  readonly content: ObjectContent
+  readonly isOld: boolean
+  readonly replaces: boolean
+  /** Only says what would become of the version, before its content is sent. */
+  readonly asks: boolean
+  /** Where its content is listed until the file gets it. */
+  readonly writtenUnder: string
+}
+
+/** `kept` if the name has the version already, or another one that stays, and `left-out` if there is no place for an old one. */
+export type Restored = 'new' | 'kept' | 'left-out'
+
+const RANDOM_BYTES = 8
+const idOf = ({ version }: ObjectHead): string => version || FIRST_ID
+
+export function restoreVersion(
+  { random }: Pick<World, 'random'>,
+  store: Store,
+  file: RestoredVersion,
+  untilMs: number,
+  done: Done<Restored>,
+): void {
+  const ranges = rangesFor(file)
+  const act = (answers: readonly RangeResponse[]): void => {
+    const heldSince = answers[1]?.kvs[0]?.createRevision
+    if (answers[0]?.kvs.length === 0) return done(err(failure('not-found', `there is no bucket ${file.bucket}`)))
+    if (heldSince === undefined) return done(err(HOLD_ENDED))
+    const seen = seenIn(file, answers)
+    if (!seen.ok) return done(err(failureOf(seen.error)))
+    const { state, still, modRevision } = seen.value
+    // An earlier attempt has brought the version back, and its answer was lost.
+    if (modRevision > heldSince || state.current?.invocation === file.file) return done(ok('new'))
+    const success = plan(file, seen.value, toHex(random.bytes(RANDOM_BYTES)))
+    if (typeof success === 'string') return done(ok(success))
+    if (file.asks) return done(ok('new'))
+    const request = {
+      compare: [exists(holdKey(file.hold)), ...asRead(file, state), ...still],
+      success: [...success, deletingUnder(file.writtenUnder)],
+      failure: ranges.map(reading),
+    }
+    return store.commit(request, { untilMs }, (result) => {
+      if (!result.ok) return done(err(failureOf(result.error)))
+      return result.value.succeeded ? done(ok('new')) : act(rangesOf(result.value))
+    })
+  }
+  store.read(ranges, untilMs, (answers) => (answers.ok ? act(answers.value) : done(err(failureOf(answers.error)))))
+}
+
+const listOf = ({ bucket, key, head }: RestoredVersion): Uint8Array =>
+  fromLatin1(contentNames(`${bucket}/${key}`, head).list)
+
+const rangesFor = (file: RestoredVersion): readonly RangeRequest[] => [
+  bucketRange(file.bucket),
+  range(holdKey(file.hold)),
+  ...stateRanges(file),
+  range(versionKey(file.bucket, file.key, idOf(file.head))),
+  range(listOf(file)),
+]
+
+/**
+ * `modRevision` is that of the same version, or 0 if there is none, and `blobs` are those that it has. Another version can have the same id:
+ * whatever was written before the bucket kept versions has none of its own.
+ */
+type SeenVersion = {
+  readonly state: NameState
+  readonly modRevision: number
+  readonly isCurrent: boolean
+  /** Whether there is an old version with the id. */
+  readonly isTaken: boolean
+  readonly blobs: readonly StoredBlob[]
+  readonly still: readonly Compare[]
+}
+
+function seenIn(file: RestoredVersion, [bucket, , ...rest]: readonly RangeResponse[]): Result<SeenVersion, Problem> {
+  const keeping = keepingIn(bucket)
+  const state = stateIn(keeping ?? NEVER, rest)
+  if (!state.ok) return state
+  const [old, list] = rest.slice(STATE_RANGES)
+  const blobs = blobListOf(list)
+  if (!blobs.ok) return blobs
+  const { current, revisions } = state.value
+  const isCurrent = current !== undefined && isSame(current, file.head)
+  const stored = old?.kvs[0]
+  const there = stored === undefined ? undefined : headOf(stored)
+  if (there?.ok === false) return there
+  const oldRevision = stored?.modRevision ?? 0
+  const sameRevision = there !== undefined && isSame(there.value, file.head) ? oldRevision : 0
+  return ok({
+    state: state.value,
+    modRevision: isCurrent ? Math.max(revisions[0] ?? 0, revisions[1] ?? 0) : sameRevision,
+    isCurrent,
+    isTaken: oldRevision > 0,
+    blobs: blobs.value.blobs,
+    still: [
+      unchanged(versionKey(file.bucket, file.key, idOf(file.head)), oldRevision),
+      unchanged(listOf(file), list?.kvs[0]?.modRevision ?? 0),
+    ],
+  })
+}
+
+const isSame = (one: ObjectHead, other: ObjectHead): boolean =>
+  idOf(one) === idOf(other) && one.etag === other.etag && one.modifiedMs === other.modifiedMs
+
+const NEVER = { isOn: false, revision: 0, createdMs: 0 } as const
+
+/** Returns what is to be written, or why nothing is. */
+function plan(file: RestoredVersion, seen: SeenVersion, random: string): readonly RequestOp[] | Restored {
+  const { isOld, replaces } = file
+  const head = isOld ? file.head : { ...file.head, replacedMs: 0 }
+  const { current, oldNull } = seen.state
+  const content = head.isMarker ? undefined : file.content
+  const isThere = seen.modRevision > 0
+  // The content of the version may be lost, so it is written anew.
+  if (isThere && isOld === !seen.isCurrent) {
+    if (!replaces || content === undefined) return 'kept'
+    return (isOld ? placingOld : placing)(file, head, content, seen.blobs)
+  }
+  if (current === undefined) return placing(file, { ...head, replacedMs: 0 }, content, seen.blobs)
+  if (isOld) {
+    if (isThere) return 'kept'
+    const hasNull = oldNull !== '' || isNullVersion(current)
+    const fits = !seen.isTaken && idOf(head) > idOf(current) && !(hasNull && isNullVersion(head))
+    return fits ? placingOld(file, { ...head, version: idOf(head) }, content, seen.blobs) : 'left-out'
+  }
+  if (content === undefined || !(current.isMarker || replaces)) return 'kept'
+  return adding(file, seen.state, { ...head, content, invocation: file.file }, random).operations
+}

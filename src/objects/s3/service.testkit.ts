@@ -1,0 +1,223 @@
+/**
+ * One server of this room with its space, its disks and its clock in memory. Requests come signed, as a program sends
+ * them, and run to their end at once. Each of them is held to what all requests promise: one answer, questions to the
+ * space that it can take and that end in time, and nothing that stays open afterwards.
+ */
+import assert from 'node:assert/strict'
+import { concatBytes, EMPTY, ok, type Result, text, utf8 } from '../../platform/base/index.ts'
+import { decodeBlobList, GARBAGE, LISTS, NAMED_LISTS } from '../metadata/index.ts'
+import type { HttpExchange, HttpReply } from '../../protocol/http/index.ts'
+import type { Call, HttpOutput } from '../../api/listener/index.ts'
+import { decodeFilesResponse, encodeFilesRequest, FILES_PATHS, type FilesEntry } from '../../protocol/wire/index.ts'
+import { createFiles, createRequestCounts, type Files, rememberRules, type RequestCounts } from './index.ts'
+import type { MemorySpace } from './memory-space.testkit.ts'
+import { signedFields } from './signing.ts'
+import { Surroundings } from './surroundings.testkit.ts'
+import { decodeUploadedPart } from './uploads/records.ts'
+import { type Element, readXml } from './xml.ts'
+
+export const HOST = 'files.test'
+/** Longer content goes into blobs. */
+const INLINE_BYTES = 8
+
+export type Sent = {
+  readonly body?: string | Uint8Array
+  readonly fields?: Readonly<Record<string, string>>
+  readonly key?: string
+  /** The path has its signature already, or the request has none. */
+  readonly isUnsigned?: boolean
+}
+export type Heard = {
+  /** The status, and S3's code behind it if the answer has one. `0` if the connection was reset. */
+  readonly outcome: string
+  readonly fields: Readonly<Record<string, string>>
+  readonly body: Uint8Array
+  readonly text: string
+  readonly wasAskedForBody: boolean
+}
+
+/** Returns the texts of all elements at a path such as `Contents/Key`. */
+export function textsIn({ body }: Pick<Heard, 'body'>, path: string): readonly string[] {
+  const root = readXml(body)
+  let found: readonly Element[] = [root.ok ? root.value : assert.fail(text(body))]
+  for (const name of path.split('/'))
+    found = found.flatMap(({ children }) => children.filter((one) => one.name === name))
+  return found.map((one) => one.text)
+}
+
+export function valueOf<T>(result: Result<T, { readonly message: string }>): T {
+  return result.ok ? result.value : assert.fail(result.error.message)
+}
+
+/** The body that switches versions on or off. */
+export const switching = (status: string): Sent => ({
+  body: `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`,
+})
+
+export class Service extends Surroundings {
+  readonly files: Files
+  readonly counts: RequestCounts
+  /** The access key with which requests are signed unless they name another one. */
+  key = ''
+  readonly refusedUploads: string[] = []
+
+  /** A server that is made from another one has the same records: a copy of them, or the very same space. */
+  constructor(from?: Service, space?: MemorySpace) {
+    super(from, space)
+    this.key = from?.key ?? ''
+    this.counts = createRequestCounts(this.world.clock)
+    this.files = createFiles({
+      world: this.world,
+      store: this.store,
+      blobs: this.blobs,
+      inlineBytes: INLINE_BYTES,
+      secretOf: (id) => `secret of ${id}`,
+      counts: this.counts,
+      onRefusedUpload: (code) => void this.refusedUploads.push(code),
+      prepare: (_untilMs, done) => done(this.unless('prepare')),
+      users: this.fileUsers,
+      needVersions: (_untilMs, done) => done(this.unless('versions')),
+      rules: rememberRules(),
+      hosts: () => [HOST],
+      hasTls: false,
+      lacksHolds: () => this.troubles.holds,
+      inspect: () => assert.fail(),
+      nameCopies: () => [],
+      missingNameCopies: () => 0,
+      refresh: (_untilMs, done) => done(ok()),
+    })
+  }
+
+  /** Returns a server with an access key and the bucket `photos`. */
+  static withBucket(users?: readonly string[]): Service {
+    const service = new Service()
+    service.users = users?.slice()
+    service.key = service.entries('createKey')[0]?.name ?? assert.fail()
+    service.entries('createBucket', { name: 'photos' })
+    return service
+  }
+
+  /** Begins a request such as `GET /photos/cat`. Its client is slow: it has to read each piece before the next one. */
+  open(line: string, { fields = {}, key = this.key, isUnsigned }: Sent = {}): Opened {
+    const [method = '', path = ''] = line.split(' ')
+    this.leastRevision = this.store.revision()
+    const plain = { method, path, fields: new Map(Object.entries({ host: HOST, ...fields })) }
+    const signer = { id: key, secret: `secret of ${key}` }
+    const request = isUnsigned ? plain : { ...plain, fields: signedFields(plain, signer, this.world.clock.wallMs()) }
+    const seen: Opened['seen'] = { heads: [], pieces: [], ends: [], isAsked: false, isPaused: false, reads: true }
+    const out: HttpOutput = {
+      reply: (reply) => void (seen.heads.push(reply), seen.pieces.push(reply.body), seen.ends.push('end')),
+      askForBody: () => void (seen.isAsked = true),
+      begin: (head) => void seen.heads.push(head),
+      write: (bytes) => {
+        seen.pieces.push(bytes)
+        if (seen.reads) this.later(() => exchange.onWritable())
+        return false
+      },
+      end: () => void seen.ends.push('end'),
+      abort: () => void seen.ends.push('abort'),
+      pause: () => void (seen.isPaused = true),
+      resume: () => void (seen.isPaused = false),
+      hasRoom: () => true,
+    }
+    assert.ok(this.files.objects.isFor(request), line)
+    const exchange = this.files.objects.open(request, out)
+    assert.equal(seen.heads.length, 0, 'the answer comes before the port knows the request')
+    return { exchange, seen }
+  }
+
+  ask(line: string, sent: Sent = {}): Heard {
+    const timers = this.timers
+    const { sentBytes, receivedBytes } = this.counts.figures()
+    const bytes = typeof sent.body === 'string' ? utf8(sent.body) : (sent.body ?? EMPTY)
+    const { exchange, seen } = this.open(line, {
+      ...sent,
+      fields: { 'content-length': `${bytes.length}`, ...sent.fields },
+    })
+    this.settle()
+    let at = 0
+    for (; at < bytes.length && seen.heads.length === 0; this.settle()) {
+      assert.ok(seen.isAsked && !seen.isPaused, `${line} waits for ever`)
+      const piece = bytes.subarray(at, at + Math.ceil(bytes.length / 3))
+      at += piece.length
+      exchange.onBody(piece)
+    }
+    exchange.onBodyEnd()
+    this.settle()
+    assert.deepEqual([seen.heads.length, seen.ends.length], [1, 1], `${line} has one answer`)
+    const [head = assert.fail()] = seen.heads
+    const body = concatBytes(seen.pieces)
+    const isWhole = seen.ends[0] === 'end'
+    const lengthBytes = head.lengthBytes ?? body.length
+    if (isWhole) assert.equal(body.length, line.startsWith('HEAD') ? 0 : lengthBytes, line)
+    const now = this.counts.figures()
+    assert.deepEqual([now.open, now.sentBytes, now.receivedBytes], [0, sentBytes + body.length, receivedBytes + at])
+    assert.deepEqual([this.timers, this.readings, this.unfinished], [timers, 0, 0], `${line} leaves something open`)
+    const own = (head.fields ?? []).map(([name]) => name)
+    assert.equal(new Set(own).size, own.length, `${line} has a field twice`)
+    const code = head.status >= 400 && body.length > 0 ? textsIn({ body }, 'Code') : []
+    return {
+      outcome: isWhole ? [head.status, ...code].join(' ') : '0',
+      fields: {
+        ...Object.fromEntries(head.fields ?? []),
+        'content-type': head.contentType,
+        'content-length': `${lengthBytes}`,
+      },
+      body,
+      text: body.length > 1_000_000 ? '' : text(body),
+      wasAskedForBody: seen.isAsked,
+    }
+  }
+
+  /** Makes a request that must succeed. */
+  must(line: string, sent: Sent = {}): Heard {
+    const heard = this.ask(line, sent)
+    assert.match(heard.outcome, /^2/, `${line}: ${heard.text}`)
+    return heard
+  }
+
+  /** Makes a call of `skein.v1.Files`, and returns its answer or the code of its failure. */
+  call(path: string, message: Uint8Array, metadata: Readonly<Record<string, string>> = {}): Uint8Array | string {
+    const told: (Uint8Array | string)[] = []
+    const call: Partial<Call> = {
+      deadlineMs: Number.POSITIVE_INFINITY,
+      metadata: new Map(Object.entries(metadata)),
+      respond: (parts) => void told.push(concatBytes(parts)),
+      fail: (status) => void told.push(status.metadata?.get('skein-code') ?? ''),
+    }
+    this.files.unary.get(path)?.(message, call as Call)
+    this.settle()
+    assert.deepEqual([told.length, this.readings], [1, 0], `${path} has one answer, and leaves nothing open`)
+    return told[0] ?? ''
+  }
+
+  /** Makes a call about buckets, keys or rights that must succeed. */
+  entries(name: keyof typeof FILES_PATHS, asked: object = {}, user: string = 'root'): readonly FilesEntry[] {
+    const told = this.call(FILES_PATHS[name], encodeFilesRequest({ name: '', user: '', right: 0, ...asked }), { user })
+    return typeof told === 'string' ? assert.fail(`${name}: ${told}`) : valueOf(decodeFilesResponse(told)).entries
+  }
+
+  /** Each blob is named once: by a version, by an upload, or among those that are to be removed. */
+  checkBlobs(): void {
+    const lists = [LISTS, NAMED_LISTS, GARBAGE].flatMap((prefix) => this.space.under(prefix))
+    const named = [
+      ...lists.flatMap(([, value]) => valueOf(decodeBlobList(value)).blobs),
+      ...this.space.under('p/').flatMap(([, value]) => valueOf(decodeUploadedPart(value)).content),
+    ]
+    const existing = this.space.under('c/').map(([key]) => key.slice(-32))
+    assert.deepEqual(named.map(({ id }) => id).sort(), existing.sort())
+  }
+}
+
+export type Opened = {
+  readonly exchange: HttpExchange
+  readonly seen: {
+    readonly heads: Omit<HttpReply, 'body'>[]
+    readonly pieces: Uint8Array[]
+    readonly ends: ('end' | 'abort')[]
+    isAsked: boolean
+    isPaused: boolean
+    /** Whether the client reads what it is sent. */
+    reads: boolean
+  }
+}

@@ -1,0 +1,220 @@
+/**
+ * AWS Signature Version 4 as S3 uses it: in the header `authorization`, or in the query of a presigned URL. The
+ * signature covers the request as it came, byte for byte, so nothing may have changed it on its way.
+ *
+ * Promises: (1) every header that could change what a request does must be signed; (2) comparing takes the same time
+ * for every wrong signature; (3) the functions are pure, and the time comes from outside.
+ * Source: AWS, "Authenticating Requests (AWS Signature Version 4)".
+ */
+import { hmac } from '@noble/hashes/hmac.js'
+import { sha256 } from '@noble/hashes/sha2.js'
+import type { Result } from '../../platform/base/index.ts'
+import { compareBytes, fromLatin1, latin1, ok, toHex, utf8 } from '../../platform/base/index.ts'
+import type { HttpRequest } from '../../protocol/http/index.ts'
+import type { Parameter } from './percent.ts'
+import { parametersOf, percentDecoded, percentEncoded } from './percent.ts'
+import type { Problem } from './problem.ts'
+import { problem } from './problem.ts'
+import { isoDate, parseBasicDate, parseHttpDate } from './times.ts'
+
+const ALGORITHM = 'AWS4-HMAC-SHA256'
+export const UNSIGNED = 'UNSIGNED-PAYLOAD'
+/**
+ * The largest difference between the request's time and the server's clock. It keeps others from sending a recorded
+ * request again much later.
+ */
+const MAX_SKEW_MS = 900_000
+const MAX_EXPIRES_S = 604_800
+
+export type Signature = {
+  readonly keyId: string
+  /** The day, region and service for which the signing key is made, such as `20130524/us-east-1/s3/aws4_request`. */
+  readonly scope: string
+  /** When the request was signed: as a text in the signature, and in milliseconds. */
+  readonly time: string
+  readonly timeMs: number
+  /** How long a presigned URL is valid. Undefined for signed headers. */
+  readonly expiresMs: number | undefined
+  readonly signedFields: readonly string[]
+  readonly signature: string
+  /** The value of `x-amz-content-sha256`: a hash, `UNSIGNED-PAYLOAD`, or a text that begins with `STREAMING-`. */
+  readonly payload: string
+}
+
+export type Target = { readonly path: string; readonly parameters: readonly Parameter[] }
+
+/** Divides a request's target into path and query. The path stays as the client wrote it. */
+export function targetOf({ path }: Pick<HttpRequest, 'path'>): Target {
+  const mark = path.indexOf('?')
+  return mark === -1
+    ? { path, parameters: [] }
+    : { path: path.slice(0, mark), parameters: parametersOf(path.slice(mark + 1)) }
+}
+
+/** Returns whether a request is for S3. That includes requests with kinds of signatures that are refused later. */
+export function isSigned({ path, fields }: HttpRequest): boolean {
+  const isPresigned = /[?&](?:X-Amz-(?:Signature|Algorithm)|AWSAccessKeyId)=/.test(path)
+  return isPresigned || /^AWS(?:4-[\w-]+)? /.test(fields.get('authorization') ?? '')
+}
+
+export function readSignature(request: HttpRequest, target: Target): Result<Signature, Problem> {
+  const header = request.fields.get('authorization')
+  return header === undefined ? fromQuery(request, target) : fromHeader(request, header)
+}
+
+const OLD_SIGNATURE = problem('InvalidRequest', `Only ${ALGORITHM} is served: set your program to Signature Version 4.`)
+
+function fromHeader({ fields }: HttpRequest, header: string): Result<Signature, Problem> {
+  const malformed = (message: string): Result<never, Problem> => problem('AuthorizationHeaderMalformed', message)
+  if (!header.startsWith(`${ALGORITHM} `)) return OLD_SIGNATURE
+  const parts = new Map(
+    header
+      .slice(ALGORITHM.length)
+      .split(',')
+      .map((part) => {
+        const [, name = '', value = ''] = /^\s*(\w+)=(\S*)\s*$/.exec(part) ?? []
+        return [name, value] as const
+      }),
+  )
+  const [credential, signed, signature] = ['Credential', 'SignedHeaders', 'Signature'].map((name) => parts.get(name))
+  if (credential === undefined || signed === undefined || signature === undefined)
+    return malformed('The header authorization needs Credential, SignedHeaders and Signature.')
+  const given = fields.get('x-amz-date')
+  const timeMs = given === undefined ? parseHttpDate(fields.get('date') ?? '') : parseBasicDate(given)
+  if (timeMs === undefined) return problem('AccessDenied', 'The request needs a valid x-amz-date.')
+  const payload = fields.get('x-amz-content-sha256')
+  if (payload === undefined) return problem('InvalidRequest', 'The request needs x-amz-content-sha256.')
+  return withScope(credential, malformed, {
+    time: given ?? basicDate(timeMs),
+    timeMs,
+    expiresMs: undefined,
+    signedFields: signed.split(';'),
+    signature,
+    payload,
+  })
+}
+
+function fromQuery({ fields }: HttpRequest, { parameters }: Target): Result<Signature, Problem> {
+  const malformed = (message: string): Result<never, Problem> => problem('AuthorizationQueryParametersError', message)
+  const find = (name: string): string => latin1(parameters.find(([own]) => latin1(own) === name)?.[1] ?? utf8(''))
+  if (find('AWSAccessKeyId') !== '') return OLD_SIGNATURE
+  if (find('X-Amz-Algorithm') !== ALGORITHM) return malformed(`X-Amz-Algorithm must be ${ALGORITHM}.`)
+  const time = find('X-Amz-Date')
+  const timeMs = parseBasicDate(time)
+  if (timeMs === undefined) return malformed('X-Amz-Date must be a time such as 20130524T000000Z.')
+  const expires = find('X-Amz-Expires')
+  if (!/^\d{1,6}$/.test(expires) || Number(expires) > MAX_EXPIRES_S)
+    return malformed(`X-Amz-Expires must be a number of seconds up to ${MAX_EXPIRES_S}.`)
+  const signedFields = find('X-Amz-SignedHeaders').split(';')
+  const isHashSigned = signedFields.includes('x-amz-content-sha256')
+  return withScope(find('X-Amz-Credential'), malformed, {
+    time,
+    timeMs,
+    expiresMs: Number(expires) * 1000,
+    signedFields,
+    signature: find('X-Amz-Signature'),
+    payload: find('X-Amz-Content-Sha256') || (isHashSigned && fields.get('x-amz-content-sha256')) || UNSIGNED,
+  })
+}
+
+/** A time as it stands in signatures: `20130524T000000Z`. */
+export function basicDate(ms: number): string {
+  return isoDate(ms).replaceAll(/[-:]|\.\d+/g, '')
+}
+
+function withScope(
+  credential: string,
+  malformed: (message: string) => Result<never, Problem>,
+  rest: Omit<Signature, 'keyId' | 'scope'>,
+): Result<Signature, Problem> {
+  const [, keyId = '', scope = '', day, service] =
+    /^(.+?)\/((\d{8})\/[^/]*\/([^/]*)\/aws4_request)$/.exec(credential) ?? []
+  if (keyId === '') return malformed('The credential must be KEY/DATE/REGION/s3/aws4_request.')
+  if (service !== 's3') return malformed(`The credential is for the service ${service} instead of s3.`)
+  if (day !== rest.time.slice(0, 8)) return malformed('The credential is for another day than the request.')
+  return ok({ keyId, scope, ...rest })
+}
+
+/** Returns why the request is not valid at this time, or undefined if it is. */
+export function checkTime({ timeMs, expiresMs }: Signature, nowMs: number): Result<void, Problem> {
+  if (timeMs - nowMs > MAX_SKEW_MS || (expiresMs === undefined && nowMs - timeMs > MAX_SKEW_MS))
+    return problem(
+      'RequestTimeTooSkewed',
+      'The time of the request differs from that of the server by more than 15 minutes: set the clocks.',
+    )
+  if (expiresMs !== undefined && nowMs > timeMs + expiresMs) return problem('AccessDenied', 'Request has expired')
+  return ok()
+}
+
+/** Matches fields that need no signature: they do not change what a request does, and proxies add some of them. */
+const HARMLESS = /^x-amz-(?:cf-id|content-sha256|date|security-token|user-agent)$/
+
+/** Returns whether the request was signed with the secret. */
+export function checkSignature(
+  request: HttpRequest,
+  target: Target,
+  signature: Signature,
+  secret: string,
+): Result<void, Problem> {
+  const { signedFields } = signature
+  const loose = [...request.fields.keys()].filter(
+    (name) => (name === 'host' || name.startsWith('x-amz-')) && !HARMLESS.test(name) && !signedFields.includes(name),
+  )
+  if (loose.length > 0)
+    return problem('AccessDenied', `The request has headers that are not signed: ${loose.join(', ')}`)
+  const isRight = (path: string): boolean =>
+    equalText(signature.signature, signatureFor(request, { ...target, path }, signature, secret))
+  // Most programs sign the path as they send it. Some encode characters for the signature that they send unencoded.
+  if (isRight(target.path) || isRight(percentEncoded(percentDecoded(target.path), true))) return ok()
+  const proxied = signedFields.includes('accept-encoding')
+    ? ' The header accept-encoding is signed, and a proxy on the way may have changed it.'
+    : ''
+  const why =
+    signature.expiresMs === undefined
+      ? 'The signature does not fit the request: check the secret of the access key.'
+      : 'The signature does not fit the request: the URL was signed for another method or host, with another secret, or was changed.'
+  return problem('SignatureDoesNotMatch', why + proxied)
+}
+
+/** Computes the signature that the request should have. */
+export function signatureFor(request: HttpRequest, target: Target, signature: Signature, secret: string): string {
+  const hash = toHex(sha256(fromLatin1(canonicalRequest(request, target, signature))))
+  return sign(signingKey(signature, secret), [ALGORITHM, signature.time, signature.scope, hash])
+}
+
+function canonicalRequest(
+  { method, fields }: HttpRequest,
+  { path, parameters }: Target,
+  { signedFields, payload }: Signature,
+): string {
+  const query = parameters
+    .filter(([name]) => latin1(name) !== 'X-Amz-Signature')
+    .map(([name, value]) => [percentEncoded(name), percentEncoded(value)] as const)
+    .sort(([a, x], [b, y]) => (a === b ? order(x, y) : order(a, b)))
+    .map(([name, value]) => `${name}=${value}`)
+    .join('&')
+  const headers = signedFields.map((name) => `${name}:${(fields.get(name) ?? '').trim().replaceAll(/ +/g, ' ')}\n`)
+  return [method, path, query, headers.join(''), signedFields.join(';'), payload].join('\n')
+}
+
+function order(a: string, b: string): number {
+  return a < b ? -1 : a > b ? 1 : 0
+}
+
+/** Signs lines with a key from `signingKey`. */
+export function sign(key: Uint8Array, lines: readonly string[]): string {
+  return toHex(hmac(sha256, key, utf8(lines.join('\n'))))
+}
+
+/** Returns the signing key for one day, region and service. A program could be given this key without the secret. */
+export function signingKey({ scope }: Pick<Signature, 'scope'>, secret: string): Uint8Array {
+  return scope.split('/').reduce((key, part) => hmac(sha256, key, utf8(part)), utf8(`AWS4${secret}`))
+}
+
+/**
+ * Compares two texts in a time that does not depend on where they differ. Otherwise the time would show how much of a
+ * guessed signature is right.
+ */
+export function equalText(a: string, b: string): boolean {
+  return compareBytes(sha256(utf8(a)), sha256(utf8(b))) === 0
+}

@@ -1,0 +1,90 @@
+/** Signs requests for S3's API, as the programs do that use it. */
+import type { HttpRequest } from '../../protocol/http/index.ts'
+import type { Signature } from './signature.ts'
+import { utf8 } from '../../platform/base/index.ts'
+import { percentEncoded } from './percent.ts'
+import { basicDate, signatureFor, targetOf, UNSIGNED } from './signature.ts'
+
+/** The access key with which a program signs. */
+export type Signer = {
+  readonly id: string
+  readonly secret: string
+  /** The region of the server. Skein has none, and takes every one. */
+  readonly region?: string
+  /** Keys that are valid for some hours have such a text beside them. */
+  readonly token?: string
+}
+
+/**
+ * Returns all fields of the request, with the signature. They must have `host`. `payload` is the SHA-256 of the body in
+ * hex, or says that the body is not signed.
+ */
+export function signedFields(
+  { method, path, fields }: HttpRequest,
+  { id, secret, region = 'us-east-1', token }: Signer,
+  nowMs: number,
+  payload: string = 'UNSIGNED-PAYLOAD',
+): ReadonlyMap<string, string> {
+  const time = basicDate(nowMs)
+  const all = new Map([...fields, ['x-amz-date', time], ['x-amz-content-sha256', payload]])
+  if (token !== undefined) all.set('x-amz-security-token', token)
+  const names = Array.from(all.keys()).sort()
+  const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`
+  const request = { method, path, fields: all }
+  const own: Signature = {
+    keyId: id,
+    scope,
+    time,
+    timeMs: nowMs,
+    expiresMs: undefined,
+    signedFields: names,
+    signature: '',
+    payload,
+  }
+  const signature = signatureFor(request, targetOf(request), own, secret)
+  const credential = `Credential=${id}/${scope}`
+  return all.set(
+    'authorization',
+    `AWS4-HMAC-SHA256 ${credential},SignedHeaders=${names.join(';')},Signature=${signature}`,
+  )
+}
+
+/** What an address opens: one file, at one host, for some seconds. `parameters` change the answer, as in `response-content-type`. */
+export type Presigning = {
+  readonly host: string
+  /** The path of the object, percent-encoded. */
+  readonly path: string
+  readonly parameters: Readonly<Record<string, string>>
+  readonly seconds: number
+}
+
+/** Returns the path and query of an address by which anybody can read the file until it expires. */
+export function presignedPath(
+  { host, path, parameters, seconds }: Presigning,
+  { id, secret, region = 'us-east-1' }: Signer,
+  nowMs: number,
+): string {
+  const time = basicDate(nowMs)
+  const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`
+  const all = {
+    ...parameters,
+    'X-Amz-Algorithm': 'AWS4-HMAC-SHA256',
+    'X-Amz-Credential': `${id}/${scope}`,
+    'X-Amz-Date': time,
+    'X-Amz-Expires': String(seconds),
+    'X-Amz-SignedHeaders': 'host',
+  }
+  const query = Object.entries(all).map(([name, value]) => `${name}=${percentEncoded(utf8(value))}`)
+  const request = { method: 'GET', path: `${path}?${query.join('&')}`, fields: new Map([['host', host]]) }
+  const own: Signature = {
+    keyId: id,
+    scope,
+    time,
+    timeMs: nowMs,
+    expiresMs: seconds * 1_000,
+    signedFields: ['host'],
+    signature: '',
+    payload: UNSIGNED,
+  }
+  return `${request.path}&X-Amz-Signature=${signatureFor(request, targetOf(request), own, secret)}`
+}

@@ -1,0 +1,246 @@
+/** What a server of this room has around it, in memory: the space, disks, a clock and users. Tests can break each. */
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { concatBytes, crc32, EMPTY, err, failure, latin1, ok } from '../../platform/base/index.ts'
+import type { Failure, Result } from '../../platform/base/index.ts'
+import type { Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
+import { putting } from '../metadata/index.ts'
+import type { TxnRequest } from '../../protocol/etcd/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { FileUsers } from './access.ts'
+import { type Fate, MemorySpace } from './memory-space.testkit.ts'
+import type { Store } from './store.ts'
+
+export const DAY_MS = 86_400_000
+/** Tests begin at noon of Thursday, 1 January 2026. */
+export const NOON_MS: number = Date.UTC(2026, 0, 1, 12)
+const MOST_OPERATIONS = 128
+const MOST_READ = 1_100
+const LONGEST_WAIT_MS = 15_000
+
+export class Surroundings {
+  readonly space: MemorySpace
+  readonly world: World
+  readonly store: Store
+  readonly blobs: Blobs
+  readonly fileUsers: FileUsers
+  /** The time, and how far the wall clock is ahead of the monotonic one. */
+  nowMs = 0
+  offsetMs: number = NOON_MS
+  /** The users by their numbers, which begin with 1. Undefined if nobody has to log in. */
+  users: (string | undefined)[] | undefined
+  /** What the rest of the server answers if it is asked to make the space, or about users, versions and holds. */
+  readonly troubles: Partial<Record<'prepare' | 'learn' | 'number' | 'versions' | 'holds', Failure>> = {}
+  /** No read may be from before this revision, because it would miss what was answered. */
+  leastRevision = 0
+  /** What is wrong with the disks. */
+  disks: 'well' | 'unreadable' | 'full' | 'gone' = 'well'
+  /** Is called before the space answers a question, and says what becomes of it. */
+  onQuestion: () => Fate | void = () => {}
+  /** Is called with the key of each record that the space has answered with. */
+  onRecord: (key: string) => void = () => {}
+  readonly #contents: Map<string, Uint8Array>
+  readonly #turns: (() => void)[] = []
+  readonly #timers = new Set<{ readonly atMs: number; readonly run: () => void }>()
+  readonly #readings = new Set<object>()
+  readonly #writings = new Set<object>()
+  readonly #drawn: { count: number }
+
+  constructor(from?: Surroundings, space: MemorySpace = from?.space.copy() ?? new MemorySpace()) {
+    this.space = space
+    this.#contents = from === undefined ? new Map() : space === from.space ? from.#contents : new Map(from.#contents)
+    this.#drawn = from === undefined ? { count: 0 } : from.#drawn
+    this.nowMs = from?.nowMs ?? 0
+    this.users = from?.users?.slice()
+    this.world = this.#world()
+    this.store = this.#store()
+    this.blobs = this.#blobs()
+    this.fileUsers = this.#users()
+  }
+
+  /** How many timers and readings of blobs are open. */
+  get timers(): number {
+    return this.#timers.size
+  }
+
+  /** How many blobs were begun, and have neither been finished nor dropped, nor have failed. */
+  get unfinished(): number {
+    return this.#writings.size
+  }
+
+  get readings(): number {
+    return this.#readings.size
+  }
+
+  settle(): void {
+    for (this.space.settle(); this.#turns.length > 0; this.space.settle()) this.#turns.shift()?.()
+  }
+
+  /** Lets time pass, and runs the timers that end in it. */
+  pass(ms: number): void {
+    const endMs = this.nowMs + ms
+    for (this.settle(); ; this.settle()) {
+      const [next] = [...this.#timers].filter(({ atMs }) => atMs <= endMs).sort((a, b) => a.atMs - b.atMs)
+      if (next === undefined) break
+      this.#timers.delete(next)
+      this.nowMs = Math.max(this.nowMs, next.atMs)
+      next.run()
+    }
+    this.nowMs = Math.max(this.nowMs, endMs)
+  }
+
+  /** Writes a record past all calls, as damage or another version would. */
+  plant(key: Uint8Array, value: Uint8Array): void {
+    this.space.store.commit({ compare: [], success: [putting(key, value)], failure: [] }, { untilMs: 0 }, () => {})
+    this.space.settle()
+  }
+
+  readonly later = (run: () => void): void => void this.#turns.push(run)
+
+  unless(what: keyof Surroundings['troubles']): Result<void> {
+    const trouble = this.troubles[what]
+    return trouble === undefined ? ok() : err(trouble)
+  }
+
+  #world(): World {
+    const setTimer = (ms: number, run: () => void) => {
+      const timer = { atMs: this.nowMs + ms, run }
+      this.#timers.add(timer)
+      return { cancel: () => void this.#timers.delete(timer) }
+    }
+    const draw = (length: number): Uint8Array =>
+      Uint8Array.from(
+        createHash('sha256')
+          .update(`${this.#drawn.count++}`)
+          .digest()
+          .subarray(0, length),
+      )
+    return {
+      clock: { monotonicMs: () => this.nowMs, wallMs: () => this.offsetMs + this.nowMs, setTimer },
+      random: { bytes: draw, fraction: () => 0.5 },
+      endOfTurn: this.later,
+      diagnostics: { log() {} },
+      checksum: crc32,
+      hasher: (name: string) => createHash(name),
+    } as unknown as World
+  }
+
+  #store(): Store {
+    const { space } = this
+    const put = (untilMs: number, count: number, question: () => void): void => {
+      assert.ok(untilMs > this.nowMs && untilMs <= this.nowMs + LONGEST_WAIT_MS, `a question waits until ${untilMs}`)
+      assert.ok(count <= MOST_OPERATIONS, `a transaction has ${count} operations`)
+      this.later(() => {
+        const fate = this.onQuestion() ?? 'answered'
+        question()
+        space.step(0, fate)
+      })
+    }
+    return {
+      revision: space.store.revision,
+      read: (ranges, untilMs, done) =>
+        put(untilMs, ranges.length, () =>
+          space.store.read(ranges, untilMs, (read) => {
+            for (const { revision, limit } of ranges)
+              assert.ok(
+                (revision === 0 || revision >= this.leastRevision) && limit <= MOST_READ,
+                `${limit} at ${revision}`,
+              )
+            for (const { kvs } of read.ok ? read.value : []) for (const { key } of kvs) this.onRecord(latin1(key))
+            done(read)
+          }),
+        ),
+      commit: (request, patience, done) =>
+        put(patience.untilMs, sizeOf(request), () => space.store.commit(request, patience, done)),
+    }
+  }
+
+  /** The disks are slow too: they have room for the next piece only in the next turn. */
+  #blobs(): Blobs {
+    const { space } = this
+    const keep = (blob: WrittenBlob, bytes: Uint8Array): WrittenBlob => (this.#contents.set(blob.id, bytes), blob)
+    return {
+      giveUp: space.blobs.giveUp,
+      secure: (blob, done) =>
+        space.blobs.secure(blob, (again) => done(again && keep(again, this.#contents.get(blob.id) ?? EMPTY))),
+      begin: ({ onRoom, onFailure }) => {
+        const pieces: Uint8Array[] = []
+        let written: WrittenBlob | undefined
+        const refusal = { full: FULL, gone: GONE, well: undefined, unreadable: undefined }[this.disks]
+        if (refusal !== undefined) this.later(() => onFailure(refusal))
+        else this.#writings.add(pieces)
+        return {
+          waitingBytes: 0,
+          write: (bytes) => {
+            pieces.push(bytes)
+            if (refusal === undefined) this.later(onRoom)
+            return false
+          },
+          finish: (done) => {
+            const bytes = concatBytes(pieces)
+            this.#writings.delete(pieces)
+            if (refusal === undefined) this.later(() => done((written = keep(space.blob(bytes.length), bytes))))
+          },
+          drop: () => {
+            this.#writings.delete(pieces)
+            // In a cluster a finished blob that nothing keeps ends with its lease, some minutes later.
+            if (written !== undefined) space.blobs.giveUp(written)
+          },
+        }
+      },
+      read: ({ id }, from, to) => {
+        let left = this.#contents.get(id)?.subarray(from, to) ?? assert.fail('the blob does not exist')
+        const pieceBytes = Math.ceil(left.length / 2)
+        const close = (): void => void this.#readings.delete(reading)
+        const reading: ReturnType<Blobs['read']> = {
+          close,
+          next: (done) => {
+            const piece = left.subarray(0, pieceBytes)
+            left = left.subarray(pieceBytes)
+            if (piece.length === 0 || this.disks === 'unreadable') close()
+            this.later(() => done(this.disks === 'unreadable' ? err(GONE) : ok(piece)))
+          },
+        }
+        this.#readings.add(reading)
+        return reading
+      },
+    }
+  }
+
+  /** The caller's name stands in the metadata as `user`. `root` and `admin` may do everything. */
+  #users(): FileUsers {
+    const isRoot = (name: string | undefined): boolean => name === 'root' || name === 'admin'
+    const nameOf = (number: number): string | undefined => this.users?.[number - 1]
+    const numberOf = (name: string): number | undefined => (this.users?.indexOf(name) ?? -1) + 1 || undefined
+    return {
+      learn: (_untilMs, done) => done(this.unless('learn')),
+      areNeeded: () => this.users !== undefined,
+      callerOf: ({ metadata }) => {
+        const name = metadata.get('user') ?? 'root'
+        return this.users && { name, isRoot: isRoot(name) }
+      },
+      standingOf: (number) => {
+        if (number > (this.users?.length ?? 0)) return 'later'
+        return nameOf(number) === undefined ? 'gone' : isRoot(nameOf(number)) ? 'root' : 'user'
+      },
+      nameOf,
+      numberOf,
+      number: (name, _untilMs, done) => {
+        const [number, why] = [numberOf(name), this.troubles.number]
+        done(number === undefined || why !== undefined ? err(why ?? NO_USER) : ok(number))
+      },
+    }
+  }
+}
+
+const FULL = failure('disk-full', 'the disk is full')
+const GONE = failure('unreachable', 'the disk is gone')
+const NO_USER = failure('invalid-request', 'there is no such user')
+
+/** The space refuses a transaction that writes a key twice, so this does as well. */
+function sizeOf({ compare, success, failure: otherwise }: TxnRequest): number {
+  const written = success.flatMap((one) => (one.type === 'put' ? [latin1(one.put.key)] : []))
+  const deleted = success.flatMap((one) => (one.type === 'deleteRange' ? [latin1(one.deleteRange.key)] : []))
+  for (const [at, key] of written.entries()) assert.ok(written.indexOf(key) === at && !deleted.includes(key), key)
+  return Math.max(compare.length, success.length, otherwise.length)
+}

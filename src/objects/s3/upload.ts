@@ -1,0 +1,179 @@
+/**
+ * Takes the body of one request. A short one stays in memory, and a longer one flows into a blob as fast as the disks
+ * take it. The body is bounded in size, in the memory that all bodies have together, and in the time that a client may
+ * take for it, so that nobody can hold memory by sending single bytes.
+ */
+import type { Done, Result } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, ok } from '../../platform/base/index.ts'
+import type { Blobs, BlobUpload, WrittenBlob } from '../../storage/blobs/index.ts'
+import type { HttpExchange } from '../../protocol/http/index.ts'
+import type { HttpOutput } from '../../api/listener/index.ts'
+import type { Clock, Timer } from '../../platform/world/index.ts'
+import type { Comparison, ContentSummary } from './content.ts'
+import type { Problem } from './problem.ts'
+import { problem } from './problem.ts'
+
+/** The least that a client must send in each such time. One in which this server has paused it does not count. */
+const PACE_BYTES = 65_536
+const PACE_MS = 20_000
+/** The limit for the memory of all bodies together. */
+const MAX_HELD_BYTES = 67_108_864
+
+/** The memory that all bodies use now. */
+export type BodyMemory = { bytes: number }
+
+/** What a client has sent. `blob` has the bytes if they are many, and `bytes` is empty then. */
+export type Content = ContentSummary & { readonly bytes: Uint8Array; readonly blob: WrittenBlob | undefined }
+
+export type Upload = HttpExchange & {
+  /**
+   * Call this when the request is answered: the body counts until then, because whoever works on it keeps it in memory.
+   */
+  end(): void
+  /** From now on the client must send something. */
+  begin(): void
+}
+
+export type UploadContext = {
+  readonly clock: Pick<Clock, 'setTimer'>
+  readonly held: BodyMemory
+  readonly out: Pick<HttpOutput, 'pause' | 'resume'>
+  /** Takes the content if it has more than `inlineBytes`. Undefined if all of it must stay in memory. */
+  readonly blobs: Blobs | undefined
+  readonly inlineBytes: number
+  readonly limitBytes: number
+  /** How a larger body is refused. */
+  readonly excess: Result<never, Problem>
+}
+
+/**
+ * `compare` returns the check of the body, which hands the content over as it comes. `done` is called once, unless the
+ * client goes before.
+ */
+export function createUpload(
+  context: UploadContext,
+  compare: (onContent: (bytes: Uint8Array) => void) => Comparison,
+  done: Done<Content, Problem>,
+): Upload {
+  const { clock, held, out, blobs, inlineBytes, limitBytes, excess } = context
+  let inMemory: Uint8Array[] = []
+  let memoryBytes = 0
+  let [sizeBytes, receivedBytes, countedBytes, heldBytes] = [0, 0, 0, 0]
+  let blob: BlobUpload | undefined
+  let isPaused = false
+  /** This server has let the client wait since its pace was looked at last. */
+  let wasPaused = false
+  let isWhole = false
+  let isOver = false
+  let timer: Timer | undefined
+
+  const count = (): void => {
+    const now = memoryBytes + (blob?.waitingBytes ?? 0)
+    held.bytes += now - heldBytes
+    heldBytes = now
+  }
+  const end = (): void => {
+    isOver = true
+    timer?.cancel()
+    blob?.drop()
+    inMemory = []
+    memoryBytes = 0
+    blob = undefined
+    count()
+  }
+  const refuse = (why: Result<never, Problem>): void => {
+    if (isOver) return
+    end()
+    done(why)
+  }
+  const watchPace = (): void => {
+    timer = clock.setTimer(PACE_MS, () => {
+      if (!wasPaused && receivedBytes - countedBytes < PACE_BYTES) return refuse(TOO_SLOW)
+      countedBytes = receivedBytes
+      wasPaused = isPaused
+      return watchPace()
+    })
+  }
+  const pause = (): void => {
+    if (isPaused || isWhole) return
+    isPaused = true
+    wasPaused = true
+    out.pause()
+  }
+  const beginBlob = (store: Blobs): void => {
+    blob = store.begin({
+      onRoom() {
+        count()
+        if (!isPaused || isOver) return
+        isPaused = false
+        out.resume()
+      },
+      onFailure: (why) => refuse(why.code === 'disk-full' ? FULL : problem('ServiceUnavailable', UNSAVED)),
+    })
+    for (const bytes of inMemory) if (!blob.write(bytes)) pause()
+    inMemory = []
+    memoryBytes = 0
+  }
+  const comparison = compare((bytes) => {
+    if (isOver) return
+    sizeBytes += bytes.length
+    if (sizeBytes > limitBytes) return refuse(excess)
+    if (blob !== undefined) {
+      if (!blob.write(bytes)) pause()
+      return undefined
+    }
+    inMemory.push(bytes)
+    memoryBytes += bytes.length
+    if (blobs !== undefined && memoryBytes > inlineBytes) beginBlob(blobs)
+    return undefined
+  })
+
+  return {
+    begin() {
+      if (!isOver && !isWhole) watchPace()
+    },
+    isOpenEnded: true,
+    asksForBody: true,
+    onBody(bytes) {
+      if (isOver) return
+      receivedBytes += bytes.length
+      const taken = comparison.push(bytes)
+      if (!taken.ok) return refuse(taken)
+      count()
+      if (held.bytes > MAX_HELD_BYTES) refuse(TOO_MUCH)
+    },
+    onBodyEnd() {
+      if (isOver) return
+      isWhole = true
+      timer?.cancel()
+      const described = comparison.end()
+      if (!described.ok) return refuse(described)
+      if (blob !== undefined)
+        return blob.finish((written) => done(ok({ ...described.value, bytes: EMPTY, blob: written })))
+      const bytes = inMemory.length === 1 ? (inMemory[0] as Uint8Array) : concatBytes(inMemory)
+      return done(ok({ ...described.value, bytes, blob: undefined }))
+    },
+    onWritable() {},
+    onCancel() {
+      // Work on a whole body goes on without its client.
+      if (!isOver && !isWhole) end()
+    },
+    end,
+  }
+}
+
+/** The largest body of one request, as in S3. */
+export const MAX_PART_BYTES = 5_368_709_120
+
+export function tooLarge(limitBytes: number): Result<never, Problem> {
+  const most = limitBytes >= MAX_PART_BYTES ? '5 GiB' : `${limitBytes / 1_048_576} MiB`
+  return problem('EntityTooLarge', `The body of such a request has at most ${most} (${limitBytes} bytes) here.`)
+}
+
+const TOO_SLOW = problem(
+  'RequestTimeout',
+  `A client must send at least ${PACE_BYTES} bytes in ${PACE_MS / 1000} seconds.`,
+)
+const TOO_MUCH = problem('SlowDown', 'Too many objects are sent at once: try again.')
+const FULL = problem('InsufficientStorage', 'The disk has no room for this: delete objects, or add a disk.')
+const UNSAVED = 'The content could not be stored on enough disks: try again.'

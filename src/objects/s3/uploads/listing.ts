@@ -1,0 +1,114 @@
+/** ListMultipartUploads: the uploads of a bucket that are open, in the order of their objects' names. */
+import type { Result } from '../../../platform/base/index.ts'
+import { fromLatin1, latin1, ok, utf8 } from '../../../platform/base/index.ts'
+import type { KeyValue } from '../../../protocol/etcd/index.ts'
+import { xmlAnswer } from '../answer.ts'
+import type { Ask } from '../ask.ts'
+import { guardRanges, judgeGuards } from '../guard.ts'
+import { markedIn, markerOf, OWNER, writerOf } from '../listing-answers.ts'
+import { type Problem, problem } from '../problem.ts'
+import type { Context, Operation } from '../service-types.ts'
+import { isoDate } from '../times.ts'
+import type { Tree } from '../xml.ts'
+import { decodeUpload, uploadIn, uploadPrefix } from './records.ts'
+import { behind, range } from '../../metadata/index.ts'
+
+const MOST = 1000
+
+export type OpenUpload = { readonly key: string; readonly id: string; readonly createdMs: number }
+
+/** Reads the open uploads from a key of the store on, until `take` returns false. */
+export function eachUpload(
+  { store }: Pick<Context, 'store'>,
+  ask: Ask,
+  { from, end }: { readonly from: string; readonly end: string },
+  take: (upload: OpenUpload) => boolean,
+  done: (result: Result<void, Problem>) => void,
+): void {
+  const ranges = [...guardRanges(ask), range(fromLatin1(from), fromLatin1(end), MOST)]
+  store.read(ranges, ask.untilMs, (answers) => {
+    const rest = answers.ok ? judgeGuards(ask, answers.value) : answers
+    if (!rest.ok) return done(rest)
+    const kvs = rest.value[0]?.kvs ?? []
+    for (const stored of kvs) {
+      const upload = openIn(ask.bucket, stored)
+      if (upload !== undefined && !take(upload)) return done(ok())
+    }
+    const last = kvs.at(-1)
+    if (last === undefined || rest.value[0]?.more !== true) return done(ok())
+    return eachUpload({ store }, ask, { from: `${latin1(last.key)}\0`, end }, take, done)
+  })
+}
+
+function openIn(bucket: string, { key, value }: KeyValue): OpenUpload | undefined {
+  const upload = decodeUpload(value)
+  if (!upload.ok || upload.value.etag !== '') return undefined
+  return { ...uploadIn(bucket, key), createdMs: upload.value.createdMs }
+}
+
+export const listUploads: Operation = (context, ask, reply) => {
+  const { parameters, bucket } = ask
+  const find = (name: string): string => latin1(utf8(parameters.get(name) ?? ''))
+  const asked = parameters.get('max-uploads') ?? String(MOST)
+  if (!/^\d{1,9}$/.test(asked)) return reply(problem('InvalidArgument', 'max-uploads must be a number.'))
+  const most = Math.min(MOST, Number(asked))
+  const [prefix, delimiter, marker, idMarker] = [
+    find('prefix'),
+    find('delimiter'),
+    markedIn(ask, 'key-marker'),
+    find('upload-id-marker'),
+  ]
+  const base = uploadPrefix(bucket)
+  // Without an id, all uploads of the marked object have been listed.
+  const after = marker === '' ? '' : `${base}${marker}\0${idMarker === '' ? 'g' : `${idMarker}\0`}`
+  const start = `${base}${prefix}`
+  const [uploads, groups] = [[] as OpenUpload[], new Set<string>()]
+  let isTruncated = false
+  const take = (upload: OpenUpload): boolean => {
+    const at = delimiter === '' ? -1 : upload.key.indexOf(delimiter, prefix.length)
+    const group = at === -1 ? undefined : upload.key.slice(0, at + delimiter.length)
+    if (group !== undefined && (groups.has(group) || group === marker)) return true
+    isTruncated = uploads.length + groups.size >= most
+    if (isTruncated) return false
+    if (group === undefined) uploads.push(upload)
+    else groups.add(group)
+    return true
+  }
+  return eachUpload(context, ask, { from: after > start ? after : start, end: behind(start) }, take, (read) => {
+    if (!read.ok) return reply(read)
+    const written = writerOf(ask)
+    const [last, lastGroup] = [uploads.at(-1), Array.from(groups).at(-1)]
+    const isGroup = lastGroup !== undefined && (last === undefined || lastGroup > last.key)
+    const next: Tree = isTruncated
+      ? [
+          ['NextKeyMarker', markerOf(ask, isGroup ? lastGroup : (last?.key ?? ''))],
+          ['NextUploadIdMarker', isGroup ? '' : (last?.id ?? '')],
+        ]
+      : []
+    const answer: Tree = [
+      ['Bucket', bucket],
+      ['KeyMarker', written(marker)],
+      ['UploadIdMarker', idMarker],
+      ...next,
+      ['Prefix', written(prefix)],
+      ['Delimiter', delimiter === '' ? undefined : written(delimiter)],
+      ['EncodingType', parameters.get('encoding-type')],
+      ['MaxUploads', most],
+      ['IsTruncated', isTruncated && most > 0],
+      ...uploads.map((upload): Tree[number] => ['Upload', describe(upload, written)]),
+      ...Array.from(groups, (group): Tree[number] => ['CommonPrefixes', [['Prefix', written(group)]]]),
+    ]
+    return reply(ok(xmlAnswer('ListMultipartUploadsResult', answer)))
+  })
+}
+
+function describe({ key, id, createdMs }: OpenUpload, written: (key: string) => string): Tree {
+  return [
+    ['Key', written(key)],
+    ['UploadId', id],
+    ['Initiator', OWNER],
+    ['Owner', OWNER],
+    ['StorageClass', 'STANDARD'],
+    ['Initiated', isoDate(createdMs)],
+  ]
+}

@@ -1,0 +1,106 @@
+/**
+ * What the space of files stores about uploads in parts:
+ *
+ * - `u/BUCKET/KEY`, a zero byte and the upload's id are an upload. Once it is complete, the record stays for a while
+ *   with the answer, so that a client which asks again gets the same one.
+ * - `p/UPLOAD/NUMBER` is a part that it has.
+ */
+import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
+import type { MessageCodec } from '../../../protocol/etcd/index.ts'
+import { message, repeatedField, stringField, uint64Field } from '../../../protocol/etcd/index.ts'
+import type { Ask } from '../ask.ts'
+import type { ChecksumName } from '../checksum-names.ts'
+import { CHECKSUMS } from '../checksum-names.ts'
+import { STORED_FIELD, STORED_BLOB, type StoredField, type StoredBlob } from '../../metadata/index.ts'
+
+export type UploadRecord = {
+  readonly createdMs: number
+  /** The header fields that the object will have. */
+  readonly fields: readonly StoredField[]
+  /**
+   * The checksum that its parts have, such as `crc32`, and the type of the whole object's. Empty if the client did not
+   * say it.
+   */
+  readonly algorithm: string
+  readonly checksumType: string
+  /** The ETag of the finished object, or empty while the upload is open. */
+  readonly etag: string
+  /** The version that the upload has become, if its bucket keeps them. */
+  readonly version: string
+}
+
+const UPLOAD: MessageCodec<UploadRecord> = message<UploadRecord>(
+  'Upload',
+  () => ({ createdMs: 0, fields: [], etag: '', algorithm: '', checksumType: '', version: '' }),
+  {
+    createdMs: uint64Field(1),
+    fields: repeatedField(2, STORED_FIELD),
+    etag: stringField(3),
+    algorithm: stringField(4),
+    checksumType: stringField(5),
+    version: stringField(6),
+  },
+)
+
+export const decodeUpload: MessageCodec<UploadRecord>['decode'] = UPLOAD.decode
+export const encodeUpload: MessageCodec<UploadRecord>['encode'] = UPLOAD.encode
+
+export type UploadedPart = {
+  readonly modifiedMs: number
+  readonly etag: string
+  readonly sizeBytes: number
+  /** The blobs with the bytes. An empty part has none. */
+  readonly content: readonly StoredBlob[]
+  readonly checksums: readonly StoredField[]
+}
+
+const UPLOADED_PART: MessageCodec<UploadedPart> = message<UploadedPart>(
+  'UploadedPart',
+  () => ({ modifiedMs: 0, etag: '', sizeBytes: 0, content: [], checksums: [] }),
+  {
+    modifiedMs: uint64Field(1),
+    etag: stringField(2),
+    sizeBytes: uint64Field(3),
+    content: repeatedField(4, STORED_BLOB),
+    checksums: repeatedField(5, STORED_FIELD),
+  },
+)
+
+export const decodeUploadedPart: MessageCodec<UploadedPart>['decode'] = UPLOADED_PART.decode
+export const encodeUploadedPart: MessageCodec<UploadedPart>['encode'] = UPLOADED_PART.encode
+
+const ID_CHARACTERS = 32
+const SEPARATOR = '\0'
+
+export const isUploadId = (id: string): boolean => /^[0-9a-f]{32}$/.test(id)
+
+/**
+ * Makes the id of an upload. Its first digit says which checksum the parts need, so that every server knows it when the
+ * first byte of a part comes. Programs may leave it to the server to compute that checksum.
+ */
+export const uploadId = (random: string, algorithm: string): string =>
+  (CHECKSUMS.findIndex((name) => name === algorithm) + 1).toString(16) + random.slice(1)
+
+/** Returns the checksum that a part of the upload needs which the request names. */
+export function checksumIn({ parameters }: Pick<Ask, 'parameters'>): ChecksumName | undefined {
+  const id = parameters.get('uploadId') ?? ''
+  return isUploadId(id) ? CHECKSUMS[Number.parseInt(id.charAt(0), 16) - 1] : undefined
+}
+
+export const ALL_UPLOADS = 'u/'
+export const uploadPrefix = (bucket: string): string => `${ALL_UPLOADS}${bucket}/`
+export const uploadKey = (bucket: string, key: string, id: string): Uint8Array =>
+  fromLatin1(`${uploadPrefix(bucket)}${key}${SEPARATOR}${id}`)
+
+export const idIn = (stored: Uint8Array): string => latin1(stored).slice(-ID_CHARACTERS)
+
+/** Takes a key of an upload apart again. */
+export function uploadIn(bucket: string, stored: Uint8Array): { readonly key: string; readonly id: string } {
+  const name = latin1(stored).slice(uploadPrefix(bucket).length)
+  return { key: name.slice(0, -ID_CHARACTERS - SEPARATOR.length), id: name.slice(-ID_CHARACTERS) }
+}
+
+export const partsPrefix = (id: string): string => `p/${id}/`
+export const uploadedPartKey = (id: string, number: number): Uint8Array =>
+  fromLatin1(`${partsPrefix(id)}${String(number).padStart(5, '0')}`)
+export const numberIn = (stored: Uint8Array): number => Number(latin1(stored).slice(-5))

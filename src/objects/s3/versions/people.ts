@@ -1,0 +1,114 @@
+/** `skein bucket versions` and `undelete`: switches versions on together with the rule that ends them, and puts back what was deleted. */
+import type { Failure } from '../../../platform/base/index.ts'
+import { EMPTY, failure, fromLatin1, latin1 } from '../../../platform/base/index.ts'
+import { toStatus } from '../../../api/etcd/index.ts'
+import { bucketRange, keepingIn, putting, range, unchanged } from '../../metadata/index.ts'
+import type { Call, UnaryHandler } from '../../../api/listener/index.ts'
+import type { KeepResponse } from '../../../protocol/wire/index.ts'
+import {
+  decodeKeepRequest,
+  decodeUndeleteRequest,
+  encodeKeepResponse,
+  encodeUndeleteResponse,
+  FILES_PATHS,
+} from '../../../protocol/wire/index.ts'
+import type { FileUsers } from '../access.ts'
+import { serverAsk } from '../ask.ts'
+import { failureOf } from '../handlers.ts'
+import type { Context } from '../service-types.ts'
+import { withOwnRule } from '../rules/configuration.ts'
+import { notingDay } from '../rules/ending.ts'
+import { rulesKey } from '../rules/keys.ts'
+import { retentionOf } from '../rules/retention.ts'
+import { switchVersions } from './settings.ts'
+import { undelete } from './undelete.ts'
+
+const PATIENCE_MS = 10_000
+
+/** The states of a bucket as people hear them. */
+const STATES = { never: 'never', on: 'on', off: 'off' } as const
+
+export function undoHandlers(context: Context, users: FileUsers): ReadonlyMap<string, UnaryHandler> {
+  const { store, clock } = context
+  const untilOf = ({ deadlineMs }: Call): number => Math.min(deadlineMs, clock.monotonicMs() + PATIENCE_MS)
+
+  const show = (bucket: string, call: Call): void =>
+    store.read([bucketRange(bucket), range(rulesKey(bucket))], untilOf(call), (answers) => {
+      if (!answers.ok) return call.fail(toStatus(failureOf(answers.error)))
+      const [found, rules] = answers.value
+      if (found === undefined || found.kvs.length === 0) return call.fail(toStatus(MISSING))
+      const keeping = keepingIn(found)
+      const state = keeping === undefined ? STATES.never : keeping.isOn ? STATES.on : STATES.off
+      return call.respond([encodeKeepResponse({ state, ...retentionOf(rules?.kvs[0]?.value) } satisfies KeepResponse)])
+    })
+
+  /** The rule comes first, because without it old versions would fill the disks if the second step failed. */
+  const writeRule = (bucket: string, days: number, call: Call, then: () => void): void => {
+    const key = rulesKey(bucket)
+    store.read([range(key)], untilOf(call), (answers) => {
+      if (!answers.ok) return call.fail(toStatus(failureOf(answers.error)))
+      const stored = answers.value[0]?.kvs[0]
+      const request = {
+        compare: [unchanged(key, stored?.modRevision ?? 0)],
+        success: [
+          putting(key, withOwnRule(stored?.value, days)),
+          notingDay(bucket, { nowMs: clock.wallMs(), dayMs: context.dayMs }),
+        ],
+        failure: [],
+      }
+      return store.commit(request, { untilMs: untilOf(call), frees: true }, (result) => {
+        if (!result.ok) return call.fail(toStatus(failureOf(result.error)))
+        return result.value.succeeded ? then() : writeRule(bucket, days, call, then)
+      })
+    })
+  }
+
+  const keep: UnaryHandler = (message, call) => {
+    const request = decodeKeepRequest(message)
+    if (!request.ok) return call.fail(toStatus(request.error))
+    const { bucket, act, days } = request.value
+    const change = (isOn: boolean): void =>
+      switchVersions(context, { bucket, untilMs: untilOf(call) }, isOn, (done) =>
+        done.ok ? show(bucket, call) : call.fail(toStatus(failureOf(done.error))),
+      )
+    if (act === 'show') return show(bucket, call)
+    if (act === 'off') return change(false)
+    if (act !== 'on' || days < 1 || days > MOST_DAYS) return call.fail(toStatus(NO_DAYS))
+    return context.needVersions(untilOf(call), (known) => {
+      if (!known.ok) return call.fail(toStatus(failureOf(known.error)))
+      return store.read([bucketRange(bucket)], untilOf(call), (answers) => {
+        if (!answers.ok) return call.fail(toStatus(failureOf(answers.error)))
+        if (answers.value[0]?.kvs.length === 0) return call.fail(toStatus(MISSING))
+        return writeRule(bucket, days, call, () => change(true))
+      })
+    })
+  }
+
+  const putBack: UnaryHandler = (message, call) => {
+    const request = decodeUndeleteRequest(message)
+    if (!request.ok) return call.fail(toStatus(request.error))
+    const { bucket, prefix, withinMs, isDryRun, withExpired, after } = request.value
+    const caller = users.callerOf(call)
+    const user = caller === undefined || caller.isRoot ? undefined : users.numberOf(caller.name)
+    // Nobody has given this user a right yet.
+    if (user === undefined && caller?.isRoot === false) return call.fail(toStatus(NO_RIGHT))
+    const ask = serverAsk({ bucket, key: '', user, untilMs: untilOf(call) })
+    const sinceMs = clock.wallMs() - withinMs
+    const asked = { prefix: latin1(prefix), after: latin1(after), sinceMs, withExpired, isDryRun }
+    return undelete(context, ask, asked, (done) => {
+      if (!done.ok) return call.fail(toStatus(failureOf(done.error)))
+      const { keys, next, expirations } = done.value
+      const answer = { keys: keys.map(fromLatin1), next: next === undefined ? EMPTY : fromLatin1(next), expirations }
+      return call.respond([encodeUndeleteResponse(answer)])
+    })
+  }
+  return new Map([
+    [FILES_PATHS.keep, keep],
+    [FILES_PATHS.undelete, putBack],
+  ])
+}
+
+const MISSING: Failure = failure('invalid-request', 'there is no such bucket')
+const MOST_DAYS = 36_500
+const NO_DAYS: Failure = failure('invalid-request', `versions are kept for 1 to ${MOST_DAYS} days`)
+const NO_RIGHT: Failure = failure('permission-denied', 'only who may write to a bucket can put files back')

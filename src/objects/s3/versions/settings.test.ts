@@ -1,0 +1,57 @@
+/** What servers that do not know versions have sent before these were switched on, and what arrives only afterwards. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EMPTY, latin1 } from '../../../platform/base/index.ts'
+import {
+  accessKeyKey,
+  bucketKey,
+  encodeCreation,
+  encodeObjectHead,
+  exists,
+  headKey,
+  putting,
+  unchanged,
+} from '../../metadata/index.ts'
+import type { TxnRequest } from '../../../protocol/etcd/index.ts'
+import { makeBucket, readBuckets } from '../buckets.ts'
+import { contentSpace } from '../content-space.testkit.ts'
+import { switchVersions } from './settings.ts'
+
+test('a late write of an older server takes no effect once a bucket keeps versions, and a late bucket hides none', () => {
+  const { space, context } = contentSpace()
+  const { store } = space
+  const commit = (request: TxnRequest): boolean | undefined => {
+    let succeeded: boolean | undefined
+    store.commit(request, { untilMs: 0 }, (result) => (succeeded = result.ok && result.value.succeeded))
+    space.settle()
+    return succeeded
+  }
+  commit({ compare: [], success: [putting(accessKeyKey('KEY'), EMPTY)], failure: [] })
+  makeBucket(context, { bucket: 'photos', untilMs: 0 }, () => {})
+  space.settle()
+  const head = encodeObjectHead({ sizeBytes: 0, etag: 'e', modifiedMs: 1, fields: [], invocation: '' })
+  // Release 0.3.0 demands this and nothing else of a bucket.
+  const write = {
+    compare: [exists(accessKeyKey('KEY')), exists(bucketKey('photos'))],
+    success: [putting(headKey('photos', 'cat'), head)],
+    failure: [],
+  }
+  assert.equal(commit(write), true)
+  switchVersions(context, { bucket: 'photos', untilMs: 0 }, true, (done) => assert.ok(done.ok))
+  space.settle()
+  assert.equal(commit(write), false)
+  const created = encodeCreation({ createdMs: 5 })
+  commit({
+    compare: [unchanged(bucketKey('photos'), 0)],
+    success: [putting(bucketKey('photos'), created)],
+    failure: [],
+  })
+  let names: readonly string[] = []
+  readBuckets(store, { untilMs: 0 }, (buckets) => (names = buckets.ok ? buckets.value.map(({ name }) => name) : []))
+  space.settle()
+  assert.deepEqual(names, ['photos'])
+  assert.deepEqual(
+    space.under('b/').map(([key]) => latin1(new TextEncoder().encode(key))),
+    ['b/photos', 'b/photos\0'],
+  )
+})

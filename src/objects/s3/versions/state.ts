@@ -1,0 +1,62 @@
+/** Reads what there is of a name in a bucket with versions, as it is at one moment. */
+import type { Result } from '../../../platform/base/index.ts'
+import { latin1, ok } from '../../../platform/base/index.ts'
+import type { Keeping, ObjectHead, StoredBlob } from '../../metadata/index.ts'
+import { headKey, keptBucketKey, listKey, markerKey, oldNullKey, range, unchanged } from '../../metadata/index.ts'
+import type { Compare, RangeRequest, RangeResponse } from '../../../protocol/etcd/index.ts'
+import type { Ask } from '../ask.ts'
+import { headOf, blobListOf } from '../guard.ts'
+import type { Problem } from '../problem.ts'
+
+export type Place = Pick<Ask, 'bucket' | 'key'>
+
+export type NameState = {
+  readonly keeping: Keeping
+  /** The current version, which is an object or a marker. Undefined if there is none. */
+  readonly current: ObjectHead | undefined
+  /** The id under which the null version is among the old ones, or nothing. */
+  readonly oldNull: string
+  /** The blobs of the null version. */
+  readonly nullBlobs: readonly StoredBlob[]
+  /** When each record of the name was written. The first is the head of the current object. */
+  readonly revisions: readonly number[]
+}
+
+const keysOf = ({ bucket, key }: Place): readonly Uint8Array[] => [
+  headKey(bucket, key),
+  markerKey(bucket, key),
+  oldNullKey(bucket, key),
+  listKey(bucket, key),
+]
+
+/** `stateIn` reads the answers to these ranges. */
+export const stateRanges = (place: Place): readonly RangeRequest[] => keysOf(place).map((key) => range(key))
+export const STATE_RANGES = 4
+
+export function stateIn(keeping: Keeping, answers: readonly RangeResponse[]): Result<NameState, Problem> {
+  const [head, marker, oldNull, list] = answers.slice(0, STATE_RANGES).map(({ kvs }) => kvs[0])
+  const stored = head ?? marker
+  const current = stored === undefined ? ok(undefined) : headOf(stored)
+  if (!current.ok) return current
+  const blobs = blobListOf(answers[STATE_RANGES - 1])
+  if (!blobs.ok) return blobs
+  return ok({
+    keeping,
+    current: current.value,
+    oldNull: oldNull === undefined ? '' : latin1(oldNull.value),
+    nullBlobs: blobs.value.blobs,
+    revisions: [head, marker, oldNull, list].map((one) => one?.modRevision ?? 0),
+  })
+}
+
+/**
+ * Makes conditions that hold if nothing of the name has changed, and the bucket still keeps versions in the same way.
+ */
+export const asRead = (place: Place, { keeping, revisions }: NameState): readonly Compare[] => [
+  unchanged(keptBucketKey(place.bucket), keeping.revision),
+  ...keysOf(place).map((key, at) => unchanged(key, revisions[at] ?? 0)),
+]
+
+export const isSameState = (one: NameState, other: NameState): boolean =>
+  one.keeping.revision === other.keeping.revision &&
+  one.revisions.every((revision, at) => revision === other.revisions[at])

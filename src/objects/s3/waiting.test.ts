@@ -1,0 +1,51 @@
+/** What a client sends reaches whoever takes it, whenever that is decided. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { text, utf8 } from '../../platform/base/index.ts'
+import type { HttpExchange } from '../../protocol/http/index.ts'
+import { waitingFor } from './waiting.ts'
+
+/**
+ * Everything that happens, in its order. The taker stops its client at the first bytes, as an upload does whose disk
+ * is slow.
+ */
+function bench() {
+  const heard: string[] = []
+  const taker: HttpExchange = {
+    isOpenEnded: true,
+    onBody(bytes) {
+      heard.push(text(bytes))
+      if (text(bytes) === 'a') heard.push('taker pauses')
+    },
+    onBodyEnd: () => void heard.push('end'),
+    onWritable: () => void heard.push('writable'),
+    onCancel: () => void heard.push('cancel'),
+  }
+  const waiting = waitingFor({ pause: () => void heard.push('pause'), resume: () => void heard.push('resume') })
+  return { heard, taker, waiting }
+}
+
+test('a body arrives whole and once, wherever in it the taker is found', () => {
+  const events = ['a', 'b', 'end'] as const
+  for (let at = 0; at <= events.length; at++) {
+    const { heard, taker, waiting } = bench()
+    for (const [i, event] of events.entries()) {
+      if (i === at) waiting.go(taker)
+      if (event === 'end') waiting.onBodyEnd()
+      else waiting.onBody(utf8(event))
+    }
+    if (at === events.length) waiting.go(taker)
+    waiting.onWritable()
+    // The client goes on before the taker may stop it, and never after that.
+    const held = at === 0 ? [] : ['pause', 'resume']
+    assert.deepEqual(heard, [...held, 'a', 'taker pauses', 'b', 'end', 'writable'], `after ${at}`)
+  }
+})
+
+test('a client that goes early is not served any more', () => {
+  const { heard, taker, waiting } = bench()
+  waiting.onBody(utf8('a'))
+  waiting.onCancel()
+  waiting.go(taker)
+  assert.deepEqual(heard, ['pause', 'cancel'])
+})

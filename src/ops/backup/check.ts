@@ -1,0 +1,123 @@
+/**
+ * Reads everything that moments name, and finds what is missing or damaged. A damaged chunk is noted, and the next
+ * backup sends it again if the cluster still has it.
+ */
+import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import type { SavedChunk } from './chunks.ts'
+import { chunksOf, getChunk } from './chunks.ts'
+import { filesOf, blobsOf, LOST_CONTENT } from './content.ts'
+import type { BackupContext } from './context.ts'
+import { forEach, isDamage } from './context.ts'
+import { DAMAGED } from './inventory.ts'
+import { listMoments, noSuchMoment, readMoments } from './moment.ts'
+import { getPiece, pieceName } from './pieces.ts'
+
+export type Damage = {
+  readonly moment: string
+  /** A file as `BUCKET/KEY`, a space, or the names of all files. */
+  readonly what: string
+  readonly reason: string
+}
+
+export type CheckReport = {
+  readonly moments: readonly string[]
+  readonly chunks: number
+  readonly damage: readonly Damage[]
+  /** Why the damage could not be recorded in the target, which may be read-only. */
+  readonly notRecorded?: string
+}
+
+const AT_ONCE = 4
+
+/** Checks all backups, or only the named one. Rejects with `not-found` if there is none. */
+export async function checkTarget(context: BackupContext, only?: string): Promise<CheckReport> {
+  const all = (await readMoments(context)).filter(({ name }) => only === undefined || name === only)
+  if (all.length === 0) throw only === undefined ? new SkeinError(NO_BACKUP) : noSuchMoment(only)
+  const damage: Damage[] = []
+  /** Why a chunk or piece cannot be used, or nothing if it can. Each is read once, although many moments name it. */
+  const known = new Map<string, string | undefined>()
+  const toRecord = new Set<string>()
+  let chunks = 0
+  const judge = async (name: string, read: () => Promise<unknown>): Promise<string | undefined> => {
+    if (known.has(name)) return known.get(name)
+    const reason = await read().then(
+      () => undefined,
+      (error: unknown) => {
+        if (isDamage(error)) toRecord.add(name)
+        return reasonOf(error)
+      },
+    )
+    known.set(name, reason)
+    return reason
+  }
+  const judgeChunk = async (chunk: SavedChunk): Promise<string | undefined> => {
+    if (!known.has(chunk.name)) chunks++
+    return judge(chunk.name, () => getChunk(context, chunk))
+  }
+  const judgePieces = async (moment: string, what: string, ids: readonly string[]): Promise<void> => {
+    for (const id of ids) {
+      const reason = await judge(pieceName(id), () => getPiece(context, id))
+      if (reason !== undefined) damage.push({ moment, what, reason })
+    }
+  }
+  for (const { name: moment, moment: manifest, problem } of all) {
+    try {
+      if (problem !== undefined) throw problem
+      const { spaces, files } = manifest
+      for (const { name, pieces } of spaces) await judgePieces(moment, `the space ${name}`, pieces)
+      const listings = files?.listings ?? []
+      await judgePieces(moment, 'the names of the files', Array.from(new Set(listings.flat().map(({ id }) => id))))
+      // Damaged pieces are reported by now. The objects in the other pieces are still checked.
+      await forEach(
+        filesOf(context, listings, '', () => {}),
+        AT_ONCE,
+        async ({ name, content }) => {
+          if (content === undefined) damage.push({ moment, what: name, reason: LOST_CONTENT })
+          if (content === undefined || !('list' in content)) return
+          for (const chunk of blobsOf(content.list).flatMap(chunksOf)) {
+            const reason = await judgeChunk(chunk)
+            if (reason !== undefined) damage.push({ moment, what: name, reason })
+          }
+        },
+      )
+    } catch (error) {
+      damage.push({ moment, what: 'the moment', reason: reasonOf(error) })
+    }
+  }
+  const moments = all.map(({ name }) => name)
+  if (damage.length === 0) return { moments, chunks, damage }
+  // A check takes no lock, so a prune may have deleted a backup while it was read.
+  const left = new Set(await listMoments(context))
+  const confirmed = damage.filter(({ moment }) => left.has(moment))
+  if (!moments.some((name) => left.has(name))) throw noSuchMoment(moments.join(', '))
+  const notRecorded = confirmed.length === 0 ? undefined : await record(context, toRecord)
+  return {
+    moments: moments.filter((name) => left.has(name)),
+    chunks,
+    damage: confirmed,
+    ...(notRecorded !== undefined && { notRecorded }),
+  }
+}
+
+/** Resolves with the reason if the target cannot be written. */
+async function record({ target }: BackupContext, names: ReadonlySet<string>): Promise<string | undefined> {
+  try {
+    await forEach(names, AT_ONCE, async (name) => void (await target.put(DAMAGED + name, EMPTY)))
+    return undefined
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    return error.message
+  }
+}
+
+const NO_BACKUP = {
+  ...failure('not-found', 'there is no completed backup to check'),
+  hint: 'skein backup TARGET --all-spaces --files makes one.',
+} as const
+
+/** Errors that concern one name are findings. Others, such as an unreachable server, end the check. */
+function reasonOf(error: unknown): string {
+  if (error instanceof SkeinError && ['backup-damaged', 'data-newer', 'permission-denied'].includes(error.code))
+    return error.message
+  throw error
+}

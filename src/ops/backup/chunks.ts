@@ -1,0 +1,55 @@
+/**
+ * Stores the content of files as servers do: in chunks with a checksum before each block (`storage/blobs/layout.ts`). A blob
+ * never changes, so a chunk that is there once is never sent again, unless a check has found it damaged.
+ */
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { ChunkName } from '../../storage/blobs/index.ts'
+import { checked, CHECK_BYTES, directoryOf, SIZES, withChecks } from '../../storage/blobs/index.ts'
+import { concatBytes } from '../../platform/base/index.ts'
+import type { StoredBlob } from '../../objects/metadata/index.ts'
+import type { BackupContext } from './context.ts'
+
+const CHUNKS = 'chunks'
+export type SavedChunk = {
+  readonly name: string
+  readonly chunk: ChunkName
+  /** The bytes of the blob that it has. */
+  readonly from: number
+  readonly to: number
+  /** The length of its file, with the checksums. */
+  readonly sizeBytes: number
+}
+
+export function chunksOf(blob: StoredBlob): readonly SavedChunk[] {
+  const chunks: SavedChunk[] = []
+  for (let number = 0; number * SIZES.chunkBytes < blob.sizeBytes; number++) {
+    const from = number * SIZES.chunkBytes
+    const to = Math.min(blob.sizeBytes, from + SIZES.chunkBytes)
+    const checks = Math.ceil((to - from) / SIZES.blockBytes) * CHECK_BYTES
+    const name = `${directoryOf({ directory: CHUNKS }, blob.shard)}/${blob.id}-${number}`
+    chunks.push({ name, chunk: { blob, number }, from, to, sizeBytes: to - from + checks })
+  }
+  return chunks
+}
+
+const checking = ({ world: { checksum } }: Pick<BackupContext, 'world'>): Parameters<typeof checked>[0] => ({
+  checksum,
+  sizes: SIZES,
+})
+
+export const encodeChunk = (
+  context: BackupContext,
+  { chunk }: SavedChunk,
+  content: readonly Uint8Array[],
+): Uint8Array => concatBytes(withChecks(checking(context), chunk, 0, content))
+
+/** Rejects with `backup-damaged` if the chunk is missing, too short, or has another checksum. */
+export async function getChunk(context: BackupContext, { name, chunk, sizeBytes }: SavedChunk): Promise<Uint8Array> {
+  const bytes = await context.target.get(name)
+  const broken = (why: string): SkeinError => new SkeinError(failure('backup-damaged', `${name} ${why}`))
+  if (bytes === undefined) throw broken('is missing')
+  if (bytes.length !== sizeBytes) throw broken(`has ${bytes.length} of ${sizeBytes} bytes`)
+  const content = checked(checking(context), chunk, 0, bytes.slice())
+  if (!content.ok) throw broken('is damaged')
+  return content.value
+}

@@ -1,0 +1,80 @@
+/** A cluster in the simulator whose files are saved and restored, for the stories of backups. */
+import assert from 'node:assert/strict'
+import type { Client, SavingCalls } from '../../client/index.ts'
+import { connectClient, connectSaving } from '../../client/index.ts'
+import type { SimProcess } from '../../lab/index.ts'
+import { BackupStore, createSimCluster, createSimulation, WELL } from '../../lab/index.ts'
+import { askS3 } from '../../objects/placement-groups/sim-s3.testkit.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
+import type { Backed, BackupContext, RestoreReport, SaveReport } from './index.ts'
+import { restoreFiles, saveCluster } from './index.ts'
+
+type Stage = {
+  readonly client: Client
+  readonly calls: SavingCalls
+  readonly context: BackupContext
+  readonly store: BackupStore
+  /** Resolves with the status of the answer and its body. */
+  readonly s3: (method: string, path: string, body?: Uint8Array) => Promise<readonly [number, Uint8Array]>
+  /** Backs up all files, and calls this between the two lists of their names. */
+  readonly save: (between?: () => Promise<unknown>, calls?: SavingCalls) => Promise<SaveReport>
+  readonly restore: (
+    saved: SaveReport,
+    wish?: Partial<Parameters<typeof restoreFiles>[3]>,
+    calls?: SavingCalls,
+  ) => Promise<RestoreReport>
+}
+
+export function withFiles(use: (stage: Stage) => Promise<void>): () => Promise<void> {
+  return async () => {
+    const simulation = createSimulation({ seed: 1, yieldMacrotask })
+    const cluster = createSimCluster(simulation, 3, {
+      tuning: { files: { inlineBytes: 1024, chunkBytes: 16_384, blockBytes: 1024 } },
+    })
+    await simulation.runAsync(async () => {
+      while (cluster.leader() === undefined || cluster.servers.some(({ up }) => !up)) await simulation.sleep(100)
+      const process: SimProcess = simulation.process('application')
+      const options = { endpoints: cluster.endpoints, timeoutMs: 20_000 }
+      const client = connectClient(process.world, options)
+      const calls = connectSaving(process.world, options)
+      await client.buckets.create('photos')
+      const key = await client.accessKeys.create()
+      const store = new BackupStore(simulation)
+      const context = { world: process.world, target: store.target(process.world, WELL, () => 1) }
+      await use({
+        client,
+        calls,
+        context,
+        store,
+        async s3(method, path, body) {
+          const answer = await askS3(process, cluster.endpoints[0] ?? '', key, { method, path, ...(body && { body }) })
+          return [answer.status, answer.body]
+        },
+        async save(between = async () => Promise.resolve(), files = calls) {
+          const spaces: Backed['spaces'] = new Map([
+            [
+              'default',
+              {
+                least: async () => {
+                  await between()
+                  return 0
+                },
+                async *parts() {
+                  for await (const { bytes } of client.maintenance.snapshot()) yield bytes
+                },
+                servers: async () => Promise.resolve([]),
+              },
+            ],
+          ])
+          return saveCluster(context, { cluster: 'c', spaces, files, owner: 'test' })
+        },
+        async restore({ moment }, wish = {}, own = calls) {
+          assert.ok(moment.files !== undefined)
+          return restoreFiles(context, own, moment.files, { start: '', ...wish })
+        },
+      })
+      client.close()
+      calls.close()
+    })
+  }
+}

@@ -1,0 +1,68 @@
+/** Only one command at a time works on a target, also if a machine sleeps in the middle. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Simulation } from '../../lab/index.ts'
+import { BackupStore, createSimulation, type CallerLife, WELL } from '../../lab/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
+import type { BackupContext } from './context.ts'
+import { takeLock } from './lock.ts'
+
+const SLEEP: CallerLife['pausedMs'] = [2_000, 600_000]
+
+/** The monotonic clock of the machine stands still while it sleeps. */
+function machine(simulation: Simulation, store: BackupStore, name: string, life: CallerLife): BackupContext {
+  const { world } = simulation.process(name)
+  const [from, to] = life.pausedMs
+  const clock = {
+    ...world.clock,
+    wallMs: () => simulation.nowMs,
+    monotonicMs: () => simulation.nowMs - Math.max(0, Math.min(simulation.nowMs, to) - from),
+  }
+  const own = { ...world, clock }
+  return { world: own, target: store.target(own, life, () => 1) }
+}
+
+test('a command whose machine has slept learns that another one has taken over, before it removes anything', async () => {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  await simulation.runAsync(async () => {
+    const store = new BackupStore(simulation)
+    const asleep = await takeLock(machine(simulation, store, 'laptop', { ...WELL, pausedMs: SLEEP }), 'laptop')
+    await asleep.check()
+    const other = await takeLock(machine(simulation, store, 'server', WELL), 'server')
+    assert.ok(simulation.nowMs < SLEEP[1])
+    await simulation.sleep(SLEEP[1] - simulation.nowMs)
+    await assert.rejects(asleep.check(), { code: 'data-in-use' })
+    await other.check()
+    await other.release()
+  })
+})
+
+test('a lock is taken over at once only if its process has provably exited', async () => {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  await simulation.runAsync(async () => {
+    for (const hasExited of [true, false]) {
+      const store = new BackupStore(simulation)
+      const local = (name: string, life: CallerLife): BackupContext => {
+        const { world, target } = machine(simulation, store, `${name}-${hasExited}`, life)
+        const processes = { self: () => name, hasExited: (other: string) => hasExited && other === 'killed' }
+        return { world, target: { ...target, processes } }
+      }
+      await takeLock(local('killed', { ...WELL, killedMs: simulation.nowMs + 1_000 }), 'killed')
+      let hasWaited = false
+      await (await takeLock(local('next', WELL), 'next', () => void (hasWaited = true))).release()
+      assert.equal(hasWaited, !hasExited)
+    }
+  })
+})
+
+test('a command that was paused before it created its lock cannot take a number that others have passed', async () => {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  await simulation.runAsync(async () => {
+    const { world, target } = machine(simulation, new BackupStore(simulation), 'server', WELL)
+    const put: typeof target.put = async (...given) => {
+      for (let run = 0; run < 3; run++) await (await takeLock({ world, target }, 'other')).release()
+      return target.put(...given)
+    }
+    await assert.rejects(takeLock({ world, target: { ...target, put } }, 'paused'), { code: 'data-in-use' })
+  })
+})

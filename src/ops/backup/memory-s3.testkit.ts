@@ -1,0 +1,97 @@
+/** A bucket in memory that answers as S3 servers do, with the faults and habits that some of them have. */
+import { concatBytes, EMPTY, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import { percentDecoded, percentEncoded } from '../../objects/s3/index.ts'
+import { xmlOf } from '../../objects/s3/xml.ts'
+import { latin1 } from '../../platform/base/index.ts'
+import type { S3Answer } from './s3-errors.ts'
+import type { S3Bucket, S3Request } from './s3-place.ts'
+
+export type Habits = {
+  /** What the server does with `If-None-Match: *`. */
+  readonly conditions?: 'known' | 'ignored' | 'refused'
+  readonly pageSize?: number
+  /** Answers before it looks at a request, if this returns something. */
+  readonly before?: (request: S3Request, count: number) => S3Answer | undefined
+  /** Loses the answer to a request that took effect. */
+  readonly losesAnswer?: (request: S3Request, count: number) => boolean
+  readonly sleep?: () => Promise<void>
+}
+
+export const errorOf = (status: number, code: string, message: string = code): S3Answer => ({
+  status,
+  body: xmlOf('Error', [
+    ['Code', code],
+    ['Message', message],
+  ]),
+})
+
+export class MemoryS3 {
+  readonly files: Map<string, Uint8Array> = new Map()
+  readonly requests: S3Request[] = []
+  habits: Habits
+
+  constructor(habits: Habits = {}) {
+    this.habits = habits
+  }
+
+  readonly send: S3Bucket['send'] = async (request) => {
+    const { before, losesAnswer, sleep } = this.habits
+    const count = this.requests.push(request)
+    await sleep?.()
+    const early = before?.(request, count)
+    if (early !== undefined) return early
+    const answer = this.#answer(request)
+    await sleep?.()
+    if (losesAnswer?.(request, count) === true) throw new SkeinError(failure('connection-lost', 'no answer'))
+    return answer
+  }
+
+  #answer({ method, path, fields, body }: S3Request): S3Answer {
+    const { conditions = 'known' } = this.habits
+    const [place = '', query] = path.split('?')
+    if (query !== undefined) return this.#list(new URLSearchParams(query))
+    const name = text(percentDecoded(place)).replace(/^\/[^/]*\//, '')
+    if (method === 'GET') {
+      const found = this.files.get(name)
+      return found === undefined ? errorOf(404, 'NoSuchKey') : { status: 200, body: found.slice() }
+    }
+    if (method === 'DELETE') {
+      this.files.delete(name)
+      return { status: 204, body: EMPTY }
+    }
+    if (fields.has('if-none-match') && conditions === 'refused') return errorOf(501, 'NotImplemented')
+    if (fields.has('if-none-match') && conditions === 'known' && this.files.has(name))
+      return errorOf(412, 'PreconditionFailed')
+    this.files.set(name, concatBytes([body]))
+    return { status: 200, body: EMPTY }
+  }
+
+  #list(query: URLSearchParams): S3Answer {
+    const after = query.get('continuation-token') ?? ''
+    const names = Array.from(this.files.keys())
+      .filter((name) => name.startsWith(query.get('prefix') ?? '') && name > after)
+      .toSorted((a, b) => (a < b ? -1 : 1))
+    const page = names.slice(0, this.habits.pageSize ?? 1_000)
+    const isEncoded = query.get('encoding-type') === 'url'
+    const written = (name: string): string =>
+      isEncoded ? percentEncoded(utf8(name)).replaceAll('%20', '+') : latin1(utf8(name))
+    return {
+      status: 200,
+      body: xmlOf('ListBucketResult', [
+        ['EncodingType', isEncoded ? 'url' : undefined],
+        ['IsTruncated', page.length < names.length],
+        ['NextContinuationToken', page.length < names.length ? page.at(-1) : undefined],
+        ...page.map(
+          (name) =>
+            [
+              'Contents',
+              [
+                ['Key', written(name)],
+                ['Size', this.files.get(name)?.length],
+              ],
+            ] as const,
+        ),
+      ]),
+    }
+  }
+}

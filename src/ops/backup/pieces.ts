@@ -1,0 +1,69 @@
+/**
+ * Stores bytes in pieces that are named by their SHA-256. So what did not change since an earlier backup is
+ * there already.
+ */
+import { concatBytes, failure, SkeinError } from '../../platform/base/index.ts'
+import type { BackupContext } from './context.ts'
+import { digestOf } from './context.ts'
+import { takeInventory } from './inventory.ts'
+
+const PIECES = 'pieces/'
+export const PIECE_BYTES = 8_388_608
+
+export const pieceName = (id: string): string => `${PIECES}${id.slice(0, 2)}/${id}`
+
+export interface Pieces {
+  /** Resolves with the id of the piece. */
+  put(bytes: Uint8Array): Promise<string>
+  readonly sentBytes: number
+}
+
+/** Knows which pieces are there, so it must be made under the lock. */
+export async function openPieces(context: BackupContext): Promise<Pieces> {
+  const { world } = context
+  const inventory = await takeInventory(context, PIECES)
+  let sentBytes = 0
+  return {
+    async put(bytes) {
+      const id = digestOf(world, bytes)
+      const name = pieceName(id)
+      if (inventory.has(name, bytes.length)) return id
+      await inventory.put(name, bytes)
+      sentBytes += bytes.length
+      return id
+    },
+    get sentBytes() {
+      return sentBytes
+    },
+  }
+}
+
+export async function getPiece({ world, target }: BackupContext, id: string): Promise<Uint8Array> {
+  const bytes = await target.get(pieceName(id))
+  if (bytes !== undefined && digestOf(world, bytes) === id) return bytes
+  const why = bytes === undefined ? 'is missing' : 'is damaged'
+  const hint = 'skein backup check TARGET finds everything that is damaged, and the next backup sends it again.'
+  throw new SkeinError({ ...failure('backup-damaged', `the backup is not whole: ${pieceName(id)} ${why}`), hint })
+}
+
+/** Joins small arrays and divides large ones, so that all but the last have the same length. */
+export async function* inPieces(
+  parts: AsyncIterable<Uint8Array>,
+  pieceBytes: number = PIECE_BYTES,
+): AsyncGenerator<Uint8Array> {
+  let gathered: Uint8Array[] = []
+  let length = 0
+  for await (const part of parts) {
+    for (let at = 0; at < part.length;) {
+      const some = part.subarray(at, at + pieceBytes - length)
+      gathered.push(some)
+      length += some.length
+      at += some.length
+      if (length < pieceBytes) continue
+      yield concatBytes(gathered)
+      gathered = []
+      length = 0
+    }
+  }
+  if (length > 0) yield concatBytes(gathered)
+}

@@ -1,0 +1,88 @@
+/**
+ * Classifies the error responses of S3 servers: which are retried, and what the operator can do about the others.
+ * Source: AWS, "Amazon S3 API Reference", "Error responses"; "AWS SDKs and Tools Reference Guide", "Retry behavior".
+ */
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import { readXml } from '../../objects/s3/index.ts'
+
+export type S3Answer = {
+  readonly status: number
+  readonly body: Uint8Array
+  /** Response headers, with names in lower case. */
+  readonly fields?: ReadonlyMap<string, string>
+}
+
+type Problem = { readonly code: string; readonly message: string; readonly region: string }
+
+/** `code` is empty if the response is no S3 error, as with the error page of a proxy. */
+export function problemIn({ status, body, fields }: S3Answer): Problem {
+  const read = readXml(body)
+  const found = (name: string): string =>
+    (read.ok ? read.value.children.find((one) => one.name === name)?.text : undefined) ?? ''
+  const region = fields?.get('x-amz-bucket-region') ?? found('Region')
+  return { code: found('Code'), message: found('Message') || `it has answered ${status}`, region }
+}
+
+/** Transient errors that come with the status 400 or 403: a stalled or corrupted upload, and throttling. */
+const TRANSIENT: ReadonlySet<string> = new Set([
+  'RequestTimeout',
+  'IncompleteBody',
+  'BadDigest',
+  'XAmzContentSHA256Mismatch',
+  'SlowDown',
+  'Throttling',
+  'ThrottlingException',
+  'KMS.ThrottlingException',
+  'RequestLimitExceeded',
+])
+const BAD_CREDENTIALS: ReadonlySet<string> = new Set(['ExpiredToken', 'InvalidToken', 'TokenRefreshRequired'])
+const FULL = /Quota|StorageFull|InsufficientStorage|NotEnoughSpace/
+
+/** 409 answers one of two concurrent conditional writes. A full disk does not get empty within seconds. */
+export function isRetryable(answer: S3Answer): boolean {
+  const { status } = answer
+  if (status < 400 || status === 404) return false
+  if (status >= 500) return status !== 501 && status !== 507
+  return status === 408 || status === 409 || status === 429 || TRANSIENT.has(problemIn(answer).code)
+}
+
+/** A proxy without a backend answers 404 too, with a page of its own. That must not pass for a missing lock or chunk. */
+export const isNoSuchKey = (answer: S3Answer): boolean =>
+  answer.status === 404 && (answer.body.length === 0 || problemIn(answer).code === 'NoSuchKey')
+
+/** Whether the server rejects `If-None-Match` itself, rather than this one request. */
+export const rejectsConditions = (answer: S3Answer): boolean =>
+  answer.status === 501 ||
+  (answer.status === 400 && !isRetryable(answer) && !BAD_CREDENTIALS.has(problemIn(answer).code))
+
+/** Says what the operator can do about a response that is no success. */
+export function refusal(
+  { bucket, host }: { readonly bucket: string; readonly host: string },
+  answer: S3Answer,
+): SkeinError {
+  const { status } = answer
+  const { code, message, region } = problemIn(answer)
+  const where = `the bucket ${bucket} at ${host}`
+  const told = (kind: Parameters<typeof failure>[0], what: string, hint: string): SkeinError =>
+    new SkeinError({ ...failure(kind, `${what}: ${message}`), hint, retryable: false })
+  if (status === 507 || FULL.test(code))
+    return told('disk-full', `${where} is full`, 'Remove old moments with skein backup forget, or make room there.')
+  if (isRetryable(answer))
+    return told('unreachable', `${where} cannot do it now`, 'Begin again later: what was sent is not sent again.')
+  if (code === 'NoSuchBucket') return told('not-found', `there is no ${where.slice(4)}`, 'Make the bucket first.')
+  if (code === 'RequestTimeTooSkewed')
+    return told('invalid-request', `${where} refuses the time of the request`, 'Set the clock of this machine.')
+  if (code === 'InvalidObjectState')
+    return told(
+      'permission-denied',
+      `${where} has archived a part of the backup`,
+      'Restore the objects from their archive storage class first.',
+    )
+  if (status === 401 || status === 403 || BAD_CREDENTIALS.has(code))
+    return told('permission-denied', `${where} refuses the access key`, 'See which key is used: skein help backup.')
+  const isMisdirected = region !== '' && (status < 400 || code === 'AuthorizationHeaderMalformed')
+  const hint = isMisdirected
+    ? `The bucket is in another region: give --region ${region}.`
+    : 'See whether bucket, region and address are right.'
+  return told('invalid-request', `${where} refuses the request`, hint)
+}

@@ -1,0 +1,201 @@
+/**
+ * Keeps backups in a bucket of any S3 server. It uses four requests that all of them know: GetObject, PutObject,
+ * ListObjectsV2 and DeleteObject.
+ *
+ * "Only if it is new" is the condition `If-None-Match: *`. Some servers ignore or refuse it (`untaken.ts`).
+ * Source: AWS, "Amazon S3 API Reference".
+ */
+import { EMPTY, equalBytes, failure, SkeinError, toBase64, utf8 } from '../../platform/base/index.ts'
+import {
+  digestsOf,
+  type ListPage,
+  parseHttpDate,
+  percentEncoded,
+  readListPage,
+  signedFields,
+  type Signer,
+} from '../../objects/s3/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { digestOf, passes, sleep } from './context.ts'
+import type { Limit, Place } from './limits.ts'
+import type { S3Answer } from './s3-errors.ts'
+import { isNoSuchKey, isRetryable, problemIn, refusal, rejectsConditions } from './s3-errors.ts'
+import type { Stored } from './target.ts'
+import { claimSlowly } from './untaken.ts'
+
+export type S3Request = {
+  readonly method: 'GET' | 'PUT' | 'DELETE'
+  /** The path with the query, as it is signed and sent. */
+  readonly path: string
+  readonly fields: ReadonlyMap<string, string>
+  readonly body: Uint8Array
+}
+
+export type S3Bucket = {
+  readonly world: Pick<World, 'clock' | 'checksum' | 'hasher' | 'random'>
+  /** Sends a request once. Rejects with `unreachable` or `connection-lost` if no whole answer comes. */
+  readonly send: (request: S3Request, signal: AbortSignal) => Promise<S3Answer>
+  /** The host and port, as the requests name them. */
+  readonly host: string
+  readonly bucket: string
+  /** What all names begin with: empty, or a text that ends with a slash. */
+  readonly prefix: string
+  readonly signer: Signer
+  /** Called once if the server cannot store something only if it is new. */
+  readonly onWeak?: () => void
+  /** Called when a delete has only added a delete marker, because the bucket keeps versions. */
+  readonly onDeleteMarker?: (name: string) => void
+}
+
+const ATTEMPTS = 7
+/** A wrong address is told soon. */
+const FIRST_ATTEMPTS = 3
+const PAUSE_MS = 250
+const MAX_RETRY_AFTER_MS = 20_000
+/** The command puts something under this name to find out whether the server knows conditions. */
+const PROBE = 'skein-probe'
+const ONLY_NEW: ReadonlyMap<string, string> = new Map([['if-none-match', '*']])
+
+type RequestDraft = Pick<S3Request, 'method' | 'path'> & Partial<S3Request>
+/** `isRepeated`: an earlier attempt may have taken effect, although no answer came. */
+type Answered = S3Answer & { readonly isRepeated: boolean }
+
+export function openBucket(given: S3Bucket): Place {
+  const { world, bucket, prefix } = given
+  const root = `/${percentEncoded(utf8(bucket))}`
+  const pathOf = (name: string): string => `${root}/${percentEncoded(utf8(prefix + name), true)}`
+  const ask = retrying(given)
+
+  const get: Place['get'] = async (name, limit) => {
+    const answer = await ask({ method: 'GET', path: pathOf(name) }, limit)
+    if (answer.status === 200) return answer.body
+    if (isNoSuchKey(answer)) return undefined
+    throw refusal(given, answer)
+  }
+  const replace = async (name: string, body: Uint8Array, limit: Limit): Promise<void> => {
+    const answer = await ask({ method: 'PUT', path: pathOf(name), body }, limit)
+    if (answer.status !== 200) throw refusal(given, answer)
+  }
+  /** Resolves with undefined if the server does not know the condition. */
+  const claim = async (name: string, body: Uint8Array, limit: Limit): Promise<boolean | undefined> => {
+    const answer = await ask({ method: 'PUT', path: pathOf(name), body, fields: ONLY_NEW }, limit)
+    if (answer.status === 200) return true
+    if (rejectsConditions(answer)) return undefined
+    if (answer.status !== 412) throw refusal(given, answer)
+    // It may be there because of an earlier attempt whose answer was lost.
+    return answer.isRepeated && equalBytes((await get(name, limit)) ?? EMPTY, body)
+  }
+  /**
+   * A server that ignores the condition stores the probe a second time. The second one has other bytes, because `claim` looks at them if an
+   * answer was lost. They are drawn, because another command may store its probe at the same time.
+   */
+  const knowsConditions = async (limit: Limit): Promise<boolean> => {
+    const probe = (): Promise<boolean | undefined> => claim(PROBE, world.random.bytes(16), limit)
+    // The probe of an earlier command is reused, so a versioned bucket does not collect versions of it.
+    const first = await probe()
+    const isKnown = (first === true ? await probe() : first) === false
+    if (!isKnown) given.onWeak?.()
+    return isKnown
+  }
+  let known: Promise<boolean> | undefined
+  /** ListObjectsV2 can answer 200 with invalid XML, if the server fails after it has sent the status. */
+  const listPage = async (path: string, limit: Limit): Promise<ListPage> => {
+    for (let attempt = 1; ; attempt++) {
+      const answer = await ask({ method: 'GET', path }, limit)
+      if (answer.status !== 200) throw refusal(given, answer)
+      const page = readListPage(answer.body)
+      if (page.ok) return page.value
+      if (attempt >= FIRST_ATTEMPTS) throw new SkeinError(page.error)
+      await sleep(world, PAUSE_MS * 2 ** attempt)
+    }
+  }
+
+  return {
+    get,
+    async put(name, bytes, only, limit) {
+      if (only !== 'new') {
+        await replace(name, bytes, limit)
+        return true
+      }
+      known ??= knowsConditions(limit)
+      const isKnown = await known.catch((error: unknown) => {
+        known = undefined
+        throw error
+      })
+      const claimed = isKnown ? await claim(name, bytes, limit) : undefined
+      return claimed ?? claimSlowly(world, { get, replace }, { name, bytes }, limit)
+    },
+    async list(start, limit) {
+      const found: Stored[] = []
+      let token: string | undefined
+      do {
+        const query = new Map([
+          ...(token === undefined ? [] : [['continuation-token', token] as const]),
+          ['encoding-type', 'url'],
+          ['list-type', '2'],
+          ['prefix', prefix + start],
+        ])
+        const parameters = Array.from(query, ([name, value]) => `${name}=${percentEncoded(utf8(value))}`).join('&')
+        const page = await listPage(`${root}?${parameters}`, limit)
+        if (page.next !== undefined && page.next === token)
+          throw new SkeinError(failure('protocol-error', 'the server repeats a page of its listing'))
+        for (const { key, sizeBytes } of page.files)
+          if (key.startsWith(prefix + start)) found.push({ name: key.slice(prefix.length), sizeBytes })
+        token = page.next
+      } while (token !== undefined)
+      return found
+    },
+    async delete(name, limit) {
+      const answer = await ask({ method: 'DELETE', path: pathOf(name) }, limit)
+      if (answer.status >= 300 && !isNoSuchKey(answer)) throw refusal(given, answer)
+      if (answer.fields?.get('x-amz-delete-marker') === 'true') given.onDeleteMarker?.(name)
+    },
+  }
+}
+
+/** Returns a function that signs and sends a request, and retries it with exponential backoff, but never too late. */
+function retrying({ world, send, host, signer }: S3Bucket): (asked: RequestDraft, limit: Limit) => Promise<Answered> {
+  let attempts = FIRST_ATTEMPTS
+  /** How far the server's clock is ahead, once it has rejected a signature for that reason. */
+  let skewMs = 0
+  return async ({ method, path, body = EMPTY, fields = [] }, limit) => {
+    const payload = digestOf(world, body)
+    const toSign = new Map([['host', host], ...fields])
+    // A bucket with Object Lock requires it. Unlike the newer checksums, every server knows it.
+    if (method === 'PUT') toSign.set('content-md5', md5Of(world, body))
+    for (let attempt = 1; ; attempt++) {
+      limit.check()
+      const signed = new Map(
+        signedFields({ method, path, fields: toSign }, signer, world.clock.wallMs() + skewMs, payload),
+      )
+      // Not signed, because proxies drop or rewrite it.
+      if (method === 'PUT') signed.set('content-length', String(body.length))
+      let pauseMs = PAUSE_MS * 2 ** attempt
+      try {
+        const answer = await send({ method, path, fields: signed, body }, limit.signal)
+        const serverMs = serverTimeIfSkewed(answer)
+        if (serverMs !== undefined) skewMs = serverMs - world.clock.wallMs()
+        if (attempt >= attempts || (serverMs === undefined && !isRetryable(answer))) {
+          attempts = ATTEMPTS
+          return { ...answer, isRepeated: attempt > 1 }
+        }
+        const retryAfterMs = Number(answer.fields?.get('retry-after')) * 1_000
+        if (retryAfterMs > pauseMs) pauseMs = Math.min(retryAfterMs, MAX_RETRY_AFTER_MS)
+      } catch (error) {
+        if (attempt >= attempts || !passes(error)) throw error
+      }
+      await sleep(world, pauseMs)
+    }
+  }
+}
+
+function md5Of(world: S3Bucket['world'], body: Uint8Array): string {
+  const hash = digestsOf(world).md5()
+  hash.update(body)
+  return toBase64(hash.digest())
+}
+
+function serverTimeIfSkewed(answer: S3Answer): number | undefined {
+  if (answer.status !== 403 || problemIn(answer).code !== 'RequestTimeTooSkewed') return undefined
+  return parseHttpDate(answer.fields?.get('date') ?? '')
+}

@@ -1,0 +1,264 @@
+/**
+ * Saves a cluster: all spaces, and all files if they are wanted.
+ *
+ * Every space has a log of its own, so there is no moment that is the same for all. Instead, the cluster first promises
+ * to keep the content of files that are deleted from now on (a hold). Then the names of all files are read, then the
+ * spaces, and then the names once more. So if an application stores a file before the record that names it, the backup
+ * has the file of each record: one that was deleted meanwhile is in the first list, and one that was replaced has its
+ * newer content.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import { failure, latin1, SkeinError, text } from '../../platform/base/index.ts'
+import type { SavingCalls } from '../../client/index.ts'
+import { newestOf } from '../../storage/mvcc/index.ts'
+import { numberedUserIn } from '../../replication/replica/index.ts'
+import type { BackupPair } from '../../protocol/wire/index.ts'
+import type { SavedChunk } from './chunks.ts'
+import { chunksOf, encodeChunk } from './chunks.ts'
+import { isSaved, blobsIn, filesOf, sizeIn } from './content.ts'
+import type { BackupContext } from './context.ts'
+import { forEach, passes, sleep } from './context.ts'
+import { holdFiles, type Hold } from './hold.ts'
+import { takeInventory } from './inventory.ts'
+import type { Listing, Saved } from './listing.ts'
+import { writeListing } from './listing.ts'
+import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
+import type { Moment, SavedFiles } from './moment.ts'
+import { deleteMoment, nextSequence, writeMoment } from './moment.ts'
+import { openPieces, type Pieces } from './pieces.ts'
+import type { SpaceSource } from './spaces.ts'
+import { checkedParts, saveSpace } from './spaces.ts'
+import { claimTarget } from './owner.ts'
+
+export type Backed = {
+  /** The id of the cluster in hexadecimal. */
+  readonly cluster: string
+  /** All spaces, by their names. */
+  readonly spaces: ReadonlyMap<string, SpaceSource>
+  /** Left out if the files are not to be saved. */
+  readonly files?: SavingCalls
+  /** Tells others who is writing to the target. */
+  readonly owner: string
+  readonly onWait?: () => void
+  /** `BUCKET/PREFIX` of a target in S3, with one character for each byte. */
+  readonly s3Prefix?: string
+}
+
+export type SaveReport = {
+  readonly name: string
+  readonly moment: Omit<Moment, 'format'>
+  /** The chunks of large files, and how many of them had to be sent. */
+  readonly chunks: number
+  readonly sentChunks: number
+  readonly sentBytes: number
+  /** How many chunks no server could give. The files that need them are not whole in the backup. */
+  readonly lostChunks: number
+  /** Why the files were not saved, although they should have been. */
+  readonly lacksFiles?: Failure
+  /** The target is a bucket of the cluster that was backed up. */
+  readonly isInsideCluster: boolean
+}
+
+export async function saveCluster(context: BackupContext, backed: Backed): Promise<SaveReport> {
+  const { clock } = context.world
+  await claimTarget(context, backed.cluster)
+  const lock = await takeLock(context, backed.owner, backed.onWait)
+  let hold: Hold | undefined
+  try {
+    await removeUnfinished(context)
+    const sequence = await nextSequence(context)
+    const pieces = await openPieces(context)
+    const { files } = backed
+    let lacksFiles: Failure | undefined
+    hold = await (files && holdFiles(context, files))?.catch((error: unknown) => {
+      // The spaces are saved all the same, because this can last for days.
+      if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
+      lacksFiles = error
+      return undefined
+    })
+    const servers = async (): Promise<readonly string[]> => (await backed.spaces.get('default')?.servers()) ?? []
+    const first = hold === undefined ? undefined : await saveNames(context, pieces, { hold, servers })
+    const isInsideCluster = await holdsLock(context, first?.listing ?? [], backed.s3Prefix, lock)
+    const beganMs = Math.floor(clock.wallMs())
+    const users: Record<string, string> = {}
+    const noteUsers = (pairs: readonly BackupPair[]): void => {
+      for (const pair of pairs) {
+        const user = numberedUserIn(pair)
+        if (user !== undefined) users[user.number] = user.name
+      }
+    }
+    const spaces = []
+    for (const [name, source] of backed.spaces)
+      spaces.push(await saveSpace(context, pieces, name, { source, ...(name === 'default' && { onPairs: noteUsers }) }))
+    const sent = { chunks: 0, sentChunks: 0, sentBytes: 0, lostChunks: 0 }
+    let saved: SavedFiles | undefined
+    if (hold !== undefined && first !== undefined) {
+      const last = await saveNames(context, pieces, { hold, servers })
+      const isSame = JSON.stringify(first.listing) === JSON.stringify(last.listing)
+      const listings = isSame ? [last.listing] : [last.listing, first.listing]
+      await saveContent(context, hold, listings, sent)
+      saved = { listings, users, count: last.count, bytes: last.bytes, withRules: true }
+      await hold.confirm()
+    } else if (files !== undefined && lacksFiles === undefined) saved = { listings: [], users, count: 0, bytes: 0 }
+    const moment = {
+      sequence,
+      cluster: backed.cluster,
+      owner: backed.owner,
+      beganMs,
+      endedMs: Math.floor(clock.wallMs()),
+      spaces,
+      ...(saved !== undefined && { files: saved }),
+    }
+    await lock.confirm()
+    const name = await writeMoment(context, moment)
+    // Another command may have taken over just now, and have removed what the moment names.
+    await lock.confirm().catch(async (error: unknown) => {
+      await deleteMoment(context, name)
+      throw error
+    })
+    const sentBytes = sent.sentBytes + pieces.sentBytes
+    return { name, moment, ...sent, sentBytes, isInsideCluster, ...(lacksFiles !== undefined && { lacksFiles }) }
+  } catch (error) {
+    // What is missing now may be missing because another command has taken over.
+    await lock.confirm()
+    throw error
+  } finally {
+    await hold?.end()
+    await lock.release()
+  }
+}
+
+/** Whether the cluster stores the lock of this very backup. Unlike comparing addresses, this sees through proxies and aliases. */
+async function holdsLock(
+  context: BackupContext,
+  listing: Listing,
+  s3Prefix: string | undefined,
+  lock: TargetLock,
+): Promise<boolean> {
+  if (s3Prefix === undefined) return false
+  for await (const { content } of filesOf(context, [listing], s3Prefix + lock.name))
+    if (content !== undefined && 'value' in content && text(content.value).includes(lock.id)) return true
+  return false
+}
+
+const PAUSE_MS = 500
+const ATTEMPTS = 20
+
+type Names = Pick<SavedFiles, 'count' | 'bytes'> & { readonly listing: Listing }
+
+type Asked = { readonly hold: Hold; readonly servers: () => Promise<readonly string[]> }
+
+/**
+ * Saves the records of all files as they are at one moment, which is not before this call. A server that is behind the
+ * others has no state of that moment yet, so they are asked in turn.
+ */
+async function saveNames(context: BackupContext, pieces: Pieces, { hold, servers }: Asked): Promise<Names> {
+  const revision = await hold.confirm()
+  const first = await namesAt(context, pieces, hold.calls)
+  if (first.revision >= revision) return first
+  const others = await servers()
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const server = others[attempt % others.length]
+    const names = await namesAt(context, pieces, hold.calls, server).catch((error: unknown) => {
+      if (passes(error)) return undefined
+      throw error
+    })
+    if (names !== undefined && names.revision >= revision) return names
+    await sleep(context.world, PAUSE_MS)
+  }
+  throw new SkeinError(failure('no-leader', 'no server that answered has the newest object metadata (.files)'))
+}
+
+/** Saves the records as one server has them. */
+async function namesAt(
+  context: BackupContext,
+  pieces: Pieces,
+  calls: SavingCalls,
+  server?: string,
+): Promise<Names & { readonly revision: number }> {
+  let found: Saved[] = []
+  let [count, bytes] = [0, 0]
+  const writer = writeListing(context, pieces)
+  const received = (async function* () {
+    for await (const part of calls.snapshot(server)) yield part.bytes
+  })()
+  const onPairs = (pairs: readonly BackupPair[]): void => {
+    for (const { key, value } of pairs) {
+      const newest = newestOf(key, value)
+      if (newest?.type !== 'pair') continue
+      const name = latin1(newest.pair.key)
+      if (isSaved(name)) found.push({ name, value: newest.pair.value })
+    }
+  }
+  const parts = checkedParts(context, received, { onPairs })
+  const take = async (): Promise<void> => {
+    const records = found
+    found = []
+    for (const record of records) {
+      const sizeBytes = sizeIn(record)
+      if (sizeBytes !== undefined) count++
+      bytes += sizeBytes ?? 0
+      await writer.add(record)
+    }
+  }
+  let part = await parts.next()
+  for (; part.done !== true; part = await parts.next()) await take()
+  return { listing: await writer.finish(), count, bytes, revision: part.value.revision }
+}
+
+const CHUNKS_AT_ONCE = 4
+type Sent = { chunks: number; sentChunks: number; sentBytes: number; lostChunks: number }
+
+/** Sends the chunks that are not there yet. */
+async function saveContent(
+  context: BackupContext,
+  hold: Hold,
+  listings: readonly Listing[],
+  sent: Sent,
+): Promise<void> {
+  const inventory = await takeInventory(context, 'chunks/')
+  const queued = new Set<string>()
+  const missing = async function* (): AsyncGenerator<SavedChunk> {
+    for (const [at, listing] of listings.entries())
+      for await (const blob of blobsIn(context, listing))
+        for (const chunk of chunksOf(blob)) {
+          if (at === 0) sent.chunks++
+          if (inventory.has(chunk.name, chunk.sizeBytes) || queued.has(chunk.name)) continue
+          queued.add(chunk.name)
+          yield chunk
+        }
+  }
+  await forEach(missing(), CHUNKS_AT_ONCE, async (chunk) => {
+    await hold.check()
+    const content = await readChunk(hold, chunk)
+    if (content === undefined) {
+      sent.lostChunks++
+      return
+    }
+    await inventory.put(chunk.name, encodeChunk(context, chunk, content))
+    sent.sentChunks++
+    sent.sentBytes += chunk.sizeBytes
+  })
+}
+
+/**
+ * Resolves with undefined if no server can give the content. A cluster that has lost some of it needs a backup of the
+ * rest all the more.
+ */
+async function readChunk(hold: Hold, { chunk: { blob }, from, to }: SavedChunk): Promise<Uint8Array[] | undefined> {
+  const content: Uint8Array[] = []
+  try {
+    for (let at = from; at < to;) {
+      const bytes = await hold.calls.readBlob({ shard: blob.shard, id: blob.id, from: at, to })
+      if (bytes.length === 0) throw new SkeinError(failure('data-corrupt', `the part ${blob.id} ends too early`))
+      content.push(bytes)
+      at += bytes.length
+    }
+    return content
+  } catch (error) {
+    if (!(error instanceof SkeinError) || (error.code !== 'not-found' && error.code !== 'data-corrupt')) throw error
+    // Without the hold, content of deleted files is missing although nothing was lost.
+    await hold.confirm()
+    return undefined
+  }
+}

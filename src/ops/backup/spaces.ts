@@ -1,0 +1,83 @@
+/** Saves one space as the file that `skein backup` writes, in pieces, and checks it on its way. */
+import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import type { BackupHeader, BackupPair } from '../../protocol/wire/index.ts'
+import { createBackupDecoder } from '../../protocol/wire/index.ts'
+import type { BackupContext } from './context.ts'
+import type { SavedSpace } from './moment.ts'
+import { getPiece, inPieces, type Pieces } from './pieces.ts'
+
+/** A space that can be saved. */
+export type SpaceSource = {
+  /** Returns a revision that the backup must contain. */
+  readonly least: () => Promise<number>
+  /** Asks this server, or any. */
+  readonly parts: (server?: string) => AsyncIterable<Uint8Array>
+  /** Returns the servers that can be asked one by one. */
+  readonly servers: () => Promise<readonly string[]>
+}
+
+type Heard = { readonly onPairs?: (pairs: readonly BackupPair[]) => void }
+
+/** Rejects if the parts do not make a whole backup. The result is its header, once all parts were read. */
+export async function* checkedParts(
+  { world }: Pick<BackupContext, 'world'>,
+  parts: AsyncIterable<Uint8Array>,
+  { onPairs = () => {} }: Heard = {},
+): AsyncGenerator<Uint8Array, BackupHeader> {
+  let header: BackupHeader | undefined
+  const decoder = createBackupDecoder(world, { onHeader: (found) => void (header = found), onPairs })
+  for await (const bytes of parts) {
+    const problem = decoder.push(bytes)
+    if (problem !== undefined) throw new SkeinError(problem)
+    yield bytes
+  }
+  const end = decoder.finish()
+  if (!end.ok) throw new SkeinError(end.error)
+  if (header === undefined) throw new SkeinError(failure('backup-damaged', 'the backup has no header'))
+  return header
+}
+
+/**
+ * A server whose disk is full, or that is cut off from the others, lacks writes that a majority has confirmed. So the
+ * others are asked as well.
+ */
+export async function saveSpace(
+  context: BackupContext,
+  pieces: Pieces,
+  name: string,
+  { source, onPairs }: Heard & { readonly source: SpaceSource },
+): Promise<SavedSpace> {
+  const least = await source.least()
+  const from = async (server?: string): Promise<SavedSpace> => {
+    const ids: string[] = []
+    let sizeBytes = 0
+    let revision = 0
+    const watched = async function* (): AsyncGenerator<Uint8Array> {
+      const parts = checkedParts(context, source.parts(server), onPairs === undefined ? {} : { onPairs })
+      let part = await parts.next()
+      for (; part.done !== true; part = await parts.next()) yield part.value
+      ;({ revision } = part.value)
+    }
+    for await (const piece of inPieces(watched())) {
+      ids.push(await pieces.put(piece))
+      sizeBytes += piece.length
+    }
+    return { name, pieces: ids, sizeBytes, revision }
+  }
+  const first = await from()
+  if (first.revision >= least) return first
+  for (const server of await source.servers()) {
+    const other = await from(server).catch((error: unknown) => {
+      if (error instanceof SkeinError && error.retryable) return undefined
+      throw error
+    })
+    if (other !== undefined && other.revision >= least) return other
+  }
+  const text = `the backup of ${name} ends at revision ${first.revision}, but revision ${least} was written before it`
+  throw new SkeinError(failure('no-leader', text))
+}
+
+/** Returns the bytes of the file that `skein backup` would have written. */
+export async function* readSpace(context: BackupContext, { pieces }: SavedSpace): AsyncGenerator<Uint8Array> {
+  for (const id of pieces) yield (await getPiece(context, id)) ?? EMPTY
+}

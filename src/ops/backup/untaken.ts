@@ -1,0 +1,38 @@
+/**
+ * Stores something only if it is new, on servers that cannot do it themselves. Whoever wants a name looks whether it is
+ * free, writes, waits, and looks whether its own bytes have stayed. Two that begin together both see a free name, and
+ * the one that writes last has it.
+ * Source: Fischer's algorithm for mutual exclusion. It holds as long as nobody's bytes take longer than the wait.
+ */
+import { EMPTY, equalBytes, failure, SkeinError } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { sleep, stopwatch } from './context.ts'
+import type { Limit, Place } from './limits.ts'
+
+const SLOWEST_MS = 8_000
+const WAIT_MS = 10_000
+
+type Calls = {
+  readonly get: Place['get']
+  readonly replace: (name: string, bytes: Uint8Array, limit: Limit) => Promise<void>
+}
+
+export async function claimSlowly(
+  world: Pick<World, 'clock'>,
+  { get, replace }: Calls,
+  { name, bytes }: { readonly name: string; readonly bytes: Uint8Array },
+  limit: Limit,
+): Promise<boolean> {
+  const passedMs = stopwatch(world)
+  if ((await get(name, limit)) !== undefined) return false
+  await replace(name, bytes, limit)
+  // Somebody else may have looked meanwhile, and may count on what this has replaced.
+  if (passedMs() > SLOWEST_MS) throw new SkeinError(SLOW)
+  await sleep(world, WAIT_MS)
+  return equalBytes((await get(name, limit)) ?? EMPTY, bytes)
+}
+
+const SLOW: ConstructorParameters<typeof SkeinError>[0] = {
+  ...failure('timed-out', 'the server is too slow to tell whether another command writes there as well'),
+  hint: 'Begin again. A server that knows the condition If-None-Match does not have this problem.',
+}

@@ -1,0 +1,114 @@
+/** Judges clusters by answers alone, as the console does. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
+import type { Answers, Health } from './index.ts'
+import { examineAnswers, readScrape } from './index.ts'
+
+const MEMBERS = [1, 2, 3].map((i) => ({
+  id: BigInt(i),
+  name: `S${i}`,
+  isLearner: false,
+  peerUrls: [`http://10.0.0.${i}:7701`],
+  clientUrls: [`http://10.0.0.${i}:7701`],
+})) satisfies readonly Member[]
+
+const COMMANDS: Answers['commands'] = {
+  name: 'skein',
+  line: (words) => `skein ${words}`,
+  place: 'at 10.0.0.1:7701',
+  howToReach: () => 'Start it there.',
+}
+
+const statusOf = (i: number, leader = 1): StatusResponse => ({
+  header: { clusterId: 7n, memberId: BigInt(i), revision: 10, raftTerm: 3 },
+  version: '3.4.0',
+  dbSize: 1,
+  leader: BigInt(leader),
+  raftIndex: 100,
+  raftTerm: 3,
+  raftAppliedIndex: 100,
+  errors: [],
+  dbSizeInUse: 1,
+  isLearner: false,
+})
+
+/** Judges the cluster if only these servers answer. */
+function examine(up: readonly number[], more: Partial<Answers> = {}): Health {
+  const answers = new Map(up.map((i) => [BigInt(i), { status: statusOf(i, up.length > 1 ? 1 : 0) }]))
+  return examineAnswers({ members: MEMBERS, answers, spaces: [], commands: COMMANDS, ...more }, 0)
+}
+
+const told = ({ findings }: Health): readonly string[] => findings.map(({ code, what }) => `${code}: ${what}`)
+
+test('who leads, what is wrong, and how many more servers may fail', () => {
+  const well = examine([1, 2, 3])
+  assert.deepEqual([told(well), well.margin.servers, well.standing.leader], [[], 1, 0])
+  const two = examine([1, 2])
+  assert.deepEqual([told(two), two.margin.servers], [['server-down: S3 does not answer at 10.0.0.3:7701.'], 0])
+  const one = examine([1])
+  assert.deepEqual(
+    [one.findings.map(({ code }) => code), one.margin.servers],
+    [['server-down', 'server-down', 'no-leader'], -1],
+  )
+  assert.deepEqual(told(examine([])), ['unreachable: No server answers at 10.0.0.1:7701.'])
+})
+
+test('what nobody could look at is not well', () => {
+  const read = [1n, 2n, 3n].map((id) => [id, readScrape('skein_files_parts 3\n')] as const)
+  assert.deepEqual(told(examine([1, 2, 3], { figures: new Map(read) })), [])
+  const [first, ...more] = told(examine([1, 2, 3], { figures: new Map(read.slice(0, 2)) }))
+  assert.match(first ?? '', /^metrics-unread: The metrics of S3 could not be read/)
+  assert.deepEqual(more, [])
+})
+
+test('files that lack copies or content are told, and a server that is away explains the former', () => {
+  const codes = (up: readonly number[], metrics: string): readonly string[] => {
+    const figures = new Map(up.map((id) => [BigInt(id), readScrape(metrics)]))
+    return examine(up, { figures }).findings.map(({ code }) => code)
+  }
+  assert.deepEqual(codes([1, 2, 3], 'skein_files_thin_parts 4\n'), ['files-thin'])
+  assert.deepEqual(codes([1, 2, 3], 'skein_files_unchecked_shards 256\n'), ['files-thin'])
+  assert.deepEqual(codes([1, 2], 'skein_files_thin_parts 4\n'), ['server-down'])
+  assert.deepEqual(codes([1, 2], 'skein_files_lost_parts 4\n').toSorted(), ['files-lost', 'server-down'])
+})
+
+test('a cluster that was backed up once is to be backed up again', () => {
+  const DAY_S = 86_400
+  /** The servers may know different times if one was cut off. */
+  const codes = (...daysAgo: readonly number[]): readonly string[] => {
+    const nowS = 1_800_000_000
+    const texts = daysAgo.map((days) => `skein_backup_last_success_timestamp_seconds ${nowS - days * DAY_S}\n`)
+    const figures = new Map(MEMBERS.map(({ id }, at) => [id, readScrape(texts[at] ?? '')]))
+    const answers = new Map(MEMBERS.map(({ id }) => [id, { status: statusOf(Number(id)) }]))
+    const asked = { members: MEMBERS, answers, spaces: [], commands: COMMANDS, figures }
+    return told(examineAnswers(asked, nowS * 1000))
+  }
+  assert.deepEqual([codes(), codes(1.9), codes(9, 1.9)], [[], [], []])
+  assert.deepEqual(codes(9, 3.5), ['backup-old: The last backup of everything is 3 days old.'])
+})
+
+test('a server that another one reaches is not called dead', () => {
+  const figures = new Map([
+    [1n, readScrape('etcd_network_active_peers{Remote="3"} 1\n')],
+    [2n, readScrape('')],
+  ])
+  const { findings, standing, margin } = examine([1, 2], { figures })
+  assert.deepEqual([findings.map(({ code }) => code), margin.servers], [['not-reachable-from-here'], 1])
+  assert.equal(standing.asked[2]?.seenBy, 'S1')
+  const answers: Answers['answers'] = new Map([1n, 2n].map((id) => [id, { status: statusOf(Number(id)) }]))
+  const witnessed = new Map([...answers, [3n, { seenBy: 'S2' }]])
+  assert.deepEqual(
+    examine([], { answers: witnessed }).findings.map(({ code }) => code),
+    ['not-reachable-from-here'],
+  )
+})
+
+test('spaces are judged too', () => {
+  const copies = [{ memberId: 1n, name: 'S1' }]
+  const space = { name: 'orders', clusterId: 1n, wanted: 1, leader: undefined, kind: 'strong', copies } as const
+  assert.deepEqual(
+    examine([1, 2, 3], { spaces: [space] }).findings.map(({ code, fix }) => [code, fix]),
+    [['space-without-leader', 'Bring back the servers that have them: skein space list']],
+  )
+})

@@ -1,0 +1,104 @@
+/** Leaves one finding for each cause, and removes those that only follow from another one. These are pure functions. */
+import type { FailureCode } from '../../platform/base/index.ts'
+import { FAILURE_KINDS, tlsHintFor } from '../../platform/base/index.ts'
+import type { Finding } from './findings.ts'
+
+/**
+ * For each reason why two servers may refuse each other: how to say it, and how to describe a server that all others
+ * refuse.
+ */
+const REFUSALS: Readonly<Record<string, { readonly one: string; readonly all: string }>> = {
+  'authentication-failed': { one: 'has another cluster key than', all: 'do not have the same cluster key' },
+  'wrong-cluster': { one: 'belongs to another cluster than', all: 'belong to different clusters' },
+  'version-mismatch': { one: 'has no protocol in common with', all: 'have no protocol in common' },
+  'certificate-refused': { one: 'cannot use TLS with', all: 'cannot use TLS with each other' },
+  'lost-disk': {
+    one: 'has lost its disk, and with it what it had acknowledged to',
+    all: 'refuse each other: one of them has lost its disk, and with it what it had acknowledged',
+  },
+}
+
+export const isRefusal = (code: string): boolean => Object.hasOwn(REFUSALS, code) || code === 'peer-refused'
+
+const refusalText = (code: string): string => REFUSALS[code]?.all ?? 'refuse each other'
+
+/** Makes the finding that a server and a peer refuse each other. `code` is that of the failure. */
+export function refusal(told: Pick<Finding, 'code' | 'peer' | 'evidence'> & { readonly server: string }): Finding {
+  const { code, server, peer, evidence } = told
+  const name = code === 'wrong-instance' ? 'lost-disk' : code === '' ? 'peer-refused' : code
+  return {
+    code: name,
+    severity: 'error',
+    server,
+    peer,
+    what: `${server} and ${peer ?? 'a server that connects to it'} ${refusalText(name)}.`,
+    evidence,
+    fix:
+      tlsHintFor(evidence.join(' ')) ??
+      (Object.hasOwn(FAILURE_KINDS, code)
+        ? FAILURE_KINDS[code as FailureCode].hint
+        : 'Repair what the message names on one of the two.'),
+  }
+}
+
+export function causesOf(findings: readonly Finding[]): readonly Finding[] {
+  const refusals = findings.filter(({ code }) => isRefusal(code))
+  const codes = [...new Set(refusals.map(({ code }) => code))]
+  const refused = codes.map((code) => together(refusals.filter((one) => one.code === code)))
+  const rest = findings.filter((one) => !isRefusal(one.code) && !followsFrom(one, refusals, refused))
+  return withReasons([...refused.filter(({ code }) => !isMismatch(code, rest)), ...rest])
+}
+
+/** Joins the findings about refusals for one reason. If all of them name one server, that server is the cause. */
+function together(refusals: readonly Finding[]): Finding {
+  const named = refusals.filter(({ peer }) => peer !== undefined)
+  const [first] = named.length > 0 ? named : refusals
+  if (first === undefined) throw new Error('there is no refusal')
+  if (named.length === 0) return first
+  const servers = [...new Set(named.flatMap(({ server, peer }) => [server ?? '', peer ?? '']))].sort()
+  const inAll = servers.filter((name) => named.every(({ server, peer }) => server === name || peer === name))
+  const evidence = [...new Set(named.flatMap((one) => one.evidence.map((seen) => `${one.server}: ${seen}`)))]
+  const [cause, ...more] = inAll
+  const text = REFUSALS[first.code]
+  if (cause === undefined || more.length > 0 || text === undefined)
+    return { ...first, what: `${list(servers)} ${refusalText(first.code)}.`, evidence }
+  const others = servers.filter((name) => name !== cause)
+  return { ...first, server: cause, peer: undefined, what: `${cause} ${text.one} ${list(others)}.`, evidence }
+}
+
+function list(names: readonly string[]): string {
+  return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
+}
+
+/**
+ * Returns whether the finding follows from a refusal. Servers that refuse each other have no connection, and a server
+ * that all others refuse follows no leader.
+ */
+function followsFrom(finding: Finding, refusals: readonly Finding[], causes: readonly Finding[]): boolean {
+  const { code, server, peer } = finding
+  if (code === 'mixed-versions') return causes.some((cause) => cause.code === 'version-mismatch')
+  if (code === 'cut-off') return refusals.some((one) => one.server === server || one.peer === server)
+  if (code !== 'peer-unreachable') return false
+  const isPair = (one: Finding): boolean =>
+    (one.server === server && one.peer === peer) || (one.server === peer && one.peer === server)
+  return refusals.some(isPair)
+}
+
+function isMismatch(code: string, findings: readonly Finding[]): boolean {
+  return code === 'wrong-cluster' && findings.some((one) => one.code === 'cluster-mismatch')
+}
+
+/**
+ * If the log of a server that is down says why, that reason is added to the finding that it is down, and is not a
+ * finding of its own.
+ */
+function withReasons(findings: readonly Finding[]): readonly Finding[] {
+  const reasons = new Map(findings.flatMap((one) => (one.endsServer === true ? [[one.server, one] as const] : [])))
+  const down = new Set(findings.flatMap(({ code, server }) => (code === 'server-down' ? [server] : [])))
+  return findings
+    .filter((one) => one.endsServer !== true || !down.has(one.server))
+    .map((one): Finding => {
+      const reason = one.code === 'server-down' ? reasons.get(one.server) : undefined
+      return reason === undefined ? one : Object.assign({}, one, { evidence: reason.evidence, fix: reason.fix })
+    })
+}

@@ -1,0 +1,47 @@
+/** Says when a disk will be full if everything goes on as in the last week. */
+import type { HistoryAnswer } from '../../protocol/wire/index.ts'
+import type { Finding } from './findings.ts'
+import { gibibytes } from './findings.ts'
+
+const HOUR_MS = 3_600_000
+/** One day says nothing about the next month. */
+const LEAST_HOURS = 48
+const WEEK_HOURS = 168
+/** A disk that is full later than this is not worth a warning yet, because buying a new one takes less time. */
+const SOON_DAYS = 45
+
+export type Growth = { readonly server: string; readonly bytesPerDay: number; readonly fullInDays: number }
+
+/** Returns the servers whose free space falls. They must have been asked for `freeBytes` with steps of an hour. */
+export function growthOf(answers: readonly HistoryAnswer[]): readonly Growth[] {
+  return answers.flatMap(({ name, columns, stepMs }): readonly Growth[] => {
+    const points = (stepMs === HOUR_MS ? (columns?.freeBytes ?? []) : [])
+      .slice(-WEEK_HOURS)
+      .flatMap((free, hour) => (free === null ? [] : [{ hour, free }]))
+    const [first, last] = [points[0], points.at(-1)]
+    if (first === undefined || last === undefined || last.hour - first.hour < LEAST_HOURS) return []
+    // The line that is nearest to all points, so that one large file that came and went changes little.
+    const mean = (of: (point: (typeof points)[number]) => number): number =>
+      points.reduce((sum, point) => sum + of(point), 0) / points.length
+    const [hour, free] = [mean((point) => point.hour), mean((point) => point.free)]
+    const slope = mean((point) => (point.hour - hour) * (point.free - free)) / mean((point) => (point.hour - hour) ** 2)
+    const bytesPerDay = -slope * 24
+    return bytesPerDay <= 0 ? [] : [{ server: name, bytesPerDay, fullInDays: last.free / bytesPerDay }]
+  })
+}
+
+export function examineGrowth(answers: readonly HistoryAnswer[]): readonly Finding[] {
+  return growthOf(answers)
+    .filter(({ fullInDays }) => fullInDays < SOON_DAYS)
+    .map(({ server, bytesPerDay, fullInDays }) => {
+      const days = Math.floor(fullInDays)
+      return {
+        code: 'disk-grows',
+        severity: 'warning',
+        server,
+        what: `At the pace of this week, the disk of ${server} is full in ${days} ${days === 1 ? 'day' : 'days'}.`,
+        evidence: [`it takes ${gibibytes(bytesPerDay)} a day`],
+        fix: 'Make the disk larger before, or look what grows: skein space list, skein bucket list.',
+      }
+    })
+}

@@ -1,0 +1,272 @@
+/**
+ * Joins what servers remember of their past, and finds out from it who led when, who was away, and when nobody could write. Each event is
+ * told once by the server that knows it. Who led after whom follows from the terms, whatever the clocks say.
+ */
+import type { HistoryAnswer, PastEvent, SpaceOfPast } from '../../protocol/wire/index.ts'
+import type { Alike } from './alike.ts'
+import { spacesAlike } from './alike.ts'
+
+export type Past = {
+  readonly fromMs: number
+  /** The present time. */
+  readonly toMs: number
+  /** The names of all servers of the cluster. */
+  readonly servers: readonly string[]
+  /** The servers that did not answer when they were asked for their past. */
+  readonly silent: readonly string[]
+  readonly spaces: ReadonlyMap<number, SpaceOfPast>
+  /** The oldest first. */
+  readonly events: readonly PastEvent[]
+}
+
+/** A time in which a server did not run. */
+export type Away = {
+  readonly server: string
+  readonly fromMs: number
+  /** Undefined while it lasts. */
+  readonly toMs: number | undefined
+  readonly how: 'was killed' | 'was stopped' | 'stopped answering'
+}
+
+/** A time in which no write to a space could be acknowledged, however short. */
+export type Gap = {
+  /** These spaces had the same outage, so one sentence names them all. */
+  readonly spaces: Alike
+  readonly fromMs: number
+  /** Undefined while it lasts. */
+  readonly toMs: number | undefined
+  /**
+   * The leaders before and after the gap. It is the same server if it stayed in office. Available spaces have none.
+   */
+  readonly before?: string
+  readonly after?: string | undefined
+  /** An alarm refused writes, or the disks of the copies of an available space took none. */
+  readonly why?: 'quota' | 'damage' | 'disks' | undefined
+}
+
+export type Reign = {
+  /** The first of `spaces`. */
+  readonly space: number
+  /** All of them had the same leaders at the same times. */
+  readonly spaces: Alike
+  readonly leader: string
+  readonly fromMs: number
+  readonly toMs: number
+}
+
+/** `told` has what each server has answered, by its name, or undefined if it has answered nothing. */
+export function joinPast(told: ReadonlyMap<string, HistoryAnswer | undefined>, lengthMs: number): Past {
+  const answers = [...told.values()].filter((answer) => answer !== undefined)
+  const events = new Map<string, PastEvent>()
+  const spaces = new Map<number, SpaceOfPast>()
+  for (const answer of answers) {
+    for (const event of answer.events) events.set(`${event.run} ${event.number}`, event)
+    for (const [number, space] of Object.entries(answer.spaces)) spaces.set(Number(number), space)
+  }
+  const toMs = Math.max(0, ...answers.map(({ nowMs }) => nowMs))
+  return {
+    fromMs: toMs - lengthMs,
+    toMs,
+    servers: [...told.keys()],
+    silent: [...told].flatMap(([name, answer]) => (answer === undefined ? [name] : [])),
+    spaces,
+    events: [...events.values()].toSorted((one, other) => one.atMs - other.atMs || one.number - other.number),
+  }
+}
+
+/** One run of a server, from its start to its end. */
+export type Run = {
+  readonly server: string
+  readonly fromMs: number
+  /** The last sign of life. Undefined if the server still runs. */
+  readonly toMs: number | undefined
+  readonly wasStopped: boolean
+}
+
+export function groupBy<Key, Value>(
+  values: Iterable<Value>,
+  keyOf: (value: Value) => Key,
+): Map<Key, [Value, ...Value[]]> {
+  const groups = new Map<Key, [Value, ...Value[]]>()
+  for (const value of values) {
+    const group = groups.get(keyOf(value))
+    if (group === undefined) groups.set(keyOf(value), [value])
+    else group.push(value)
+  }
+  return groups
+}
+
+/** Returns the newest last, by the server's own count, because its clock may have been set between two runs. */
+function inOrder(
+  runs: Iterable<readonly [string, readonly [PastEvent, ...PastEvent[]]]>,
+): readonly [string, readonly [PastEvent, ...PastEvent[]]][] {
+  const placeOf = (run: string): readonly [string, number] => [run.replace(/\.\d+$/, ''), Number(run.split('.').at(-1))]
+  return Array.from(runs, ([run, events]) => [run, events] as [string, readonly [PastEvent, ...PastEvent[]]]).toSorted(
+    ([one, [first]], [other, [second]]) => {
+      const [[member, count], [otherMember, otherCount]] = [placeOf(one), placeOf(other)]
+      return member === otherMember ? count - otherCount : first.atMs - second.atMs
+    },
+  )
+}
+
+/**
+ * Tells whether a server that does not answer is gone. It may only be out of reach from here, so the others must have lost it as well: the
+ * last that each of them has told of it is the end of a connection.
+ */
+function isGone({ events, servers, silent }: Past, server: string): boolean {
+  const witnesses = Array.from(groupBy(events, ({ by }) => by)).filter(
+    ([by]) => servers.includes(by) && !silent.includes(by),
+  )
+  const last = witnesses.flatMap(([, told]) => {
+    // What a witness told before it was down itself says nothing about the present.
+    const [, present] = inOrder(groupBy(told, ({ run }) => run)).at(-1) ?? ['', []]
+    return (
+      present.findLast(({ type, ...event }) => isOfConnection(type) && 'server' in event && event.server === server) ??
+      []
+    )
+  })
+  return last.length > 0 && last.every(({ type }) => type === 'away')
+}
+
+const isOfConnection = (type: PastEvent['type']): boolean => type === 'away' || type === 'back'
+
+/** The end of a connection to a server: when another one has heard from it last, and since when they had been connected. */
+type Lost = { readonly server: string; readonly heardMs: number; readonly connectedMs: number }
+
+function lostIn(events: readonly PastEvent[]): readonly Lost[] {
+  const connected = new Map<string, number>()
+  return events.flatMap((event) => {
+    if (event.type !== 'away' && event.type !== 'back') return []
+    const { by, server, atMs } = event
+    const pair = JSON.stringify([by, server])
+    if (event.type === 'away')
+      return [{ server, heardMs: event.sinceMs, connectedMs: connected.get(pair) ?? Number.NEGATIVE_INFINITY }]
+    connected.set(pair, atMs)
+    return []
+  })
+}
+
+/** Returns the runs of all servers by their names. */
+export function runsOf(past: Past): ReadonlyMap<string, Run> {
+  const { events, servers, silent } = past
+  const runs = new Map<string, Run>()
+  const lost = groupBy(lostIn(events), ({ server }) => server)
+  for (const [server, own] of groupBy(events, ({ by }) => by)) {
+    const told = inOrder(groupBy(own, ({ run }) => run))
+    // A server that was removed from the cluster is not even asked.
+    const isOver = (silent.includes(server) || !servers.includes(server)) && isGone(past, server)
+    for (const [i, [run, [first, ...more]]] of told.entries()) {
+      const next = told[i + 1]?.[1]
+      const all = [first, ...more]
+      const started = next?.find((event) => event.type === 'started')
+      const nextMs = started?.atMs ?? next?.[0].atMs ?? Infinity
+      // Others have heard from it until their connections ended, and some may have been cut off before. If nobody was left, its own last
+      // sign tells it. Whoever was connected only after that sign has heard from a start that failed.
+      const aliveMs = started?.aliveMs ?? Infinity
+      const heard = (lost.get(server) ?? []).flatMap(({ heardMs, connectedMs }) =>
+        heardMs < nextMs && heardMs > first.atMs && connectedMs <= aliveMs ? [heardMs] : [],
+      )
+      const signs = [all.at(-1)?.atMs ?? 0, ...heard, Math.min(started?.aliveMs ?? 0, nextMs)]
+      runs.set(run, {
+        server,
+        fromMs: first.atMs,
+        toMs: next !== undefined || isOver ? Math.max(...signs) : undefined,
+        wasStopped: all.some(({ type }) => type === 'stopping'),
+      })
+    }
+  }
+  return runs
+}
+
+export function awayOf({ silent }: Past, runs: ReadonlyMap<string, Run>): readonly Away[] {
+  const away: Away[] = []
+  for (const [server, own] of groupBy(runs.values(), (run) => run.server))
+    for (const [i, { toMs, wasStopped }] of own.entries()) {
+      if (toMs === undefined) continue
+      const next = own[i + 1]
+      const isSilent = next === undefined && silent.includes(server)
+      const how = wasStopped ? 'was stopped' : isSilent ? 'stopped answering' : 'was killed'
+      away.push({ server, fromMs: toMs, toMs: next && Math.max(toMs, next.fromMs), how })
+    }
+  return away.toSorted((one, other) => one.fromMs - other.fromMs)
+}
+
+/** One leadership of a space. */
+type Lead = {
+  readonly leader: string
+  readonly term: number
+  readonly fromMs: number
+  /** Until when it could commit. Undefined if it never said that it has ended. */
+  endMs: number | undefined
+  /** Times in which no write went through, although it stayed in office. */
+  readonly stalls: { readonly fromMs: number; toMs?: number; readonly why: Gap['why'] }[]
+  /** Its followers tell of it, because its version tells nothing. */
+  readonly isOlder: boolean
+}
+
+function leadsOf(
+  { events, spaces: existing }: Past,
+  runs: ReadonlyMap<string, Run>,
+): ReadonlyMap<Alike, readonly Lead[]> {
+  const alike = spacesAlike(events, existing)
+  const spaces = new Map<Alike, Map<number, Lead>>()
+  for (const event of events) {
+    if (!('term' in event)) continue
+    const { type, term, by, atMs, run } = event
+    for (const space of alike.get(event.spaces) ?? []) {
+      const leads = spaces.get(space) ?? new Map<number, Lead>()
+      spaces.set(space, leads)
+      const fromMs = 'sinceMs' in event ? event.sinceMs : atMs
+      const isOlder = type === 'follows'
+      const about = isOlder ? { leader: event.server, endMs: undefined } : { leader: by, endMs: runs.get(run)?.toMs }
+      const lead = leads.get(term) ?? { ...about, term, fromMs, stalls: [], isOlder }
+      leads.set(term, lead)
+      const stall = lead.stalls.at(-1)
+      if (type === 'ends') lead.endMs = event.sinceMs
+      else if (type === 'stalled') lead.stalls.push({ fromMs: event.sinceMs, why: event.why })
+      else if (type === 'goes-on' && stall !== undefined) stall.toMs = atMs
+    }
+  }
+  const inOrder = (leads: Iterable<Lead>): Lead[] => [...leads].toSorted((one, other) => one.term - other.term)
+  return new Map(Array.from(spaces, ([space, leads]) => [space, inOrder(leads.values())]))
+}
+
+/** Returns when all others lost a server that tells nothing itself, or undefined if it stayed until the next one led. */
+function lostMs({ events }: Past, server: string, fromMs: number, nextMs = Infinity): number | undefined {
+  const about = events.flatMap((event) =>
+    (event.type === 'away' || event.type === 'back') &&
+    event.server === server &&
+    event.atMs > fromMs &&
+    event.atMs < nextMs
+      ? [event]
+      : [],
+  )
+  const last = Array.from(groupBy(about, ({ by }) => by).values(), (told) => told.at(-1))
+  const lost = last.flatMap((event) => (event?.type === 'away' ? [event.sinceMs] : []))
+  return lost.length > 0 && lost.length === last.length ? Math.max(fromMs, ...lost) : undefined
+}
+
+/** Returns who led which space when, and when nobody could write to it. */
+export function reignsOf(
+  past: Past,
+  runs: ReadonlyMap<string, Run>,
+): { readonly reigns: readonly Reign[]; readonly gaps: readonly Gap[] } {
+  const reigns: Reign[] = []
+  const gaps: Gap[] = []
+  for (const [spaces, leads] of leadsOf(past, runs))
+    for (const [i, { leader, fromMs, stalls, isOlder, ...told }] of leads.entries()) {
+      const next = leads[i + 1]
+      const endMs = isOlder ? lostMs(past, leader, fromMs, next?.fromMs) : told.endMs
+      const toMs = Math.max(fromMs, Math.min(endMs ?? past.toMs, next?.fromMs ?? past.toMs))
+      reigns.push({ space: spaces[0], spaces, leader, fromMs, toMs })
+      let outMs = endMs === undefined ? undefined : toMs
+      for (const stall of stalls)
+        // A leader that stood still may find out only afterwards that there has long been another one.
+        if (stall.toMs === undefined || stall.toMs > (next?.fromMs ?? Infinity)) outMs = Math.min(stall.fromMs, toMs)
+        else gaps.push({ spaces, ...stall, toMs: stall.toMs, before: leader, after: leader })
+      const why = stalls.at(-1)?.fromMs === outMs ? stalls.at(-1)?.why : undefined
+      if (outMs !== undefined && outMs < (next?.fromMs ?? Infinity))
+        gaps.push({ spaces, fromMs: outMs, toMs: next?.fromMs, before: leader, after: next?.leader, why })
+    }
+  return { reigns, gaps: gaps.toSorted((one, other) => one.fromMs - other.fromMs) }
+}

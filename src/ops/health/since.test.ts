@@ -1,0 +1,141 @@
+/** What findings say about their beginning, and what slow writes and growing disks are put down to. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { HistoryAnswer, PastEvent, PastFigure } from '../../protocol/wire/index.ts'
+import type { Finding } from './findings.ts'
+import { examineGrowth } from './growth.ts'
+import { joinPast } from './past.ts'
+import { withSince } from './since.ts'
+import { aboutSlowWrites, examineSlowWrites, slowWritesIn } from './slow-writes.ts'
+import { storyOf } from './story.ts'
+
+const MINUTE_MS = 60_000
+const HOUR_MS = 60 * MINUTE_MS
+const SERVERS = ['S1', 'S2', 'S3'] as const
+const NOW_MS = 1_000 * HOUR_MS
+
+type Columns = Partial<Record<PastFigure, readonly (number | null)[]>>
+
+/** A server whose last steps had these figures. */
+function server(name: string, columns: Columns, events: readonly PastEvent[] = [], stepMs = MINUTE_MS): HistoryAnswer {
+  const length = Math.max(0, ...Object.values(columns).map((column) => column.length))
+  const spaces = { 1: { name: 'default', servers: SERVERS }, 2: { name: 'orders', servers: SERVERS } }
+  return { name, nowMs: NOW_MS, mark: '', spaces, events, stepMs, from: NOW_MS / stepMs - length + 1, columns }
+}
+
+/** Returns since how many minutes each finding is true. */
+function minutes(findings: readonly Partial<Finding>[], events: readonly PastEvent[], columns: Columns = {}): unknown {
+  const answers = SERVERS.map((name) => server(name, name === 'S1' ? columns : {}, events))
+  const told = new Map(answers.map((answer) => [answer.name, answer.name === 'S3' ? undefined : answer]))
+  const past = joinPast(told, 24 * HOUR_MS)
+  const known = { past, story: storyOf(past), answers, diskBytesOf: () => 100 }
+  const whole = findings.map((finding): Finding => ({
+    code: '',
+    severity: 'error',
+    what: '',
+    evidence: [],
+    fix: '',
+    ...finding,
+  }))
+  return withSince(whole, known).map(({ sinceMs }) => sinceMs && (NOW_MS - sinceMs) / MINUTE_MS)
+}
+
+const ago = (min: number): number => NOW_MS - min * MINUTE_MS
+let number = 0
+const event = (by: string, min: number, news: object): PastEvent =>
+  ({ by, run: `${by}.1`, number: ++number, atMs: ago(min), ...news }) as PastEvent
+
+const LOST: readonly PastEvent[] = [
+  ...SERVERS.map((name) => event(name, 600, { type: 'started' })),
+  event('S1', 599, { type: 'leads', term: 2, spaces: '1-2' }),
+  event('S1', 30, { type: 'away', server: 'S3', sinceMs: ago(30) }),
+  event('S2', 30, { type: 'away', server: 'S3', sinceMs: ago(30) }),
+  event('S1', 12, { type: 'away', server: 'S2', sinceMs: ago(12) }),
+  event('S1', 11, { type: 'ends', term: 2, spaces: '1-2', sinceMs: ago(12) }),
+]
+
+test('a server that is down, a lost connection and a lost leader tell since when', () => {
+  const found = minutes(
+    [
+      { code: 'server-down', server: 'S3' },
+      { code: 'peer-unreachable', server: 'S1', peer: 'S2' },
+      { code: 'no-leader', what: 'No server leads.' },
+      { code: 'space-without-leader', what: 'The space orders has no leader.' },
+      { code: 'server-down', server: 'S9' },
+      { code: 'mixed-versions' },
+    ],
+    LOST,
+  )
+  assert.deepEqual(found, [30, 12, 12, 12, undefined, undefined])
+})
+
+test('a disk is slow since it began to be, although it was quick in between', () => {
+  const quiet = Array.from({ length: 200 }, () => 5)
+  const syncMs = [...quiet, 500, 5, 5, 300, null, 5, 200, 5]
+  const freeBytes = [...quiet.map(() => 50), 9, 8, 7, 7, 7, 7, 7, 7]
+  const found = minutes(
+    [
+      { code: 'slow-disk', server: 'S1' },
+      { code: 'disk-nearly-full', server: 'S1' },
+    ],
+    LOST,
+    {
+      syncMs,
+      freeBytes,
+    },
+  )
+  assert.deepEqual(found, [7, 7])
+})
+
+const RANGE = { fromMs: ago(4), toMs: NOW_MS + MINUTE_MS, stepMs: MINUTE_MS } as const
+const busy: Columns = {
+  ranMs: [60_000, 60_000, 60_000, 60_000, 60_000],
+  writes: [100, 100, 100, 100, 100],
+  slowWrites: [0, 30, 0, 30, 0],
+  writeLongestMs: [20, 1_600, 20, 900, 20],
+}
+
+test('slow writes are put down to what was slow in the same minutes', () => {
+  const answers = [
+    server('S1', busy),
+    server('S2', { ...busy, slowWrites: [], syncMs: [4, 512, 4, 256, 4], lateMs: [300, 1, 1, 1, 1] }),
+  ]
+  const found = slowWritesIn(answers, RANGE)
+  assert.deepEqual([found?.fromMs, found?.toMs, found?.slow], [ago(3), NOW_MS, 60])
+  const told = found && aboutSlowWrites(found).replaceAll('\u00a0', ' ')
+  assert.equal(told, 'Writes took up to 1.6 s. The disk of S2 took up to 512 ms to store them.')
+  const [finding] = examineSlowWrites(answers, RANGE, [])
+  assert.match(finding?.fix ?? '', /S2 an SSD/)
+})
+
+test('a busy server, one that stood still, and large writes are causes as well', () => {
+  const causeOf = (columns: Columns): string =>
+    (slowWritesIn([server('S1', { ...busy, ...columns })], RANGE)?.causes.join(' ') ?? '').replaceAll('\u00a0', ' ')
+  const lateMs = [0, 400, 0, 400, 0]
+  assert.equal(
+    causeOf({ lateMs, cpuMs: [0, 59_000, 0, 70_000, 0] }),
+    'S1 was busy, and up to 400 ms late with everything.',
+  )
+  assert.equal(
+    causeOf({ lateMs, cpuMs: [0, 100, 0, 100, 0] }),
+    'S1 stood still for up to 400 ms, although it was not busy.',
+  )
+  assert.equal(causeOf({ inBytes: [0, 1e9, 0, 1e9, 0] }), 'The writes were large.')
+  assert.equal(causeOf({}), '')
+})
+
+test('a few slow writes are no finding, nor are those that waited for the end of an outage', () => {
+  assert.equal(slowWritesIn([server('S1', { ...busy, slowWrites: [0, 5, 0, 5, 0] })], RANGE), undefined)
+  assert.equal(slowWritesIn([server('S1', busy)], RANGE, [{ fromMs: ago(4), toMs: ago(0.5) }]), undefined)
+})
+
+test('a disk that fills up is told in days, and one file that came and went is not', () => {
+  const day = 24
+  const falling = Array.from({ length: 7 * day }, (_, hour) => 500e9 - hour * 1e9)
+  const [finding, ...others] = examineGrowth([server('S2', { freeBytes: falling }, [], HOUR_MS)])
+  assert.equal(finding?.what, 'At the pace of this week, the disk of S2 is full in 13 days.')
+  assert.equal(others.length, 0)
+  const still = falling.map((_, hour) => (hour > 80 && hour < 90 ? 100e9 : 500e9))
+  assert.deepEqual(examineGrowth([server('S2', { freeBytes: still }, [], HOUR_MS)]), [])
+  assert.deepEqual(examineGrowth([server('S2', { freeBytes: falling.slice(0, 20) }, [], HOUR_MS)]), [])
+})

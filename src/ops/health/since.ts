@@ -1,0 +1,86 @@
+/** Says since when findings are true, from what the servers remember of their past. */
+import type { HistoryAnswer, PastFigure } from '../../protocol/wire/index.ts'
+import type { Finding } from './findings.ts'
+import type { Past } from './past.ts'
+import type { Story } from './story.ts'
+
+export type KnownPast = {
+  readonly past: Past
+  readonly story: Story
+  /** What each server has answered, with its figures by the minute. */
+  readonly answers: readonly HistoryAnswer[]
+  /** Returns the size of a server's disk in bytes. */
+  readonly diskBytesOf: (server: string) => number | undefined
+}
+
+type SinceOf = (finding: Finding, known: KnownPast) => number | undefined
+
+/** Something that comes again and again has lasted as long as its pauses are shorter. */
+const PAUSE_MS = 3_600_000
+const SLOW_MS = 100
+const LOW_DISK = 0.1
+
+/** Returns since when a server is away. */
+const absence: SinceOf = ({ server }, { story }) =>
+  story.away.findLast((one) => one.server === server && one.toMs === undefined)?.fromMs
+
+/** Returns since when nothing can be written, to the named space or to any. */
+const outage: SinceOf = ({ what }, { story }) =>
+  story.outages.find(
+    ({ spaces, toMs }) =>
+      toMs === undefined && (!/\bspace\b/i.test(what) || spaces.some((name) => what.split(/[^\w-]+/).includes(name))),
+  )?.fromMs
+
+/** Returns since when one server has lost another one, or all others. */
+const disconnection: SinceOf = ({ server, peer }, { past }) => {
+  const about = past.events.filter((event) => event.by === server && (event.type === 'away' || event.type === 'back'))
+  const last = new Map(about.flatMap((event) => ('server' in event ? [[event.server, event] as const] : [])))
+  const lost = Array.from(last.values()).flatMap((event) =>
+    event.type === 'away' && (peer === undefined || event.server === peer) ? [event.sinceMs] : [],
+  )
+  return lost.length === 0 ? undefined : Math.max(...lost)
+}
+
+/** Returns since when a figure of the server has been bad. */
+function figure(name: PastFigure, isBad: (value: number, diskBytes: number) => boolean): SinceOf {
+  return ({ server }, { answers, diskBytesOf }) => {
+    const answer = answers.find((one) => one.name === server)
+    const { from = 0, stepMs = 1, columns, nowMs = 0 } = answer ?? {}
+    const diskBytes = diskBytesOf(server ?? '') ?? 0
+    let sinceMs: number | undefined
+    for (const [i, value] of (columns?.[name] ?? []).toReversed().entries()) {
+      const atMs = (from + (columns?.[name]?.length ?? 0) - 1 - i) * stepMs
+      if ((sinceMs ?? nowMs) - atMs > PAUSE_MS + stepMs) break
+      if (value !== null && isBad(value, diskBytes)) sinceMs = atMs
+    }
+    return sinceMs
+  }
+}
+
+const SINCE: Readonly<Record<string, SinceOf>> = {
+  'server-down': absence,
+  'server-paused': absence,
+  'server-busy': absence,
+  'not-reachable-from-here': absence,
+  'no-leader': outage,
+  'too-few-store': outage,
+  unreachable: outage,
+  alarm: outage,
+  'space-without-leader': outage,
+  'space-not-stored': outage,
+  'files-without-quorum': outage,
+  'cut-off': disconnection,
+  'peer-unreachable': disconnection,
+  'slow-disk': figure('syncMs', (value) => value > SLOW_MS),
+  'slow-loop': figure('lateMs', (value) => value > SLOW_MS),
+  'disk-full': figure('freeBytes', (value, diskBytes) => value < diskBytes * LOW_DISK),
+  'disk-nearly-full': figure('freeBytes', (value, diskBytes) => value < diskBytes * LOW_DISK),
+}
+
+/** Adds to each finding since when it is true, if the servers remember it. */
+export function withSince(findings: readonly Finding[], known: KnownPast): readonly Finding[] {
+  return findings.map((finding) => {
+    const sinceMs = finding.sinceMs ?? SINCE[finding.code]?.(finding, known)
+    return sinceMs === undefined ? finding : { ...finding, sinceMs }
+  })
+}

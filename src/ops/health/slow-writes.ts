@@ -1,0 +1,135 @@
+/**
+ * Finds out why writes were slow although they worked. Each figure of a server is a greatest value, so a step in which clients waited is
+ * explained by what was slow in the same step.
+ */
+import type { HistoryAnswer, PastFigure } from '../../protocol/wire/index.ts'
+import type { Finding } from './findings.ts'
+import type { StepRange } from './series.ts'
+import { series } from './series.ts'
+import { listOf, spanOf } from './spans.ts'
+import type { Past } from './past.ts'
+import type { Outage, Story, Told } from './story.ts'
+
+/** These figures explain slow writes, so servers must be asked for them. */
+export const FIGURES_OF_SLOWNESS: readonly PastFigure[] = [
+  ...(['ranMs', 'writes', 'slowWrites', 'writeLongestMs', 'syncMs', 'lateMs', 'cpuMs', 'inBytes'] as const),
+]
+
+export type SlowWrites = {
+  readonly fromMs: number
+  readonly toMs: number
+  readonly longestMs: number
+  readonly slow: number
+  /** Whole sentences. Empty if nothing on the servers explains it. */
+  readonly causes: readonly string[]
+  readonly fix: string
+}
+
+/** Fewer slow writes are no trouble, nor is a smaller part of all writes. */
+const LEAST_SLOW = 20
+const LEAST_PART = 0.01
+const SLOW_MS = 100
+const BUSY = 0.9
+const LARGE_BYTES = 256 * 1024
+
+type Cause = {
+  readonly of: (at: number) => boolean
+  readonly say: (steps: readonly number[]) => string
+  readonly fix: string
+}
+
+type Span = Pick<Outage, 'fromMs' | 'toMs'>
+
+/** Returns undefined if hardly any write was slow. Writes that waited for the end of an outage have a better reason, so they are left out. */
+export function slowWritesIn(
+  answers: readonly HistoryAnswer[],
+  range: StepRange,
+  outages: readonly Span[] = [],
+): SlowWrites | undefined {
+  const { fromMs, stepMs } = range
+  const timeOf = (step: number): number => (Math.floor(fromMs / stepMs) + step) * stepMs
+  const isOut = (step: number): boolean =>
+    outages.some((one) => one.fromMs < timeOf(step + 1) && (one.toMs ?? Infinity) + stepMs > timeOf(step))
+
+  const all = (figure: PastFigure, of = answers): readonly number[] =>
+    series(of, range, figure, Infinity).map((value) => value ?? 0)
+  const slow = all('slowWrites').map((count, step) => (isOut(step) ? 0 : count))
+  const [writes, longest, received] = [all('writes'), all('writeLongestMs'), all('inBytes')]
+  const sum = (values: readonly number[]): number => values.reduce((so, one) => so + one, 0)
+  if (sum(slow) < Math.max(LEAST_SLOW, sum(writes) * LEAST_PART)) return undefined
+  const steps = slow.flatMap((count, at) => (count > 0 ? [at] : []))
+  const most = (values: readonly number[], at: readonly number[]): number =>
+    Math.max(0, ...at.map((i) => values[i] ?? 0))
+  const causes = answers.flatMap((answer): readonly Cause[] => {
+    const { name } = answer
+    const [sync, late, cpu, ran] = (['syncMs', 'lateMs', 'cpuMs', 'ranMs'] as const).map((one) => all(one, [answer]))
+    const isBusy = (at: number): boolean => (cpu?.[at] ?? 0) > BUSY * (ran?.[at] ?? 0) && (ran?.[at] ?? 0) > 0
+    return [
+      {
+        of: (at) => (sync?.[at] ?? 0) > SLOW_MS,
+        say: (at) => `The disk of ${name} took up to ${spanOf(most(sync ?? [], at))} to store them.`,
+        fix: `Give the data directory of ${name} an SSD of its own.`,
+      },
+      {
+        of: (at) => (late?.[at] ?? 0) > SLOW_MS && isBusy(at),
+        say: (at) => `${name} was busy, and up to ${spanOf(most(late ?? [], at))} late with everything.`,
+        fix: `Spread the load over more servers, or give ${name} a faster processor.`,
+      },
+      {
+        of: (at) => (late?.[at] ?? 0) > SLOW_MS && !isBusy(at),
+        say: (at) => `${name} stood still for up to ${spanOf(most(late ?? [], at))}, although it was not busy.`,
+        fix: `Look what else takes the processor of ${name}, or pauses its machine.`,
+      },
+    ]
+  })
+  causes.push({
+    of: (at) => (writes[at] ?? 0) > 0 && (received[at] ?? 0) / (writes[at] ?? 1) > LARGE_BYTES,
+    say: () => 'The writes were large.',
+    fix: 'Put large values into buckets, and only their names into keys.',
+  })
+  // What was there in few of the slow steps only happened to be.
+  const found = causes
+    .map((cause) => ({ cause, at: steps.filter(cause.of) }))
+    .filter(({ at }) => at.length * 3 >= steps.length)
+    .toSorted((one, other) => other.at.length - one.at.length)
+  return {
+    fromMs: timeOf(steps[0] ?? 0),
+    toMs: timeOf((steps.at(-1) ?? 0) + 1),
+    longestMs: most(longest, steps),
+    slow: sum(slow),
+    causes: found.map(({ cause, at }) => cause.say(at)),
+    fix: found[0]?.cause.fix ?? 'Nothing on the servers explains it, so look at the network between them.',
+  }
+}
+
+/** Returns what the story tells, and that writes were slow although they worked. */
+export function toldWithSlowness(
+  story: Story,
+  { fromMs, toMs }: Past,
+  answers: readonly HistoryAnswer[],
+  stepMs: number,
+): readonly Told[] {
+  const slow = slowWritesIn(answers, { fromMs, toMs: toMs + stepMs, stepMs }, story.outages)
+  if (slow === undefined) return story.told
+  const told: Told = { atMs: slow.fromMs, toMs: slow.toMs, text: aboutSlowWrites(slow), isOutage: false }
+  return [...story.told, told].toSorted((one, other) => other.atMs - one.atMs)
+}
+
+/** Says it in one line, as the story does. */
+export function aboutSlowWrites({ longestMs, causes }: SlowWrites): string {
+  return [`Writes took up to ${spanOf(longestMs)}.`, ...causes.slice(0, 2)].join(' ')
+}
+
+/** The finding that writes are slow, with more than one cause if there are several. */
+export function examineSlowWrites(
+  answers: readonly HistoryAnswer[],
+  range: StepRange,
+  outages: readonly Span[],
+): readonly Finding[] {
+  const found = slowWritesIn(answers, range, outages)
+  if (found === undefined) return []
+  const { longestMs, slow, causes, fix, fromMs } = found
+  const what = `Writes were slow: ${slow} took longer than 128 ms, and one ${spanOf(longestMs)}.`
+  const evidence = causes.length === 0 ? [`seen by ${listOf(answers.map(({ name }) => name))}`] : causes
+  return [{ code: 'slow-writes', severity: 'warning', what, evidence, fix, sinceMs: fromMs }]
+}

@@ -1,0 +1,50 @@
+/** Tests what `skein doctor` finds out about spaces. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { SpaceCopyInfo, SpaceInfo } from '../../client/index.ts'
+import { examineSpaces } from './spaces.ts'
+
+const SKEIN = { name: 'skein' }
+
+const on = (memberId: bigint, state?: string): SpaceCopyInfo => ({
+  memberId,
+  name: `S${memberId}`,
+  ...(state !== undefined && { state, reason: 'away' }),
+})
+
+const space = (more: Partial<SpaceInfo>): SpaceInfo => ({
+  name: 'orders',
+  clusterId: 1n,
+  wanted: 3,
+  leader: 1n,
+  kind: 'strong',
+  copies: [on(1n), on(2n), on(3n)],
+  ...more,
+})
+
+const codesOf = (spaces: readonly SpaceInfo[]): readonly string[] =>
+  examineSpaces(spaces, SKEIN).map(({ code }) => code)
+
+test('spaces that have a leader and all copies are no finding', () => {
+  assert.deepEqual(codesOf([space({}), space({ name: 'default', copies: [], leader: undefined })]), [])
+})
+
+test('a move is told with its reason', () => {
+  const [found] = examineSpaces([space({ copies: [on(1n), on(2n), on(3n, 'leaving'), on(4n, 'joining')] })], SKEIN)
+  assert.equal(found?.code, 'copies-moving')
+  assert.deepEqual(found.evidence, ['orders: S3 to S4: a server is away for too long'])
+})
+
+test('a space without a leader or with too few copies is told', () => {
+  assert.deepEqual(codesOf([space({ leader: undefined })]), ['space-without-leader'])
+  assert.deepEqual(codesOf([space({ copies: [on(1n), on(2n)] })]), ['copies-missing'])
+})
+
+test('copies on full disks store nothing', () => {
+  const full = (memberId: bigint): SpaceCopyInfo => ({ ...on(memberId), isFull: true })
+  assert.deepEqual(codesOf([space({ copies: [on(1n), on(2n), full(3n)] })]), [])
+  const [found] = examineSpaces([space({ copies: [on(1n), full(2n), full(3n)] })], SKEIN)
+  assert.equal(found?.code, 'space-not-stored')
+  assert.deepEqual(found.evidence, ['orders is on S1, S2 (disk full), S3 (disk full)'])
+  assert.deepEqual(codesOf([space({ kind: 'available', copies: [on(1n), full(2n), full(3n)] })]), [])
+})

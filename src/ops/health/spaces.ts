@@ -1,0 +1,101 @@
+/** Finds problems of spaces: no leader, missing copies, and copies that are moving. These are pure functions. */
+import type { SpaceInfo } from '../../client/index.ts'
+import type { Finding } from './findings.ts'
+import { majorityOf } from './standing.ts'
+import type { Commands } from './commands.ts'
+
+/** The most spaces that a warning names. An error names all. */
+const MAX_EVIDENCE = 5
+
+export function examineSpaces(all: readonly SpaceInfo[], commands: Pick<Commands, 'name'>): readonly Finding[] {
+  // The findings about the cluster cover the space `default`, which is on all members.
+  const spaces = all.filter(({ name }) => name !== 'default')
+  const leaderless = spaces.filter(
+    (space) => space.kind !== 'available' && (space.leader === undefined || lacksQuorum(space)),
+  )
+  const unstored = spaces.filter((space) => !leaderless.includes(space) && !canStore(space))
+  const moving = spaces.filter((space) => movesOf(space) !== '')
+  const missing = spaces.filter((space) => !moving.includes(space) && space.copies.length < space.wanted)
+  return [
+    ...finding(leaderless, placesOf, {
+      code: 'space-without-leader',
+      severity: 'error',
+      what: `No server leads ${count(leaderless)}${leaderless.every(lacksQuorum) ? ': too few replicas can be reached for a quorum' : ''}.`,
+      fix: `Bring back the servers that have them: ${commands.name} space list`,
+    }),
+    ...finding(unstored, placesOf, {
+      code: 'space-not-stored',
+      severity: 'error',
+      what: `Nothing can be written to ${count(unstored)}: too few of the copies can store.`,
+      fix: unstored.some(({ copies }) => copies.some(({ isFull }) => isFull))
+        ? 'Free space on the full disks, or make them larger.'
+        : `Bring back the servers that have them: ${commands.name} space list`,
+    }),
+    ...finding(missing, ({ name, copies, wanted }) => `${name} has ${copies.length} of ${wanted} copies`, {
+      code: 'copies-missing',
+      severity: 'warning',
+      what: `Replicas of ${count(missing)} are missing.`,
+      fix: 'Add a server, or bring one back: it gets copies by itself.',
+    }),
+    ...finding(moving, (space) => `${space.name}: ${movesOf(space)}`, {
+      code: 'copies-moving',
+      severity: 'warning',
+      what: `Copies of ${count(moving)} are moving.`,
+      fix: 'Wait: spaces work while their copies move.',
+    }),
+  ]
+}
+
+function lacksQuorum({ copies }: SpaceInfo): boolean {
+  const voters = copies.filter(({ state }) => state !== 'joining')
+  return voters.filter(({ isAway }) => isAway !== true).length < majorityOf(voters.length)
+}
+
+const nameAndState = ({ name, isFull, isAway }: SpaceInfo['copies'][number]): string =>
+  isFull === true ? `${name} (disk full)` : isAway === true ? `${name} (unreachable)` : name
+
+const placesOf = ({ name, copies }: SpaceInfo): string => `${name} is on ${copies.map(nameAndState).join(', ')}`
+
+const count = ({ length }: readonly SpaceInfo[]): string => (length === 1 ? 'one space' : `${length} spaces`)
+
+function finding(
+  spaces: readonly SpaceInfo[],
+  describe: (space: SpaceInfo) => string,
+  found: Omit<Finding, 'evidence'>,
+): readonly Finding[] {
+  if (spaces.length === 0) return []
+  const named = found.severity === 'error' ? spaces : spaces.slice(0, MAX_EVIDENCE)
+  const more = spaces.length > named.length ? [`and ${spaces.length - named.length} more`] : []
+  return [{ ...found, evidence: [...named.map(describe), ...more] }]
+}
+
+/** Returns whether enough copies can store a write: a majority in a strong space, and one in an available space. */
+export function canStore({ kind, copies }: SpaceInfo): boolean {
+  const complete = copies.filter(({ state }) => state !== 'joining')
+  // A strong space that has a leader has a majority of its copies. Nothing says that of an available space.
+  const isThere = (copy: (typeof copies)[number]): boolean => kind !== 'available' || copy.isAway !== true
+  const storing = complete.filter((copy) => copy.isFull !== true && isThere(copy)).length
+  return complete.length === 0 || storing >= (kind !== 'available' ? majorityOf(complete.length) : 1)
+}
+
+const REASONS: Readonly<Record<string, string>> = {
+  away: 'a server is away for too long',
+  drained: 'a server is drained or removed',
+  balance: 'others had more copies',
+  number: 'the wanted number of copies has changed',
+  asked: 'somebody asked for it',
+  full: 'a disk is full',
+  apart: 'two copies were in one zone or on one machine',
+}
+
+/** Returns a text such as `S3 to S5: a server is away for too long`. It is empty if no copy is moving. */
+export function movesOf({ copies }: SpaceInfo): string {
+  const moving = copies.filter(({ state }) => state !== undefined)
+  const namesOf = (state: string): string =>
+    moving.flatMap((copy) => (copy.state === state ? [copy.name] : [])).join(', ')
+  const [from, to] = [namesOf('leaving'), namesOf('joining')]
+  const reasons = new Set(moving.map(({ reason = '' }) => REASONS[reason] ?? reason))
+  if (moving.length === 0) return ''
+  const what = from === '' ? `comes to ${to}` : to === '' ? `leaves ${from}` : `${from} to ${to}`
+  return `${what}: ${[...reasons].join(', ')}`
+}

@@ -1,0 +1,65 @@
+/** Joins what servers have counted for each space into days, and into a percentage that promises no more than was seen. */
+import type { HistoryAnswer } from '../../protocol/wire/index.ts'
+import { series } from './series.ts'
+
+const HOUR_MS = 3_600_000
+const DAY_MS = 24 * HOUR_MS
+const DAYS = 90
+
+export type Uptime = {
+  /** For each of the last 90 days how long nothing could be written, today last. Undefined if the day was not recorded. */
+  readonly days: readonly (number | undefined)[]
+  readonly downMs: number
+  /** How much time was recorded. */
+  readonly watchedMs: number
+  /** The part of it in which writes worked. It is rounded down, and has no more digits than the seconds allow that were recorded. */
+  readonly percent: number
+}
+
+/**
+ * Returns the uptimes by the names of the spaces. The servers must have been asked with `also=days&step=3600000&figures=ranMs`. If keys of a wide
+ * space could not be written, it counts as out, whichever of its parts has them.
+ */
+export function uptimes(answers: readonly HistoryAnswer[]): ReadonlyMap<string, Uptime> {
+  const nowMs = Math.max(0, ...answers.map((answer) => answer.nowMs))
+  const today = Math.floor(nowMs / DAY_MS)
+  const firstDay = today - DAYS + 1
+  const range = { fromMs: firstDay * DAY_MS, toMs: (today + 1) * DAY_MS, stepMs: HOUR_MS }
+  const each = answers.map((answer) => series([answer], range, 'ranMs', Infinity))
+  /** How much of each day some server ran. */
+  const ranMs = Array.from({ length: DAYS }, (_, day) =>
+    Array.from({ length: 24 }, (__, hour) => Math.max(0, ...each.map((one) => one[day * 24 + hour] ?? 0))).reduce(
+      (sum, one) => sum + Math.min(one, HOUR_MS),
+      0,
+    ),
+  )
+  const found = new Map<string, { since: number; readonly downMs: number[] }>()
+  for (const { days, spaces } of answers)
+    for (const [number, told] of Object.entries(days ?? {})) {
+      const name = spaces[number]?.name
+      if (name === undefined) continue
+      const space = found.get(name) ?? { since: told.since, downMs: Array.from({ length: DAYS }, () => 0) }
+      found.set(name, space)
+      space.since = Math.min(space.since, told.since)
+      for (const [day, downMs] of Object.entries(told.downMs)) {
+        const at = Number(day) - firstDay
+        if (at in space.downMs) space.downMs[at] = Math.max(space.downMs[at] ?? 0, downMs)
+      }
+    }
+  return new Map(Array.from(found, ([name, space]) => [name, uptimeOf(space, firstDay, ranMs)]))
+}
+
+function uptimeOf(
+  { since, downMs }: { readonly since: number; readonly downMs: readonly number[] },
+  firstDay: number,
+  ranMs: readonly number[],
+): Uptime {
+  // If all servers were dead, nobody recorded that time, but it is known.
+  const watched = downMs.map((ms, day) => (firstDay + day < since ? 0 : Math.min(DAY_MS, (ranMs[day] ?? 0) + ms)))
+  const days = downMs.map((ms, day) => (watched[day] === 0 ? undefined : ms))
+  const all = days.reduce<number>((sum, ms = 0) => sum + ms, 0)
+  const watchedMs = watched.reduce((sum, ms) => sum + ms, 0)
+  const digits = Math.max(0, Math.floor(Math.log10(Math.max(1, watchedMs / 1_000))) - 2)
+  const part = watchedMs === 0 ? 1 : Math.max(0, 1 - all / watchedMs)
+  return { days, downMs: all, watchedMs, percent: Math.floor(part * 100 * 10 ** digits) / 10 ** digits }
+}

@@ -1,0 +1,113 @@
+/** Translates a BullMQ job into a Skein job, and lists what the translation would lose. Pure. */
+import { strictText, text, utf8 } from '../../platform/base/index.ts'
+import type { PushOptions } from '../../client/index.ts'
+import type { BullmqJob } from './bullmq-queue.ts'
+
+export type Translation =
+  | { readonly type: 'unmovable'; readonly reason: string }
+  | {
+      readonly type: 'job'
+      /** JSON: `{ name, data }`. */
+      readonly value: Uint8Array
+      /** Without the due time. */
+      readonly options: PushOptions
+      /** Whether the application chose the id, as opposed to BullMQ's counter. */
+      readonly isIdChosen: boolean
+      /** Whether the priority is beyond Skein's range, and became its lowest. */
+      readonly isPriorityClamped: boolean
+      /** What Skein cannot represent. The job is moved only if this is empty, or the operator accepts it. */
+      readonly losses: readonly string[]
+    }
+
+/** The part of a job's `opts` that decides how it runs. */
+type JobOpts = {
+  readonly jobId?: string
+  readonly priority?: number
+  readonly attempts?: number
+  readonly backoff?: number | { readonly type?: string; readonly delay?: number; readonly jitter?: number }
+  readonly de?: { readonly ttl?: number; readonly replace?: boolean; readonly keepLastIfActive?: boolean }
+}
+
+const LOWEST_PRIORITY = 9
+/** Skein's workers cap the backoff at a day. */
+const MAX_BACKOFF_MS = 86_400_000
+
+export function translateJob(job: BullmqJob): Translation {
+  const field = (name: string): string | undefined => {
+    const bytes = job.fields.get(name)
+    return bytes === undefined ? undefined : text(bytes)
+  }
+  if (job.hasChildren || job.fields.has('parentKey') || job.fields.has('defa'))
+    return { type: 'unmovable', reason: 'it is part of a flow, and Skein has no flows' }
+  // The data is copied as text: parsing would round the large integers of producers in other languages.
+  const data = strictText(job.fields.get('data') ?? utf8('')) ?? '\0'
+  const opts = parseJson(field('opts') ?? '{}') as JobOpts | null | undefined
+  if (data !== '' && parseJson(data) === undefined) return { type: 'unmovable', reason: 'its data is not JSON' }
+  if (typeof opts !== 'object' || opts === null) return { type: 'unmovable', reason: 'its options are not JSON' }
+
+  const losses: string[] = []
+  // changePriority() updates the field, and leaves `opts` as it was.
+  const priority = Number(field('priority') ?? opts.priority ?? 0)
+  const chosenId = chosenIdOf(job, opts, field('deid'), losses)
+  if (chosenId !== undefined && priority !== 0)
+    losses.push(`its priority ${priority} (a Skein job has an id or a priority)`)
+  if (!['0', '', undefined].includes(field('progress'))) losses.push('its progress')
+  const id = chosenId ?? (priority === 0 ? job.id : undefined)
+  return {
+    type: 'job',
+    value: utf8(`{"name":${JSON.stringify(field('name') ?? '')},"data":${data === '' ? '{}' : data}}`),
+    options: {
+      // BullMQ runs jobs without a priority first, then 1, 2, …; Skein runs 0 first, then -1, -2, ….
+      ...(id === undefined ? { priority: -Math.min(priority, LOWEST_PRIORITY) } : { id }),
+      ...retryOptions(opts, Number(field('atm') ?? field('attemptsMade') ?? 0), losses),
+    },
+    isIdChosen: chosenId !== undefined,
+    isPriorityClamped: id === undefined && priority > LOWEST_PRIORITY,
+    losses,
+  }
+}
+
+/** An id in Skein deduplicates while its job exists, as BullMQ's simple mode does. So a deduplication id can become it. */
+function chosenIdOf(
+  job: BullmqJob,
+  opts: JobOpts,
+  deduplicationId: string | undefined,
+  losses: string[],
+): string | undefined {
+  // BullMQ rejects custom ids that are integers.
+  const isCustom = !/^\d+$/.test(job.id) && !job.fields.has('rjk')
+  if (deduplicationId === undefined) return isCustom ? job.id : undefined
+  const { ttl, replace, keepLastIfActive } = opts.de ?? {}
+  const name = JSON.stringify(deduplicationId)
+  if (isCustom && job.id !== deduplicationId) losses.push(`its deduplication id ${name} (a Skein job has one id)`)
+  else if ((ttl ?? 0) > 0 || replace === true || keepLastIfActive === true)
+    losses.push(`the throttling or debouncing of its deduplication id ${name}`)
+  return isCustom ? job.id : deduplicationId
+}
+
+function retryOptions({ attempts = 1, backoff }: JobOpts, attemptsMade: number, losses: string[]): PushOptions {
+  // A pending job runs at least once more, for example after a manual retry.
+  const left = Math.max(1, Math.ceil(attempts) - attemptsMade)
+  const { type = 'fixed', delay = 0, jitter = 0 } = typeof backoff === 'number' ? { delay: backoff } : (backoff ?? {})
+  const backoffFactor = type === 'exponential' ? 2 : 1
+  // Skein counts attempts from 1 again, so the backoff starts where BullMQ's has got to.
+  const backoffMs = delay === 0 ? 0 : delay * backoffFactor ** attemptsMade
+  if (left > 1) {
+    if (type !== 'fixed' && type !== 'exponential') losses.push(`its custom backoff strategy ${JSON.stringify(type)}`)
+    else if (jitter > 0) losses.push('the jitter of its backoff')
+    if (backoffMs * backoffFactor ** (left - 2) > MAX_BACKOFF_MS) losses.push('its backoff beyond one day')
+  }
+  return {
+    attempts: Math.min(left, Number.MAX_SAFE_INTEGER),
+    backoffMs: Math.min(backoffMs, MAX_BACKOFF_MS),
+    backoffFactor,
+  }
+}
+
+function parseJson(json: string): unknown {
+  try {
+    return JSON.parse(json)
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * Mirrors the keys under a prefix to a PostgreSQL table: a full comparison, and then a watch. Each transaction also
+ * writes the revision that the table has reached, so a restart resumes there without gaps or duplicates.
+ */
+import { failure, SkeinError, strictText, utf8 } from '../../platform/base/index.ts'
+import type { Client, Entry, View } from '../../client/index.ts'
+import { codecs } from '../../client/index.ts'
+import { displayKey } from './common.ts'
+import type { Checkpoint, Row } from './postgresql-table.ts'
+import { PostgresqlTable } from './postgresql-table.ts'
+import type { Reporter, SqlConnection } from './types.ts'
+
+export type Synced =
+  | { readonly type: 'resumed'; readonly revision: number }
+  | { readonly type: 'compared'; readonly revision: number; readonly written: number; readonly deleted: number }
+
+export type PostgresqlExport = {
+  readonly client: Client
+  readonly sql: SqlConnection
+  readonly reporter: Reporter
+  /** The name of the client's space. */
+  readonly space: string
+  readonly prefix: string
+  readonly schema: string | undefined
+  readonly table: string
+  /** `once` and `dry-run` return after one full comparison. `follow` runs until it fails, or `signal` is aborted. */
+  readonly mode: 'follow' | 'once' | 'dry-run'
+  /** Allow deleting rows that this export may not have written. */
+  readonly overwrite: boolean
+  readonly signal: AbortSignal
+  /** Called whenever the table is known to match a revision, before the export follows the changes after it. */
+  readonly onSynced: (synced: Synced) => void
+}
+
+type State = PostgresqlExport & { readonly keys: View<Uint8Array>; readonly target: PostgresqlTable }
+
+/** If compaction overtakes this many scans in a row, the next one would not finish either. */
+const MAX_ATTEMPTS = 3
+
+export async function exportPostgresql(given: PostgresqlExport): Promise<void> {
+  const { client, prefix, mode, signal, reporter } = given
+  const target = new PostgresqlTable(given.sql, given.schema, given.table, mode === 'dry-run')
+  const state: State = { ...given, target, keys: client.with({ codec: codecs.bytes, prefix }) }
+  await target.open(() => reporter.notice('waiting for another export to this table to exit'))
+  for (let failures = 0; !signal.aborted;) {
+    try {
+      const reached = await synchronize(state, mode === 'follow' && failures === 0)
+      if (mode !== 'follow') return
+      failures = 0
+      await follow(state, reached)
+    } catch (error) {
+      if (signal.aborted) return
+      if (!isHistoryLost(error) || ++failures > MAX_ATTEMPTS) throw error
+    }
+  }
+}
+
+function isHistoryLost(error: unknown): boolean {
+  return error instanceof SkeinError && ['compacted', 'future-revision', 'wrong-cluster'].includes(error.code)
+}
+
+async function synchronize(state: State, mayResume: boolean): Promise<Checkpoint> {
+  const { client, target, prefix } = state
+  const { header, kvs } = await client.range({ prefix, keysOnly: true, limit: 1 })
+  const source = JSON.stringify([state.space, prefix])
+  const origin = `${header?.clusterId} ${source}`
+  const checkpoint = await target.checkpoint()
+  if (mayResume && checkpoint?.origin === origin && (await isIntact(state, checkpoint.revision))) {
+    state.onSynced({ type: 'resumed', revision: checkpoint.revision })
+    return checkpoint
+  }
+  if (!state.overwrite && checkpoint?.origin !== origin && (await target.fingerprint()).rows > 0) {
+    // The checkpoints of version 0.4.0 have only the cluster id.
+    const [, cluster, known = source] = /^(\S*)(?: (.*))?$/s.exec(checkpoint?.origin ?? '') ?? []
+    if (checkpoint === undefined) refuseTable(state, 'has rows that no export has written')
+    if (known !== source) refuseTable(state, `mirrors another space or prefix, ${known}`)
+    if (cluster !== String(header?.clusterId) && kvs.length === 0)
+      refuseTable(state, 'mirrors another cluster, and this one has no key with the prefix')
+  }
+  const compared = await target.transaction(() => compare(state, origin))
+  state.onSynced(compared)
+  return { origin, revision: compared.revision }
+}
+
+function refuseTable({ table }: State, reason: string): never {
+  const hint = 'Check the prefix and --table. To replace the rows of this table, add --overwrite.'
+  throw new SkeinError({ ...failure('already-exists', `the table ${JSON.stringify(table)} ${reason}`), hint })
+}
+
+/** Whether the table still matches the keys as they were at its checkpoint. Throws if that revision is gone. */
+async function isIntact({ keys, target }: State, revision: number): Promise<boolean> {
+  let { rows, revisionSum } = await target.fingerprint()
+  for await (const page of keys.scan({ revision, keysOnly: true }).pages()) {
+    rows -= page.length
+    for (const { modRevision } of page) revisionSum -= BigInt(modRevision)
+  }
+  return rows === 0 && revisionSum === 0n
+}
+
+async function compare(state: State, origin: string): Promise<Synced> {
+  const { keys, target } = state
+  const scan = keys.scan()
+  let written = 0
+  await target.beginComparison()
+  for await (const page of scan.pages()) written += await write(state, page, true)
+  const deleted = await target.deleteUnseen()
+  const revision = scan.revision ?? 0
+  await target.saveCheckpoint({ origin, revision })
+  return { type: 'compared', revision, written, deleted }
+}
+
+async function follow(state: State, { origin, revision: reached }: Checkpoint): Promise<void> {
+  const { keys, target, signal } = state
+  for await (const { revision, events } of keys.watch({ startRevision: reached + 1, signal })) {
+    // One upsert cannot change a row twice.
+    const latest = [...new Map(events.map((event) => [displayKey(event.entry.keyBytes), event])).values()]
+    const entries = (kind: string): Entry<Uint8Array>[] =>
+      latest.filter(({ type }) => type === kind).map(({ entry }) => entry)
+    await target.transaction(async () => {
+      await write(state, entries('put'), false)
+      await target.delete(entries('delete').flatMap((entry) => textKey(state, entry) ?? []))
+      await target.saveCheckpoint({ origin, revision })
+    })
+  }
+}
+
+/** One bad entry must not stop the export. It is reported, and its row has a NULL value, or is missing if its key is bad. */
+async function write(state: State, entries: readonly Entry<Uint8Array>[], markSeen: boolean): Promise<number> {
+  const { target, reporter, prefix } = state
+  const report = (key: Uint8Array, reason: string): void => reporter.problem(`key ${displayKey(key)}`, reason)
+  const rows: Row[] = []
+  for (const entry of entries) {
+    const key = textKey(state, entry)
+    const json = jsonOf(entry.bytes)
+    if (key === undefined) report(entry.keyBytes, 'it has no row: text in PostgreSQL is UTF-8 without NUL')
+    else rows.push({ key, json, revision: entry.modRevision })
+    if (key !== undefined && json === null) report(entry.keyBytes, 'its value is NULL in the table: it is not JSON')
+  }
+  const rejected = new Map<string, string>()
+  const written = await target.upsert(rows, markSeen, ({ key }, reason) => rejected.set(key, reason))
+  const withoutValues = rows
+    .filter(({ key }) => rejected.has(key))
+    .map(({ key, revision }) => ({ key, revision, json: null }))
+  const nulled = await target.upsert(withoutValues, markSeen, ({ key }, reason) => {
+    rejected.delete(key)
+    report(utf8(prefix + key), `it has no row: ${reason}`)
+  })
+  for (const [key, reason] of rejected) report(utf8(prefix + key), `its value is NULL in the table: ${reason}`)
+  return written + nulled
+}
+
+function textKey({ prefix }: State, { keyBytes }: Entry<Uint8Array>): string | undefined {
+  const key = strictText(keyBytes.subarray(utf8(prefix).length))
+  return key?.includes('\0') === true ? undefined : key
+}
+
+/** Returns the value as JSON text, without a byte-order mark as `codecs.json()` reads it, or null if it is not JSON. */
+function jsonOf(bytes: Uint8Array): string | null {
+  const json = strictText(bytes)?.replace(/^\uFEFF/, '') ?? ''
+  try {
+    JSON.parse(json)
+    return json
+  } catch {
+    return null
+  }
+}

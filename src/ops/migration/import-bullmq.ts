@@ -1,0 +1,221 @@
+/**
+ * Moves the pending jobs of a BullMQ queue to the Skein queue of the same name, while workers of both are running. It
+ * pauses the BullMQ queue, and returns when no job is active there and nothing more can be moved.
+ */
+import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
+import type { Client, JobQueue, PushOptions } from '../../client/index.ts'
+import { codecs, findJob } from '../../client/index.ts'
+import type { Translation } from './bullmq-job.ts'
+import { translateJob } from './bullmq-job.ts'
+import type { BullmqJob, BullmqScheduler, BullmqState } from './bullmq-queue.ts'
+import { BullmqQueue, PENDING_STATES } from './bullmq-queue.ts'
+import { matchesReceipt, Receipts } from './bullmq-receipts.ts'
+import { rejectionOf, sizeProblem } from './common.ts'
+import type { MigrationClock, RedisConnection, Reporter } from './types.ts'
+
+export type BullmqImport = {
+  readonly client: Client
+  readonly redis: RedisConnection
+  readonly clock: MigrationClock
+  readonly reporter: Reporter
+  readonly queue: string
+  /** BullMQ's key prefix. */
+  readonly prefix: string
+  readonly dryRun: boolean
+  /** Also move jobs of which Skein cannot represent every option. */
+  readonly lossy: boolean
+  /** Called for each job that has another id in Skein. */
+  readonly onRenamed: (bullmqId: string, skeinId: string) => void
+}
+
+export type BullmqResult = { readonly moved: number; readonly schedulers: readonly BullmqScheduler[] }
+
+type Movable = Extract<Translation, { type: 'job' }>
+
+type State = BullmqImport & {
+  readonly source: BullmqQueue
+  readonly target: JobQueue<Uint8Array>
+  readonly receipts: Receipts
+  /** The reason for each job that the current pass has left in Redis. */
+  readonly left: Map<string, string>
+  /** Jobs that were pushed, but had changed in Redis by the time they were to be removed. */
+  readonly diverged: Set<string>
+  readonly counts: { moved: number; renamed: number; clamped: number }
+  /** The last delayed job of the current pass. */
+  previous: { readonly dueMs: number; readonly id: string }
+}
+
+const POLL_MS = 200
+const DIVERGED =
+  'it was changed, removed or started in BullMQ while it was being moved, and Skein has its earlier version: correct or cancel that one, and remove the job from BullMQ'
+
+export async function importBullmq(given: BullmqImport): Promise<BullmqResult> {
+  const { client, redis, queue, dryRun, reporter } = given
+  const source = new BullmqQueue(redis, given.prefix, queue)
+  const state: State = {
+    ...given,
+    source,
+    target: client.queue(queue, codecs.bytes),
+    receipts: new Receipts(client, queue, source.address),
+    left: new Map(),
+    diverged: new Set(),
+    counts: { moved: 0, renamed: 0, clamped: 0 },
+    previous: { dueMs: 0, id: '' },
+  }
+  const settings = await source.settings()
+  if (settings.has('paused') && !(await state.target.settings()).paused)
+    reporter.notice(
+      'the BullMQ queue is already paused, and the Skein queue is not: its workers will run the moved jobs',
+    )
+  if (dryRun) await pass(state)
+  else {
+    // This write comes first, so that BullMQ is not paused if Skein is unavailable.
+    await state.receipts.begin()
+    await source.pause()
+    await drain(state)
+    await state.receipts.finish(async (id) => (await source.job(id)) !== undefined)
+  }
+  await reportRemainder(state, settings)
+  return { moved: state.counts.moved, schedulers: await source.schedulers() }
+}
+
+async function drain(state: State): Promise<void> {
+  for (let hasWaited = false; ;) {
+    // Counted before the pass, because an active job that fails becomes pending again.
+    let active = 0
+    for await (const id of allIds(state.source, 'active')) if (await state.source.isLocked(id)) active++
+    const before = state.counts.moved
+    await pass(state)
+    if (state.counts.moved > before) continue
+    if (active === 0) return
+    if (!hasWaited) state.reporter.notice(`waiting for ${active} active jobs of BullMQ to finish`)
+    hasWaited = true
+    await state.clock.sleep(POLL_MS)
+  }
+}
+
+/** Visits every pending job once. Jobs that change their state meanwhile may be missed until the next pass. */
+async function pass(state: State): Promise<void> {
+  state.left.clear()
+  state.previous = { dueMs: 0, id: '' }
+  for (const from of PENDING_STATES) {
+    for (
+      let offset = 0, ids = await state.source.ids(from, 0);
+      ids.length > 0;
+      ids = await state.source.ids(from, offset)
+    )
+      for (const id of ids) if (!(await visit(state, id))) offset++
+  }
+}
+
+/** Resolves with whether the job was removed from Redis. */
+async function visit(state: State, id: string): Promise<boolean> {
+  const { source, receipts, clock } = state
+  const job = await source.job(id)
+  if (job === undefined || job.isNextOfScheduler) return false
+  if (!job.isQueuePaused && !state.dryRun) {
+    const hint = 'Stop what calls queue.resume(), and run the import again.'
+    throw new SkeinError({ ...failure('contended', 'the BullMQ queue was resumed during the import'), hint })
+  }
+  const problem = await ensurePushed(state, job).catch(rejectionOf)
+  if (problem !== undefined) state.left.set(id, problem)
+  else if (state.dryRun) state.counts.moved++
+  else if (await source.remove(job, clock.now().getTime())) {
+    state.diverged.delete(id)
+    state.counts.moved++
+    await receipts.release(job)
+    return true
+  } else state.diverged.add(id)
+  return false
+}
+
+/** Resolves with the reason if the job has to stay in Redis. */
+async function ensurePushed(state: State, job: BullmqJob): Promise<string | undefined> {
+  const receipt = await state.receipts.find(job)
+  if (receipt !== undefined) return matchesReceipt(job, receipt, state.clock.now().getTime()) ? undefined : DIVERGED
+  const translation = translateJob(job)
+  if (translation.type === 'unmovable') return translation.reason
+  const losses = translation.losses.join(', and ')
+  if (losses !== '' && !state.lossy) return `it would lose ${losses}; --lossy accepts that`
+  const problem = state.dryRun ? await predictPush(state, translation) : await push(state, job, translation)
+  if (problem !== undefined) return problem
+  if (losses !== '') state.reporter.notice(`job ${JSON.stringify(job.id)} loses ${losses}`)
+  if (translation.isPriorityClamped) state.counts.clamped++
+  return undefined
+}
+
+async function push(
+  state: State,
+  job: BullmqJob,
+  { value, options, isIdChosen }: Movable,
+): Promise<string | undefined> {
+  const { id, ...withoutId } = options
+  const at = startOf(state, job.dueMs, id ?? '')
+  const attempt = async (base: PushOptions): Promise<boolean> => {
+    const pushed = await state.receipts.pushWithReceipt(job, state.target.op.push(value, { ...base, ...at }))
+    if (pushed === undefined || pushed === job.id) return pushed !== undefined
+    state.counts.renamed++
+    state.onRenamed(job.id, pushed)
+    return true
+  }
+  // An id from BullMQ's counter may belong to an unrelated job in Skein.
+  return (await attempt(options)) || (!isIdChosen && (await attempt(withoutId))) ? undefined : idInUse(id)
+}
+
+/**
+ * Skein runs jobs that are due in the same millisecond by id, and BullMQ by arrival. A job whose id would jump the
+ * queue starts a millisecond later.
+ */
+function startOf(state: State, dueMs: number, id: string): Pick<PushOptions, 'at'> {
+  const at = state.clock.now()
+  if (dueMs <= at.getTime()) return {}
+  const { previous } = state
+  // Ids that Skein generates sort after each other, but not after any given id.
+  const isInOrder = id === '' ? previous.id === '' : previous.id !== '' && id > previous.id
+  state.previous = { id, dueMs: dueMs > previous.dueMs ? dueMs : previous.dueMs + (isInOrder ? 0 : 1) }
+  at.setTime(state.previous.dueMs)
+  return { at }
+}
+
+async function predictPush(state: State, { value, options: { id }, isIdChosen }: Movable): Promise<string | undefined> {
+  const tooLarge = sizeProblem(utf8(`${state.queue}/jobs/${id ?? ''}`).length, value.length)
+  if (tooLarge !== undefined || id === undefined || !isIdChosen) return tooLarge
+  const found = await findJob(state.client, state.queue, id)
+  return ['waiting', 'active', 'delayed'].includes(found.state) ? idInUse(id) : undefined
+}
+
+const idInUse = (id: string | undefined): string =>
+  `the Skein queue already has a job with the id ${JSON.stringify(id)}`
+
+async function reportRemainder(state: State, settings: ReadonlyMap<string, string>): Promise<void> {
+  const { source, reporter, left, counts } = state
+  for (const id of state.diverged) left.set(id, DIVERGED)
+  for await (const id of allIds(source, 'waiting-children'))
+    left.set(id, 'it is the parent of a flow, and Skein has no flows')
+  for await (const id of allIds(source, 'active'))
+    if (!(await source.isLocked(id)))
+      left.set(id, 'it is stalled: run a BullMQ worker, which requeues it, and import again')
+  for (const [id, reason] of left) reporter.problem(`job ${JSON.stringify(id)}`, reason)
+
+  const failed = await source.failedCount()
+  if (failed > 0)
+    reporter.notice(`${failed} failed jobs stay in Redis: to move them, call queue.retryJobs() and import again`)
+  if (counts.renamed > 0) reporter.notice(`${counts.renamed} jobs have another id in Skein; --json lists them`)
+  if (counts.clamped > 0)
+    reporter.notice(`${counts.clamped} jobs with a priority above 9 share Skein's lowest priority`)
+  if (settings.has('concurrency'))
+    reporter.notice(`the queue's global concurrency of ${settings.get('concurrency')} is not moved`)
+  if (settings.has('max'))
+    reporter.notice(
+      `the queue's rate limit of ${settings.get('max')} jobs in ${settings.get('duration')} ms is not moved`,
+    )
+}
+
+async function* allIds(source: BullmqQueue, state: BullmqState): AsyncGenerator<string> {
+  for (let offset = 0; ;) {
+    const ids = await source.ids(state, offset)
+    if (ids.length === 0) return
+    yield* ids
+    offset += ids.length
+  }
+}

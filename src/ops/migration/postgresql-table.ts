@@ -1,0 +1,199 @@
+/**
+ * The SQL of an export: a table `(key text, value jsonb, revision bigint)`, and its checkpoint in the table `copied`.
+ * Values reach PostgreSQL as the JSON text that Skein stores, so numbers keep all their digits.
+ */
+import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
+import type { SqlConnection } from './types.ts'
+import { RemoteError } from './types.ts'
+
+export type Row = { readonly key: string; readonly json: string | null; readonly revision: number }
+export type Checkpoint = { readonly origin: string; readonly revision: number }
+
+/** Equal for a table and a key range that agree. It detects a table that was truncated, and a rewritten history. */
+export type Fingerprint = { readonly rows: number; readonly revisionSum: bigint }
+
+const CHECKPOINTS = 'copied'
+const SEEN = 'skein_seen_keys'
+/** Temporary tables and subqueries, which would hide a table of the same name. */
+const RESERVED: readonly string[] = [SEEN, 'skein_rows', 'skein_seen']
+/** PostgreSQL silently truncates longer identifiers. */
+const MAX_IDENTIFIER_BYTES = 63
+const COLUMNS = '(key text PRIMARY KEY, value jsonb, revision bigint NOT NULL)'
+/** The SQLSTATE classes "data exception" and "program limit exceeded": one row is at fault. */
+const BAD_ROW = /^(?:22|54)/
+
+export class PostgresqlTable {
+  readonly #sql: SqlConnection
+  readonly #name: string
+  readonly #lockName: string
+  readonly #checkpoints: string
+  readonly #dryRun: boolean
+  #table: string
+
+  constructor(sql: SqlConnection, schema: string | undefined, name: string, dryRun: boolean) {
+    if (name === CHECKPOINTS || RESERVED.includes(name))
+      throw new SkeinError(failure('usage', `the export needs the table name ${name} for itself`))
+    const qualifier = schema === undefined ? '' : `${identifier(schema)}.`
+    this.#sql = sql
+    this.#name = name
+    this.#lockName = schema === undefined || schema === 'public' ? name : `${schema}.${name}`
+    this.#table = qualifier + identifier(name)
+    this.#checkpoints = qualifier + CHECKPOINTS
+    this.#dryRun = dryRun
+  }
+
+  /** Takes the table's lock for this session, and creates what is missing. A dry run uses a temporary table for that. */
+  async open(onWait: () => void): Promise<void> {
+    if (this.#dryRun) {
+      if (await this.#exists(this.#table)) return
+      this.#table = 'pg_temp.skein_dry_run'
+      await this.#sql.query(`CREATE TABLE IF NOT EXISTS ${this.#table} ${COLUMNS}`)
+      return
+    }
+    const [lock] = await this.#sql.query('SELECT pg_try_advisory_lock(hashtext($1)) AS taken', [this.#lockName])
+    if (lock?.['taken'] !== true) {
+      onWait()
+      await this.#sql.query('SELECT pg_advisory_lock(hashtext($1))', [this.#lockName])
+    }
+    await this.transaction(async () => {
+      // Exports of different tables would race to create the checkpoints.
+      await this.#sql.query('SELECT pg_advisory_xact_lock(hashtext($1))', [CHECKPOINTS])
+      // IF NOT EXISTS would need the privilege to create tables even if they exist.
+      if (!(await this.#exists(this.#table))) await this.#sql.query(`CREATE TABLE ${this.#table} ${COLUMNS}`)
+      if (await this.#exists(this.#checkpoints)) return
+      await this.#sql.query(
+        `CREATE TABLE ${this.#checkpoints} (name text PRIMARY KEY, cluster text NOT NULL, revision bigint NOT NULL)`,
+      )
+    })
+  }
+
+  async transaction<T>(work: () => Promise<T>): Promise<T> {
+    await this.#sql.query('BEGIN')
+    try {
+      const result = await work()
+      await this.#sql.query('COMMIT')
+      return result
+    } catch (error) {
+      // If the connection is lost, the first error says more.
+      await this.#sql.query('ROLLBACK').catch(() => undefined)
+      throw error
+    }
+  }
+
+  async checkpoint(): Promise<Checkpoint | undefined> {
+    if (!(await this.#exists(this.#checkpoints))) return undefined
+    const [row] = await this.#sql.query(`SELECT cluster, revision FROM ${this.#checkpoints} WHERE name = $1`, [
+      this.#name,
+    ])
+    return row && { origin: String(row['cluster']), revision: Number(row['revision']) }
+  }
+
+  async saveCheckpoint({ origin, revision }: Checkpoint): Promise<void> {
+    if (this.#dryRun) return
+    await this.#sql.query(
+      `INSERT INTO ${this.#checkpoints} (name, cluster, revision) VALUES ($1, $2, $3)
+       ON CONFLICT (name) DO UPDATE SET cluster = excluded.cluster, revision = excluded.revision`,
+      [this.#name, origin, revision],
+    )
+  }
+
+  async fingerprint(): Promise<Fingerprint> {
+    const [row] = await this.#sql.query(
+      `SELECT count(*) AS rows, coalesce(sum(revision), 0) AS sum FROM ${this.#table}`,
+    )
+    return { rows: Number(row?.['rows']), revisionSum: BigInt(String(row?.['sum'])) }
+  }
+
+  /** Begins a full comparison, in a transaction. `upsert` with `markSeen` collects the keys that `deleteUnseen` spares. */
+  async beginComparison(): Promise<void> {
+    await this.#sql.query(`CREATE TEMPORARY TABLE ${SEEN} (key text) ON COMMIT DROP`)
+  }
+
+  /** Writes the rows that differ, and resolves with their number. The caller retries or reports those in `onRejected`. */
+  upsert(rows: readonly Row[], markSeen: boolean, onRejected: (row: Row, reason: string) => void): Promise<number> {
+    const write = this.#dryRun
+      ? `SELECT FROM skein_rows AS incoming LEFT JOIN ${this.#table} AS stored USING (key)
+         WHERE (stored.value, stored.revision) IS DISTINCT FROM (incoming.value, incoming.revision)`
+      : `INSERT INTO ${this.#table} AS stored (key, value, revision) SELECT * FROM skein_rows
+         ON CONFLICT (key) DO UPDATE SET value = excluded.value, revision = excluded.revision
+         WHERE (stored.value, stored.revision) IS DISTINCT FROM (excluded.value, excluded.revision) RETURNING 1`
+    const statement = `
+      WITH skein_rows AS (
+        SELECT key, value::jsonb, revision FROM unnest($1::text[], $2::text[], $3::bigint[]) AS given (key, value, revision)
+      ), ${markSeen ? `skein_seen AS (INSERT INTO pg_temp.${SEEN} SELECT key FROM skein_rows),` : ''}
+      written AS (${write})
+      SELECT count(*) FROM written`
+    const columns = (some: readonly Row[]): unknown[] => [
+      some.map(({ key }) => key),
+      some.map(({ json }) => json),
+      some.map(({ revision }) => revision),
+    ]
+    return this.#bisect(rows, (some) => this.#count(statement, columns(some)), onRejected)
+  }
+
+  async delete(keys: readonly string[]): Promise<void> {
+    const statement = `DELETE FROM ${this.#table} WHERE key = ANY($1::text[])`
+    // A key that the database's encoding lacks has no row.
+    await this.#bisect(
+      keys,
+      (some) => this.#count(statement, [some]),
+      () => undefined,
+    )
+  }
+
+  /** Resolves with the number of rows whose keys the comparison has not seen. */
+  async deleteUnseen(): Promise<number> {
+    await this.#sql.query(`ANALYZE pg_temp.${SEEN}`)
+    // NOT EXISTS is planned as an anti-join. NOT IN is quadratic once the keys exceed work_mem.
+    const unseen = `FROM ${this.#table} AS stored WHERE NOT EXISTS (SELECT FROM pg_temp.${SEEN} AS seen WHERE seen.key = stored.key)`
+    return this.#count(
+      this.#dryRun
+        ? `SELECT count(*) ${unseen}`
+        : `WITH gone AS (DELETE ${unseen} RETURNING 1) SELECT count(*) FROM gone`,
+    )
+  }
+
+  /** Runs a statement for a batch. If PostgreSQL rejects one of its items, the others are still written. */
+  async #bisect<T>(
+    items: readonly T[],
+    run: (some: readonly T[]) => Promise<number>,
+    onRejected: (item: T, reason: string) => void,
+  ): Promise<number> {
+    const [first] = items
+    if (first === undefined) return 0
+    await this.#sql.query('SAVEPOINT batch')
+    try {
+      const count = await run(items)
+      await this.#sql.query('RELEASE batch')
+      return count
+    } catch (error) {
+      if (!(error instanceof RemoteError) || !BAD_ROW.test(error.code)) throw error
+      await this.#sql.query('ROLLBACK TO batch; RELEASE batch')
+      if (items.length === 1) {
+        onRejected(first, error.message)
+        return 0
+      }
+    }
+    const half = Math.ceil(items.length / 2)
+    return (
+      (await this.#bisect(items.slice(0, half), run, onRejected)) +
+      (await this.#bisect(items.slice(half), run, onRejected))
+    )
+  }
+
+  async #count(statement: string, values?: readonly unknown[]): Promise<number> {
+    return Number((await this.#sql.query(statement, values))[0]?.['count'] ?? 0)
+  }
+
+  async #exists(table: string): Promise<boolean> {
+    return (await this.#sql.query('SELECT to_regclass($1) IS NOT NULL AS found', [table]))[0]?.['found'] === true
+  }
+}
+
+function identifier(name: string): string {
+  if (name === '' || name.includes('\0') || utf8(name).length > MAX_IDENTIFIER_BYTES)
+    throw new SkeinError(
+      failure('usage', `a name in PostgreSQL has 1 to ${MAX_IDENTIFIER_BYTES} bytes: ${JSON.stringify(name)}`),
+    )
+  return `"${name.replaceAll('"', '""')}"`
+}

@@ -1,0 +1,118 @@
+/** Reads a Redis key of any type, and encodes it as one Skein value. */
+import { strictText, text, toBase64, utf8 } from '../../platform/base/index.ts'
+import { pairsOf, replyBytes, replyList, replyText } from './common.ts'
+import type { RedisConnection, RedisReply } from './types.ts'
+import { RemoteError } from './types.ts'
+
+/**
+ * `text` and `base64` give JSON, and say how its strings are written. `raw` is `text`, except that a Redis string keeps
+ * its bytes.
+ */
+export const REDIS_ENCODINGS = ['text', 'raw', 'base64'] as const
+export type RedisEncoding = (typeof REDIS_ENCODINGS)[number]
+
+export type RedisValue =
+  | { readonly type: 'gone' }
+  | { readonly type: 'unsupported'; readonly reason: string }
+  | { readonly type: 'value'; readonly bytes: Uint8Array; readonly isHash: boolean; readonly ttlMs: number | undefined }
+
+type Reader = {
+  readonly length: string
+  readonly read: readonly [command: string, ...args: (string | number)[]]
+  readonly toJson: (strings: readonly string[], parts: readonly Uint8Array[]) => unknown
+}
+
+const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
+  ['string', { length: 'STRLEN', read: ['GET'], toJson: ([value]) => value }],
+  // Unlike an assignment, fromEntries keeps a field that is named __proto__.
+  ['hash', { length: 'HLEN', read: ['HGETALL'], toJson: (strings) => Object.fromEntries(pairsOf(strings)) }],
+  ['list', { length: 'LLEN', read: ['LRANGE', 0, -1], toJson: (strings) => strings }],
+  ['set', { length: 'SCARD', read: ['SMEMBERS'], toJson: (strings) => strings.toSorted() }],
+  ['zset', { length: 'ZCARD', read: ['ZRANGE', 0, -1, 'WITHSCORES'], toJson: scoredMembers }],
+])
+
+/** No request holds more bytes or elements than this. Reading such a key would only block Redis. */
+const MAX_LENGTH = 2 * 1024 * 1024
+const FIELDS_PER_CALL = 1_000
+
+export async function readRedisValue(
+  redis: RedisConnection,
+  key: Uint8Array,
+  encoding: RedisEncoding,
+): Promise<RedisValue> {
+  try {
+    return await read(redis, key, encoding)
+  } catch (error) {
+    if (!(error instanceof RemoteError) || !['WRONGTYPE', 'NOPERM', 'MOVED', 'ASK'].includes(error.code)) throw error
+    return { type: 'unsupported', reason: `it cannot be read: ${error.message}` }
+  }
+}
+
+async function read(redis: RedisConnection, key: Uint8Array, encoding: RedisEncoding): Promise<RedisValue> {
+  const type = replyText(await redis.call('TYPE', key)) ?? 'none'
+  if (type === 'none') return { type: 'gone' }
+  const reader = READERS.get(type)
+  if (reader === undefined) return { type: 'unsupported', reason: `Skein has no equivalent of its type, ${type}` }
+  const length = Number(await redis.call(reader.length, key))
+  if (length > MAX_LENGTH)
+    return { type: 'unsupported', reason: `its length is ${length}, and a request is limited to 1.5 MiB` }
+
+  const [command, ...args] = reader.read
+  const [reply, ttlMs] = await Promise.all([redis.call(command, key, ...args), redis.call('PTTL', key)])
+  const parts = partsOf(reply)
+  // PTTL is -1 without an expiry, and -2 without a key.
+  if (parts.length === 0 || ttlMs === -2 || ttlMs === 0) return { type: 'gone' }
+  const isHash = type === 'hash'
+  if (
+    isHash &&
+    (await hasExpiringField(
+      redis,
+      key,
+      pairsOf(parts).map(([field]) => field),
+    ))
+  )
+    return {
+      type: 'unsupported',
+      reason: 'some of its fields have their own TTL, and a Skein value expires as a whole',
+    }
+
+  const found = { type: 'value', isHash, ttlMs: ttlMs === -1 ? undefined : Number(ttlMs) } as const
+  if (type === 'string' && encoding === 'raw') return { ...found, bytes: replyBytes(reply) }
+  const strings = parts.map((part) => (encoding === 'base64' ? toBase64(part) : strictText(part)))
+  if (strings.every((one) => one !== undefined))
+    return { ...found, bytes: utf8(JSON.stringify(reader.toJson(strings, parts))) }
+  const remedy = type === 'string' ? '--encoding raw or base64' : '--encoding base64'
+  return { type: 'unsupported', reason: `it has bytes that are not UTF-8: use ${remedy}` }
+}
+
+function partsOf(reply: RedisReply): readonly Uint8Array[] {
+  if (reply === null) return []
+  return reply instanceof Uint8Array ? [reply] : replyList(reply).map(replyBytes)
+}
+
+/** JSON has no infinite numbers. `Number(score)` reads both forms. */
+function scoredMembers(strings: readonly string[], parts: readonly Uint8Array[]): unknown {
+  return pairsOf(parts).map(([, bytes], i) => {
+    const score = Number(text(bytes).replace('inf', 'Infinity'))
+    return { member: strings[2 * i], score: Number.isFinite(score) ? score : String(score) }
+  })
+}
+
+async function hasExpiringField(
+  redis: RedisConnection,
+  key: Uint8Array,
+  fields: readonly Uint8Array[],
+): Promise<boolean> {
+  try {
+    for (let i = 0; i < fields.length; i += FIELDS_PER_CALL) {
+      const some = fields.slice(i, i + FIELDS_PER_CALL)
+      if (replyList(await redis.call('HPTTL', key, 'FIELDS', some.length, ...some)).some((ttl) => ttl !== -1))
+        return true
+    }
+    return false
+  } catch (error) {
+    // Fields cannot expire before Redis 7.4.
+    if (error instanceof RemoteError && /unknown command/i.test(error.message)) return false
+    throw error
+  }
+}

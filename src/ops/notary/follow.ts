@@ -1,0 +1,184 @@
+/**
+ * Watches a space and appends its changes to the Merkle tree.
+ *
+ * A watch cannot detect that the cluster was restored or recreated while the notary was down. So it resumes at the last
+ * signed revision, whose changes must match, and the remaining history is audited in the background.
+ */
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { Client, Watch, WatchBatch } from '../../client/index.ts'
+import { hashOfChange } from '../proof/index.ts'
+import type { Clock } from '../../platform/world/index.ts'
+import { audit } from './audit.ts'
+import type { Journal } from './journal.ts'
+import type { Leaf } from './leaves.ts'
+import { areEqual } from './leaves.ts'
+
+/** Backpressure: stop reading the watch when this many changes are unsigned. */
+const MOST_WAITING = 10_000
+/** A full disk is tried again after this time. */
+const DISK_RETRY_MS = 1_000
+
+export type FollowOptions = {
+  readonly client: Client
+  readonly journal: Journal
+  readonly clock: Clock
+  /** Called whenever more changes have been signed. */
+  readonly onSigned: () => void
+  /** Called when changes cannot be signed because the disk is full, and when they can again. */
+  readonly onDiskFull: (isFull: boolean) => void
+  readonly signal: AbortSignal
+}
+
+/** The oldest uncompacted revision. Call it before creating a tree, whose name includes its first revision. */
+export async function oldestRevision(client: Client): Promise<number> {
+  // A new space has revision 1 and no change, so a watch would wait.
+  if ((await revisionNow(client)) <= 1) return 1
+  const watched = client.watch({ prefix: '', startRevision: 1 })
+  try {
+    await watched[Symbol.asyncIterator]().next()
+    return 1
+  } catch (error) {
+    const oldest =
+      error instanceof SkeinError && error.code === 'compacted' ? error.details['compactRevision'] : undefined
+    if (typeof oldest === 'number') return oldest
+    throw error
+  } finally {
+    watched.close()
+  }
+}
+
+/**
+ * Follows the space until `signal` aborts. Rejects with `history-changed` once the tree is closed, or with a client or
+ * disk error. After `wrong-cluster`, retry with a new client: the cluster may have been restored intact.
+ */
+export async function follow(options: FollowOptions): Promise<void> {
+  const { client, journal, signal } = options
+  const { revision: last, note } = journal
+  if (note.ended !== undefined) throw ended(note.ended)
+  const now = await revisionNow(client)
+  if (now < last) return end(journal, `revision ${last} was signed, and now the space has only revision ${now}`)
+  const watched = client.watch({ prefix: '', startRevision: Math.max(last, note.first), signal })
+  const writer = createWriter(options, watched)
+  let doubt: unknown
+  const compared = last === 0 ? Promise.resolve() : compareAll(client, journal)
+  compared.catch((error: unknown) => {
+    doubt = error
+    watched.close()
+  })
+  try {
+    let isKnown = last === 0
+    for await (const batch of watched) {
+      const told = leavesOf(batch)
+      const again = isKnown ? 0 : told.findIndex(({ revision }) => revision !== last)
+      const added = again === -1 ? [] : told.slice(again)
+      if (!isKnown && !(await isSigned(journal, told.slice(0, told.length - added.length))))
+        return await end(journal, `the changes of revision ${last} are not the ones that were signed`)
+      isKnown = true
+      await writer.add(added)
+    }
+  } catch (error) {
+    if (writer.failed() !== undefined) throw writer.failed()
+    if (signal.aborted) return
+    if (error instanceof SkeinError && error.code === 'compacted')
+      return await end(journal, `changes after revision ${journal.revision} were compacted before the notary saw them`)
+    throw error
+  } finally {
+    watched.close()
+    await writer.idle()
+  }
+  if (writer.failed() !== undefined) throw writer.failed()
+  if (signal.aborted || doubt === undefined) return
+  if (doubt instanceof OtherPast) return end(journal, doubt.message)
+  throw doubt
+}
+
+/** Thrown if the history of the space differs from the signed one. The message says from which revision on. */
+class OtherPast extends Error {}
+
+async function compareAll(client: Client, journal: Journal): Promise<void> {
+  const { differences } = await audit(client, journal)
+  const [first] = differences
+  if (first !== undefined) throw new OtherPast(`revision ${first.revision} of the space is not as it was signed`)
+}
+
+async function revisionNow(client: Client): Promise<number> {
+  const { header } = await client.range({ prefix: '', countOnly: true })
+  return header?.revision ?? 0
+}
+
+function leavesOf({ events }: WatchBatch): Leaf[] {
+  return events.map(({ type, kv: { key, value, modRevision: revision } }) => ({
+    revision,
+    hash: hashOfChange(type === 'put' ? { key, value, revision } : { key, revision }),
+  }))
+}
+
+async function isSigned(journal: Journal, told: readonly Leaf[]): Promise<boolean> {
+  const known: Leaf[] = []
+  for await (const leaf of journal.between(journal.revision, journal.revision)) known.push(leaf)
+  return areEqual(known, told)
+}
+
+async function end(journal: Journal, why: string): Promise<never> {
+  await journal.end(why)
+  throw ended(why)
+}
+
+export function ended(why: string): SkeinError {
+  return new SkeinError(failure('history-changed', `the tree has ended: ${why}`))
+}
+
+/** Signs changes in batches (group commit), so a busy space does not wait for an fsync per change. */
+function createWriter(
+  { journal, clock, onSigned, onDiskFull, signal }: FollowOptions,
+  watched: Watch,
+): { add(leaves: readonly Leaf[]): Promise<void>; failed(): unknown; idle(): Promise<void> } {
+  let waiting: Leaf[] = []
+  let writing: Promise<void> = Promise.resolve()
+  let isWriting = false
+  let failed: unknown
+
+  /** Adds leaves, and waits while the disk is full. */
+  const addAll = async (leaves: readonly Leaf[]): Promise<void> => {
+    for (let isFull = false; ;) {
+      const error = await journal.add(leaves).catch((thrown: unknown) => thrown ?? new Error('the disk failed'))
+      if (isFull !== isDiskFull(error)) onDiskFull((isFull = !isFull))
+      if (error === undefined) return
+      if (!isFull) throw error
+      if (signal.aborted) return
+      await new Promise<void>((resolve) => void clock.setTimer(DISK_RETRY_MS, resolve))
+    }
+  }
+  const write = async (): Promise<void> => {
+    try {
+      while (waiting.length > 0 && !signal.aborted) {
+        const some = waiting
+        waiting = []
+        await addAll(some)
+        onSigned()
+      }
+    } catch (error) {
+      failed = error
+      watched.close()
+    } finally {
+      // No await may separate the last check of `waiting` from this line, or a change could be left unsigned.
+      isWriting = false
+    }
+  }
+  return {
+    async add(leaves) {
+      for (const leaf of leaves) waiting.push(leaf)
+      if (!isWriting) {
+        isWriting = true
+        writing = write()
+      }
+      if (waiting.length > MOST_WAITING) await writing
+    },
+    failed: () => failed,
+    idle: async () => writing,
+  }
+}
+
+function isDiskFull(error: unknown): boolean {
+  return error instanceof SkeinError && error.code === 'disk-full'
+}

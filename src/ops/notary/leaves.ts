@@ -1,0 +1,58 @@
+/**
+ * The file of a tree's leaves. Each takes 40 bytes: the revision of the change and the leaf's hash. Leaves are read in
+ * the blocks that the tree needs for its paths.
+ */
+import { equalBytes } from '../../platform/base/index.ts'
+import { BLOCK_LEAVES, HASH_BYTES } from '../proof/index.ts'
+import type { DiskFile } from '../../platform/world/index.ts'
+import { promised } from './promised.ts'
+
+const REVISION_BYTES = 8
+const LEAF_BYTES = REVISION_BYTES + HASH_BYTES
+
+export type Leaf = { readonly revision: number; readonly hash: Uint8Array }
+
+export interface Leaves {
+  /** Writes leaves behind the first `size` ones. They are durable when it resolves. */
+  write(size: number, leaves: readonly Leaf[]): Promise<void>
+  /** Returns the leaves of a block, or fewer if the file ends before. */
+  block(number: number): Promise<Leaf[]>
+  close(): Promise<void>
+}
+
+export function openLeaves(file: DiskFile): Leaves {
+  return {
+    async write(size, leaves) {
+      const bytes = new Uint8Array(leaves.length * LEAF_BYTES)
+      const view = new DataView(bytes.buffer)
+      leaves.forEach(({ revision, hash }, i) => {
+        view.setBigUint64(i * LEAF_BYTES, BigInt(revision))
+        bytes.set(hash, i * LEAF_BYTES + REVISION_BYTES)
+      })
+      await promised<void>((done) => file.write(size * LEAF_BYTES, [bytes], done))
+      await promised<void>((done) => file.datasync(done))
+    },
+    async block(number) {
+      const sizeBytes = BLOCK_LEAVES * LEAF_BYTES
+      const bytes = await promised<Uint8Array>((done) => file.read(number * sizeBytes, sizeBytes, done))
+      const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+      return Array.from({ length: Math.floor(bytes.length / LEAF_BYTES) }, (_, i) => ({
+        revision: Number(view.getBigUint64(i * LEAF_BYTES)),
+        // The disk may use its buffer again.
+        hash: bytes.slice(i * LEAF_BYTES + REVISION_BYTES, (i + 1) * LEAF_BYTES),
+      }))
+    },
+    close: () => promised<void>((done) => file.close(done)),
+  }
+}
+
+/** Compares two lists of changes of the same revisions. */
+export function areEqual(some: readonly Leaf[], others: readonly Leaf[]): boolean {
+  return (
+    some.length === others.length &&
+    some.every(({ revision, hash }, i) => {
+      const other = others[i]
+      return other !== undefined && other.revision === revision && equalBytes(other.hash, hash)
+    })
+  )
+}

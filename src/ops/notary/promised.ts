@@ -1,0 +1,20 @@
+/** Turns an operation of the disk into a promise, which rejects with its failure. */
+import { SkeinError } from '../../platform/base/index.ts'
+import type { Done } from '../../platform/base/index.ts'
+
+export async function promised<T>(begin: (done: Done<T>) => void): Promise<T> {
+  return new Promise((resolve, reject) => {
+    begin((result) => {
+      if (result.ok) resolve(result.value)
+      else reject(new SkeinError(result.error))
+    })
+  })
+}
+
+/** Resolves with undefined if the file or directory does not exist. */
+export async function ifFound<T>(found: Promise<T>): Promise<T | undefined> {
+  return found.catch((error: unknown) => {
+    if (error instanceof SkeinError && error.code === 'not-found') return undefined
+    throw error
+  })
+}

@@ -1,0 +1,39 @@
+/** Parses checkpoints (signed tree heads). Source: c2sp.org/tlog-checkpoint. */
+import { toBase64 } from '../../platform/base/index.ts'
+import { HASH_BYTES } from './hashes.ts'
+import { exactBytes, invalid } from './invalid.ts'
+import type { NoteKey } from './note.ts'
+import { readNote } from './note.ts'
+
+export type Checkpoint = {
+  /** The name of the tree, which is also the name of its key. */
+  readonly origin: string
+  /** The number of changes in the tree. */
+  readonly size: number
+  readonly root: Uint8Array
+}
+
+export function checkpointText({ origin, size, root }: Checkpoint): string {
+  return `${origin}\n${size}\n${toBase64(root)}\n`
+}
+
+/** Reads a signed checkpoint. Throws `proof-invalid` unless one of the keys has signed it. */
+export async function readCheckpoint(note: string, keys: readonly NoteKey[]): Promise<Checkpoint> {
+  const { text, key } = await readNote(note, keys)
+  const head = headOf(text) ?? invalid('the signed text is no checkpoint')
+  return head.origin === key.name ? head : invalid(`the key of ${key.name} has signed a tree of another name`)
+}
+
+/** Parses a checkpoint without verifying its signature. Undefined if it is malformed. */
+export function headOf(text: string): Checkpoint | undefined {
+  const [origin = '', digits = '', encoded = ''] = text.split('\n')
+  const size = wholeNumber(digits)
+  const root = exactBytes(encoded)
+  return size === undefined || root?.length !== HASH_BYTES ? undefined : { origin, size, root }
+}
+
+/** Parses a canonical decimal integer below 2^53, or returns undefined. */
+export function wholeNumber(digits: string): number | undefined {
+  const number = Number(digits)
+  return /^\d+$/.test(digits) && Number.isSafeInteger(number) && String(number) === digits ? number : undefined
+}

@@ -1,0 +1,18 @@
+/**
+ * This module's platform calls, the same in browsers and Node.js: Ed25519 verification and HTTP. A named exception in
+ * `test/architecture/rules.ts`.
+ */
+
+/** Browsers have `crypto.subtle` only on pages that came by HTTPS or from this machine. */
+export async function isSigned(publicKey: Uint8Array, text: Uint8Array, signature: Uint8Array): Promise<boolean> {
+  const key = await crypto.subtle.importKey('raw', new Uint8Array(publicKey), 'Ed25519', false, ['verify'])
+  return crypto.subtle.verify('Ed25519', key, new Uint8Array(signature), new Uint8Array(text))
+}
+
+export async function ask(
+  url: string,
+  signal: AbortSignal | undefined,
+): Promise<{ readonly status: number; readonly text: string }> {
+  const answer = await fetch(url, signal === undefined ? {} : { signal })
+  return { status: answer.status, text: await answer.text() }
+}

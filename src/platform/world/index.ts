@@ -1,0 +1,112 @@
+/**
+ * The World: interfaces to everything outside a server's memory (clock, network, disk, randomness). `platform/world/node/`
+ * implements them on Node.js and `lab/` simulates them.
+ * Start with `network.ts` and `disk.ts`, whose contracts the servers rely on.
+ *
+ * Guarantees: (1) all nondeterminism enters through these interfaces; (2) callbacks are never called synchronously; (3)
+ * each callback runs in its own turn, followed by the `endOfTurn` callbacks; (4) errors are values.
+ * Never: handles retries, deadlines or formats.
+ * Source: FoundationDB's deterministic simulation (Zhou et al., SIGMOD 2021, section 4).
+ */
+import type { InvariantViolation } from '../base/index.ts'
+import type { Clock } from './clock.ts'
+import type { Diagnostics } from './diagnostics.ts'
+import type { Disk } from './disk.ts'
+import type { Network } from './network.ts'
+import type { PasswordHashes } from './passwords.ts'
+import type { ProbeName } from './probe.ts'
+import type { Random } from './random.ts'
+import type { OpenSigner } from './signatures.ts'
+import type { Tracing } from './tracing.ts'
+import type { Vitals } from './vitals.ts'
+import type { OffsetAt } from './zones.ts'
+
+export { addressOfUrl, addressProblem, formatAddress, isHostName, isLoopback, parseAddress } from './addresses.ts'
+export type { Clock, Timer } from './clock.ts'
+export type { Diagnostics, LogFields, LogLevel } from './diagnostics.ts'
+export type { DirectoryLock, Disk, DiskFile } from './disk.ts'
+export { LOST_AND_FOUND, SECTOR_BYTES } from './disk.ts'
+export type {
+  Address,
+  CertificateRules,
+  Connection,
+  ConnectionHandlers,
+  DialOptions,
+  Listener,
+  ListenOptions,
+  Network,
+  TlsIdentity,
+  TlsOptions,
+  Validity,
+} from './network.ts'
+export type { PasswordHashes } from './passwords.ts'
+export { type ProbeName, PROBES } from './probe.ts'
+export type { Random } from './random.ts'
+export type { SignatureKeys, Signer } from './signatures.ts'
+export type { Span, Tracing } from './tracing.ts'
+export type { Vitals } from './vitals.ts'
+export type { OffsetAt } from './zones.ts'
+
+/** An incremental hash function. */
+export type Hasher = {
+  readonly update: (bytes: Uint8Array) => unknown
+  /** Returns the digest. Call once, after the last `update`. */
+  readonly digest: () => Uint8Array
+}
+
+/** Free and total space of a file system, which other programs may share. */
+export type DiskSpace = { readonly freeBytes: number; readonly sizeBytes: number }
+
+export interface World {
+  readonly clock: Clock
+  readonly network: Network
+  readonly disk: Disk
+  readonly random: Random
+  readonly passwords: PasswordHashes
+  readonly diagnostics: Diagnostics
+  /**
+   * Runs `callback` once all pending inputs have been handled, so that their work can be batched: in the check phase on
+   * Node.js, at the end of the event in the simulator. Callbacks run in FIFO order. One added by another callback runs
+   * at the end of the next turn, which follows immediately.
+   */
+  endOfTurn(callback: () => void): void
+  /** CRC-32 (IEEE 802.3, as in zlib), continuing from `seed`. */
+  readonly checksum: (bytes: Uint8Array, seed?: number) => number
+  /**
+   * Computes a MAC of at least 16 bytes for peer traffic: HMAC-SHA256 (RFC 2104) of the concatenated parts on Node.js,
+   * a cheaper digest in the simulator. Undefined without a synchronous HMAC; callers then fall back to the TypeScript
+   * implementation, which is ten times slower.
+   */
+  readonly authenticate?: (key: Uint8Array, parts: readonly Uint8Array[]) => Uint8Array
+  /** Compresses with gzip (RFC 1952) at level 1 (fastest) to 9. Undefined in the simulator. */
+  readonly gzip?: (bytes: Uint8Array, level: number) => Uint8Array
+  /** Creates a native hasher. Undefined in the simulator, where callers fall back to TypeScript implementations. */
+  readonly hasher?: (name: 'md5' | 'sha1' | 'sha256') => Hasher
+  /** Opens a key for digital signatures. Undefined in the simulator. */
+  readonly openSigner?: OpenSigner
+  /** A one-line description of this process: service, host and pid. Undefined in the simulator. */
+  readonly processName?: string
+  /** Reports that a coverage probe was hit. Undefined outside the lab. */
+  readonly probe?: (name: ProbeName) => void
+  /** Records spans of calls. Undefined if the application does not use OpenTelemetry. */
+  readonly tracing?: Tracing
+  /** Process metrics, and those of the disk holding `directory`, from the first call on. Undefined in the simulator. */
+  readonly vitals?: (directory: string) => Vitals
+  /**
+   * Returns the recently sampled space of the disk holding `directory`. The first call starts sampling, and the result
+   * is undefined until a sample arrives.
+   */
+  readonly diskSpace?: (directory: string) => DiskSpace | undefined
+  /** Reports a problem that no call can return, as a process warning on Node.js. Undefined in the simulator. */
+  readonly warn?: (code: string, message: string) => void
+  /**
+   * Looks up the UTC offsets of a time zone such as `Europe/Berlin`; returns undefined for an unknown zone. Undefined
+   * in the simulator, which has no time zone database.
+   */
+  readonly zone?: (name: string) => OffsetAt | undefined
+  /**
+   * Fail-stops this server after an invariant violation or data corruption; it receives no more events. The CLI exits,
+   * an embedded server emits an event, and the lab records a finding.
+   */
+  fail(violation: InvariantViolation): void
+}

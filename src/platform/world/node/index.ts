@@ -1,0 +1,142 @@
+/**
+ * The World implemented on Node.js. Each server opens its own with `openNodeWorld`; a process may have several.
+ * Start with `turns.ts`, through which all server code is called.
+ *
+ * Guarantees: (1) those of `src/platform/world/`; (2) an exception in a callback reaches `onFail` as an `InvariantViolation`,
+ * never the host process; (3) after `fail` or `stop` no callback runs and nothing starts: timers are cleared, sockets
+ * and listeners closed, and locks released once pending operations complete.
+ * Never: exits the process, handles signals, blocks the event loop, or shares state between Worlds.
+ * Source: the I/O layers of etcd and TigerBeetle, for what to retry, sync and limit.
+ */
+import { createHmac, randomFillSync } from 'node:crypto'
+import timers from 'node:timers'
+import zlib from 'node:zlib'
+import type { InvariantViolation } from '../../base/index.ts'
+import type { Diagnostics, Tracing, World } from '../index.ts'
+import { createClock } from './clock.ts'
+import { silentDiagnostics } from './diagnostics.ts'
+import { createDisk } from './disk.ts'
+import { createDiskSpace } from './disk-space.ts'
+import { createNetwork } from './network.ts'
+import { createPasswordHashes } from './passwords.ts'
+import { openSigner } from './signatures.ts'
+import { createShortCodes } from './short-codes.ts'
+import { nodeSums } from './sums.ts'
+import { processName } from './process-name.ts'
+import { createTurns } from './turns.ts'
+import { createVitals } from './vitals.ts'
+import { warn } from './warnings.ts'
+import { zone } from './zones.ts'
+
+export { watchAddresses } from './address-changes.ts'
+export { opensslCipher } from './ciphers.ts'
+export type { PemPart } from './pem.ts'
+export { pemOf } from './pem.ts'
+export { encodingOf, fileText, strictFileText } from './text-file.ts'
+export { insideThread, startThread, type Thread, type ThreadHandlers } from './threads.ts'
+export { fileDiagnostics, silentDiagnostics, streamDiagnostics } from './diagnostics.ts'
+
+export { diskSpaceOf } from './disk-space.ts'
+export { networkFileSystem } from './file-systems.ts'
+export { isLockFile } from './lock.ts'
+export { freePorts, freeRow } from './ports.ts'
+export { readPageFiles } from './page-files.ts'
+export { loadTracing } from './tracing.ts'
+export { nodeSums } from './sums.ts'
+export { hearsOfEnd, warn } from './warnings.ts'
+export { zone } from './zones.ts'
+
+export type NodeWorldOptions = {
+  /** Base directory for relative disk paths. Default: the working directory. */
+  readonly directory?: string
+  /** Receives log events. Without it they are dropped. */
+  readonly diagnostics?: Diagnostics
+  /** Records spans of calls. Without it nothing is recorded. */
+  readonly tracing?: Tracing | undefined
+  /** Called at most once. No other callback runs after it. */
+  readonly onFail: (violation: InvariantViolation) => void
+}
+
+export interface NodeWorld extends World {
+  /** Stops all callbacks and releases all resources without reporting a failure. Idempotent. */
+  stop(): void
+}
+/** Creates a World. No file, socket or timer is opened until it is used. */
+export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
+  const diagnostics = options.diagnostics ?? silentDiagnostics
+  const turns = createTurns(options.onFail)
+  return {
+    clock: createClock(turns),
+    network: createNetwork(turns, diagnostics),
+    disk: createDisk(turns, options.directory ?? '.'),
+    random: {
+      fraction: () => Math.random(),
+      bytes: (count) => randomFillSync(new Uint8Array(count)),
+    },
+    passwords: createPasswordHashes(turns),
+    processName: processName(),
+    diagnostics,
+    endOfTurn: turns.endOfTurn,
+    ...nodeSums,
+    authenticate: createAuthentication(),
+    gzip: (bytes, level) => new Uint8Array(zlib.gzipSync(bytes, { level })),
+    openSigner,
+    ...(options.tracing !== undefined && { tracing: options.tracing }),
+    diskSpace: createDiskSpace(options.directory ?? '.'),
+    vitals: createVitals(turns, diagnostics, options.directory ?? '.'),
+    zone,
+    warn,
+    fail: turns.fail,
+    stop: turns.stop,
+  }
+}
+
+/**
+ * Returns an HMAC-SHA256 (RFC 2104) function over the concatenated `parts`. The MAC has 32 bytes, truncated to 16 for
+ * short messages. The TypeScript fallback gives the same result, much more slowly.
+ */
+function createAuthentication(): (key: Uint8Array, parts: readonly Uint8Array[]) => Uint8Array {
+  const shortCode = createShortCodes()
+  return (key, parts) => {
+    const short = shortCode(key, parts)
+    if (short !== undefined) return short
+    const hmac = createHmac('sha256', key)
+    for (const part of parts) hmac.update(part)
+    return new Uint8Array(hmac.digest())
+  }
+}
+
+/** The real `setImmediate`, captured at load time because a running simulation patches the global. */
+const nextMacrotask = timers.setImmediate
+
+/**
+ * Immediates are scheduled in batches: the event loop polls for I/O only after the last one, and polling would dominate
+ * a simulation's run time.
+ */
+const MACROTASKS_AT_ONCE = 64
+
+/**
+ * Resolves after one macrotask, when all pending microtasks have run. For simulations, which need this thousands of
+ * times a second and may not import Node.js.
+ */
+export const yieldMacrotask: () => Promise<void> = createMacrotasks()
+
+/** All callers share one wait list, because the thread has one event loop. */
+function createMacrotasks(): () => Promise<void> {
+  let coming = 0
+  let waiting: (() => void)[] = []
+  const pass = (): void => {
+    coming--
+    if (waiting.length === 0) return
+    const now = waiting
+    waiting = []
+    for (const resolve of now) resolve()
+  }
+  return () =>
+    new Promise((resolve) => {
+      waiting.push(resolve)
+      if (coming > 0) return
+      coming = MACROTASKS_AT_ONCE
+      for (let i = 0; i < MACROTASKS_AT_ONCE; i++) nextMacrotask(pass)
+    })
+}

@@ -1,0 +1,151 @@
+/**
+ * etcd's key-value messages in protobuf, with one table for each. Decoded requests are views of the client's bytes.
+ * Source: etcd 3.4 `etcdserverpb/rpc.proto`, `mvccpb/kv.proto`.
+ */
+import { EMPTY } from '../../platform/base/index.ts'
+import type {
+  CompactionRequest,
+  CompactionResponse,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  KeyValue,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+  ResponseHeader,
+} from './etcd-types.ts'
+import type { MessageCodec } from './protobuf-message.ts'
+import {
+  bigInt64Field,
+  bigUint64Field,
+  boolField,
+  boundField,
+  bytesField,
+  enumField,
+  int64Field,
+  message,
+  messageField,
+  repeatedField,
+  uint64Field,
+} from './protobuf-message.ts'
+
+export const KEY_VALUE: MessageCodec<KeyValue> = message<KeyValue>(
+  'KeyValue',
+  () => ({ key: EMPTY, createRevision: 0, modRevision: 0, version: 0, value: EMPTY, lease: 0n }),
+  {
+    key: bytesField(1),
+    createRevision: int64Field(2),
+    modRevision: int64Field(3),
+    version: int64Field(4),
+    value: bytesField(5),
+    lease: bigInt64Field(6),
+  },
+)
+
+export const RESPONSE_HEADER: MessageCodec<ResponseHeader> = message<ResponseHeader>(
+  'ResponseHeader',
+  () => ({ clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 }),
+  {
+    clusterId: bigUint64Field(1),
+    memberId: bigUint64Field(2),
+    revision: int64Field(3),
+    raftTerm: uint64Field(4),
+  },
+)
+
+const rangeAtRest = (): RangeRequest => ({
+  key: EMPTY,
+  rangeEnd: EMPTY,
+  limit: 0,
+  revision: 0,
+  sortOrder: 0,
+  sortTarget: 0,
+  serializable: false,
+  keysOnly: false,
+  countOnly: false,
+  minModRevision: 0,
+  maxModRevision: 0,
+  minCreateRevision: 0,
+  maxCreateRevision: 0,
+})
+/** A RangeRequest without options and with an empty key. */
+export const RANGE_DEFAULTS: RangeRequest = Object.freeze(rangeAtRest())
+
+export const RANGE_REQUEST: MessageCodec<RangeRequest> = message<RangeRequest>('RangeRequest', rangeAtRest, {
+  key: bytesField(1),
+  rangeEnd: bytesField(2),
+  limit: boundField(3),
+  revision: boundField(4),
+  sortOrder: enumField(5),
+  sortTarget: enumField(6),
+  serializable: boolField(7),
+  keysOnly: boolField(8),
+  countOnly: boolField(9),
+  minModRevision: boundField(10),
+  maxModRevision: boundField(11),
+  minCreateRevision: boundField(12),
+  maxCreateRevision: boundField(13),
+  // Skein's own field, which etcd skips.
+  withoutCount: boolField(1000),
+})
+
+export const RANGE_RESPONSE: MessageCodec<RangeResponse> = message<RangeResponse>(
+  'RangeResponse',
+  () => ({ kvs: [], more: false, count: 0 }),
+  {
+    header: messageField(1, RESPONSE_HEADER),
+    kvs: repeatedField(2, KEY_VALUE),
+    more: boolField(3),
+    count: int64Field(4),
+  },
+)
+
+const putAtRest = (): PutRequest => ({
+  key: EMPTY,
+  value: EMPTY,
+  lease: 0n,
+  prevKv: false,
+  ignoreValue: false,
+  ignoreLease: false,
+})
+/** A PutRequest without options and with empty key and value. */
+export const PUT_DEFAULTS: PutRequest = Object.freeze(putAtRest())
+
+export const PUT_REQUEST: MessageCodec<PutRequest> = message<PutRequest>('PutRequest', putAtRest, {
+  key: bytesField(1),
+  value: bytesField(2),
+  lease: bigInt64Field(3),
+  prevKv: boolField(4),
+  ignoreValue: boolField(5),
+  ignoreLease: boolField(6),
+})
+
+export const PUT_RESPONSE: MessageCodec<PutResponse> = message<PutResponse>('PutResponse', () => ({}), {
+  header: messageField(1, RESPONSE_HEADER),
+  prevKv: messageField(2, KEY_VALUE),
+})
+
+export const DELETE_RANGE_REQUEST: MessageCodec<DeleteRangeRequest> = message<DeleteRangeRequest>(
+  'DeleteRangeRequest',
+  () => ({ key: EMPTY, rangeEnd: EMPTY, prevKv: false }),
+  { key: bytesField(1), rangeEnd: bytesField(2), prevKv: boolField(3) },
+)
+
+export const DELETE_RANGE_RESPONSE: MessageCodec<DeleteRangeResponse> = message<DeleteRangeResponse>(
+  'DeleteRangeResponse',
+  () => ({ deleted: 0, prevKvs: [] }),
+  { header: messageField(1, RESPONSE_HEADER), deleted: int64Field(2), prevKvs: repeatedField(3, KEY_VALUE) },
+)
+
+export const COMPACTION_REQUEST: MessageCodec<CompactionRequest> = message<CompactionRequest>(
+  'CompactionRequest',
+  () => ({ revision: 0, physical: false }),
+  { revision: boundField(1), physical: boolField(2) },
+)
+
+export const COMPACTION_RESPONSE: MessageCodec<CompactionResponse> = message<CompactionResponse>(
+  'CompactionResponse',
+  () => ({}),
+  { header: messageField(1, RESPONSE_HEADER) },
+)

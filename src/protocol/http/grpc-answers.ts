@@ -1,0 +1,224 @@
+/**
+ * Sends a gRPC server's responses on one HTTP/2 connection: messages, trailers, and plain HTTP for non-gRPC requests.
+ * Small responses are written directly into the connection's buffer.
+ */
+import { concatBytes } from '../../platform/base/index.ts'
+import type { MessageReader } from './grpc-message.ts'
+import { encodeGrpcMessage, PREFIX_BYTES, prefixed } from './grpc-message.ts'
+import type { RequestKind } from './grpc-request.ts'
+import type { GrpcLimits, GrpcServerHandlers, GrpcStatus, HttpExchange, HttpReply } from './grpc-types.ts'
+import { GRPC_STATUS } from './grpc-types.ts'
+import { encodeHeaders } from './hpack-encode.ts'
+import type { Header } from './hpack.ts'
+import { ERROR } from './http2-constants.ts'
+import { isBodiless } from './http-status.ts'
+import type { Stream } from './http2-stream.ts'
+import type { Http2Connection } from './http2.ts'
+
+const GRPC_HEAD: readonly Header[] = [
+  [':status', '200'],
+  ['content-type', 'application/grpc'],
+]
+const CONTINUE: Uint8Array = encodeHeaders([[':status', '100']])
+const ENCODED_HEAD: Uint8Array = encodeHeaders(GRPC_HEAD)
+const OK_TRAILERS: Uint8Array = encodeHeaders([['grpc-status', '0']])
+
+/** The state of one request, from its headers until its stream closes. */
+export class ServerCall {
+  readonly id: number
+  readonly kind: RequestKind['kind']
+  readonly isHead: boolean
+  readonly reader: MessageReader
+  headSent = false
+  /** Sends the plain HTTP response, which is deferred until the request ends. */
+  answer: (() => void) | undefined = undefined
+  /** Reads the body of a plain HTTP request, if a service has accepted the request. */
+  exchange: HttpExchange | undefined = undefined
+  ignoredBytes = 0
+  /** The response is complete or the call was cancelled. Further input is ignored. */
+  isOver = false
+
+  constructor(id: number, request: RequestKind, reader: MessageReader) {
+    this.id = id
+    this.kind = request.kind
+    this.isHead = request.kind === 'http' && request.request.method === 'HEAD'
+    this.reader = reader
+  }
+}
+
+/** The connection state that the functions below need to respond. */
+export type Answering = {
+  readonly connection: Http2Connection
+  readonly limits: GrpcLimits
+  readonly handlers: GrpcServerHandlers
+}
+
+/** Returns the call if it can still be answered. */
+function openCall({ connection }: Answering, id: number): { stream: Stream; call: ServerCall } | undefined {
+  const stream = connection.streams.get(id)
+  const call = stream?.state as ServerCall | undefined
+  return stream === undefined || call === undefined || call.isOver ? undefined : { stream, call }
+}
+
+function end({ connection }: Answering, stream: Stream, call: ServerCall): void {
+  call.isOver = true
+  call.reader.release()
+  connection.abandon(stream)
+}
+
+function sendHead({ connection }: Answering, stream: Stream, call: ServerCall): void {
+  if (call.headSent) return
+  call.headSent = true
+  connection.sender.headers(stream, ENCODED_HEAD, false)
+}
+
+/** Ends a call with this status. `fields` are added to the trailers. */
+export function finish(on: Answering, id: number, status: GrpcStatus, fields: readonly Header[] = []): void {
+  const open = openCall(on, id)
+  if (open === undefined) return
+  const { stream, call } = open
+  const { sender } = on.connection
+  const trailers: Header[] = [['grpc-status', String(status.code)], ...fields]
+  if (status.message !== '') trailers.push(['grpc-message', encodeGrpcMessage(status.message)])
+  for (const [name, value] of status.metadata ?? []) trailers.push([name, value])
+  if (call.headSent) sender.end(stream, encodeHeaders(trailers))
+  else {
+    call.headSent = true
+    sender.headers(stream, encodeHeaders([...GRPC_HEAD, ...trailers]), true)
+  }
+  end(on, stream, call)
+}
+
+/** Fails a call whose client violated the protocol or stopped reading, and calls `onCancel`. */
+export function giveUp(on: Answering, call: ServerCall, status: GrpcStatus): void {
+  finish(on, call.id, status)
+  on.handlers.onCancel(call.id)
+}
+
+/** Handles a call that the client cancelled or whose connection closed. */
+export function cancelled({ handlers }: Answering, call: ServerCall): void {
+  call.reader.release()
+  if (call.isOver) return
+  call.isOver = true
+  if (call.kind === 'call') handlers.onCancel(call.id)
+  else call.exchange?.onCancel()
+}
+
+/** Fails the call and returns true if this message would push the unread output over `maxOutputBytes`. */
+function isOverfull(on: Answering, stream: Stream, sizeBytes: number): boolean {
+  const { sender } = on.connection
+  if (sender.queuedBytes === 0 || sender.queuedBytes + sizeBytes <= on.limits.maxOutputBytes) return false
+  sender.discard(stream)
+  giveUp(on, stream.state as ServerCall, {
+    code: GRPC_STATUS.resourceExhausted,
+    message: 'grpc: the client does not read what it has been sent',
+  })
+  return true
+}
+
+/** Writes the message directly if flow control allows it. Returns whether it did. */
+function writeAtOnce({ connection: { sender } }: Answering, stream: Stream, parts: readonly Uint8Array[]): boolean {
+  const length = lengthOf(parts)
+  if (!sender.maySend(stream, PREFIX_BYTES + length)) return false
+  const output = sender.beginData(stream, PREFIX_BYTES + length)
+  output.u8(0)
+  output.u32(length)
+  for (const part of parts) output.raw(part)
+  return true
+}
+
+/** Sends one message, given in parts. Returns false if flow control queued it. */
+export function sendParts(on: Answering, id: number, parts: readonly Uint8Array[]): boolean {
+  const open = openCall(on, id)
+  if (open === undefined) return true
+  const { stream, call } = open
+  sendHead(on, stream, call)
+  if (writeAtOnce(on, stream, parts) || isOverfull(on, stream, PREFIX_BYTES + lengthOf(parts))) return true
+  return on.connection.sender.data(stream, prefixed(joined(parts)))
+}
+
+/** Sends a unary response and completes the call. */
+export function respond(on: Answering, id: number, parts: readonly Uint8Array[]): void {
+  const open = openCall(on, id)
+  if (open === undefined) return
+  const { stream, call } = open
+  const { sender } = on.connection
+  sendHead(on, stream, call)
+  if (writeAtOnce(on, stream, parts)) sender.headers(stream, OK_TRAILERS, true)
+  else if (isOverfull(on, stream, PREFIX_BYTES + lengthOf(parts))) return
+  else {
+    sender.data(stream, prefixed(joined(parts)))
+    sender.end(stream, OK_TRAILERS)
+  }
+  end(on, stream, call)
+}
+
+export function respondHttp(on: Answering, id: number, reply: HttpReply): void {
+  const open = openCall(on, id)
+  if (open === undefined) return
+  const { stream, call } = open
+  const { sender } = on.connection
+  const head = httpHead(reply, isBodiless(reply.status) ? undefined : (reply.lengthBytes ?? reply.body.length))
+  const hasBody = reply.body.length > 0 && !call.isHead
+  sender.headers(stream, encodeHeaders(head), !hasBody)
+  if (hasBody) sender.data(stream, reply.body, true)
+  end(on, stream, call)
+  if (sender.queuedBytes > on.limits.maxOutputBytes) on.connection.cancel(stream, ERROR.enhanceYourCalm)
+}
+
+function httpHead(reply: Omit<HttpReply, 'body'>, length?: number): readonly Header[] {
+  const head: Header[] = [[':status', String(reply.status)]]
+  if (reply.contentType !== '') head.push(['content-type', reply.contentType])
+  if (length !== undefined) head.push(['content-length', String(length)])
+  if (reply.allow !== undefined) head.push(['allow', reply.allow])
+  for (const [name, value] of reply.fields ?? []) head.push([name, value])
+  return head
+}
+
+export function continueHttp(on: Answering, id: number): void {
+  const open = openCall(on, id)
+  if (open !== undefined) on.connection.sender.headers(open.stream, CONTINUE, false)
+}
+
+export function beginHttp(on: Answering, id: number, reply: Omit<HttpReply, 'body'>): void {
+  const open = openCall(on, id)
+  if (open !== undefined)
+    on.connection.sender.headers(open.stream, encodeHeaders(httpHead(reply, reply.lengthBytes)), false)
+}
+
+/** Writes response body bytes. Resets the stream if too much output is unread. */
+export function writeHttp(on: Answering, id: number, bytes: Uint8Array): boolean {
+  const open = openCall(on, id)
+  if (open === undefined) return true
+  const { stream, call } = open
+  const { sender } = on.connection
+  if (sender.queuedBytes === 0 || sender.queuedBytes + bytes.length <= on.limits.maxOutputBytes)
+    return sender.data(stream, bytes)
+  on.connection.cancel(stream, ERROR.enhanceYourCalm)
+  cancelled(on, call)
+  return true
+}
+
+export function endHttp(on: Answering, id: number): void {
+  const open = openCall(on, id)
+  if (open === undefined) return
+  on.connection.sender.end(open.stream, null)
+  end(on, open.stream, open.call)
+}
+
+export function abortHttp(on: Answering, id: number): void {
+  const open = openCall(on, id)
+  if (open === undefined) return
+  open.call.isOver = true
+  on.connection.cancel(open.stream, ERROR.internal)
+}
+
+function lengthOf(parts: readonly Uint8Array[]): number {
+  let length = 0
+  for (const part of parts) length += part.length
+  return length
+}
+
+function joined(parts: readonly Uint8Array[]): Uint8Array {
+  return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts)
+}

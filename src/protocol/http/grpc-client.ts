@@ -1,0 +1,200 @@
+/** gRPC's client side over one HTTP/2 connection. The contract is in grpc-types.ts. */
+import { concatBytes } from '../../platform/base/index.ts'
+import { http2LimitsOf, partialOf } from './grpc-limits.ts'
+import { beginning, formatTimeout, MessageReader, PREFIX_BYTES } from './grpc-message.ts'
+import { isGrpc } from './grpc-request.ts'
+import { foreignStatus, readStatus, resetStatus } from './grpc-status.ts'
+import type { GrpcClientConnection, GrpcClientHandlers, GrpcLimits, GrpcStatus, Metadata } from './grpc-types.ts'
+import { GRPC_STATUS } from './grpc-types.ts'
+import { encodeHeaders } from './hpack-encode.ts'
+import type { Header } from './hpack.ts'
+import type { Stream } from './http2-stream.ts'
+import type { Http2Handlers } from './http2.ts'
+import { Http2Connection } from './http2.ts'
+import { ERROR, MAX_FRAME_BYTES } from './http2-constants.ts'
+import type { ResponseHead } from './http2-headers.ts'
+
+export type Outcome = 'answered' | 'not-processed' | 'unknown'
+
+class ClientCall {
+  readonly id: number
+  readonly reader: MessageReader
+  isOver = false
+
+  constructor(id: number, reader: MessageReader) {
+    this.id = id
+    this.reader = reader
+  }
+}
+
+/** Maximum number of cached header blocks, one per path. */
+const MAX_CACHED_HEADS = 64
+
+export function createGrpcClient(
+  limits: GrpcLimits,
+  handlers: GrpcClientHandlers,
+  authority = 'localhost',
+  scheme: 'http' | 'https' = 'http',
+): GrpcClientConnection {
+  const partial = partialOf(limits)
+  const headOf = createHeads(scheme, authority)
+  const waitingForPong: (() => void)[] = []
+
+  const finish = (stream: Stream, status: GrpcStatus, outcome: Outcome): void => {
+    const call = stream.state as ClientCall
+    if (call.isOver) return
+    call.isOver = true
+    call.reader.release()
+    connection.cancel(stream, ERROR.cancel)
+    handlers.onEnd(stream.id, status, outcome)
+  }
+
+  const onPong = (): void => waitingForPong.shift()?.()
+  const connection = new Http2Connection('client', http2LimitsOf(limits), receiving(handlers, finish, onPong))
+  const { sender, streams } = connection
+
+  return {
+    receive(bytes, nowMs) {
+      const before = connection.failed
+      connection.receive(bytes, nowMs)
+      if (before === undefined && connection.failed !== undefined) handlers.onClosing(connection.failed)
+    },
+    takeOutput: () => connection.takeOutput(),
+    open(path, metadata, timeoutMs) {
+      const head = headOf(path, metadata)
+      const stream = connection.open(
+        timeoutMs === undefined
+          ? head
+          : concatBytes([head, encodeHeaders([['grpc-timeout', formatTimeout(timeoutMs)]])]),
+      )
+      if (stream === undefined) return undefined
+      stream.state = new ClientCall(stream.id, new MessageReader(limits.maxMessageBytes, partial))
+      return stream.id
+    },
+    sendMessage(id, message, isLast = false) {
+      const stream = streams.get(id)
+      if (stream === undefined) return true
+      const size = PREFIX_BYTES + message.length
+      if (!sender.maySend(stream, size)) {
+        // Only the first frame of a long message is copied.
+        const count = Math.min(message.length, MAX_FRAME_BYTES - PREFIX_BYTES)
+        return sender.data(stream, beginning(message, count), isLast, message.subarray(count))
+      }
+      const output = sender.beginData(stream, size, isLast)
+      output.u8(0)
+      output.u32(message.length)
+      output.raw(message)
+      if (isLast) sender.ended(stream)
+      return true
+    },
+    halfClose(id) {
+      const stream = streams.get(id)
+      if (stream !== undefined) sender.end(stream, null)
+    },
+    cancel(id) {
+      const stream = streams.get(id)
+      if (stream === undefined) return
+      const call = stream.state as ClientCall
+      call.isOver = true
+      call.reader.release()
+      connection.cancel(stream, ERROR.cancel)
+    },
+    hold: () => sender.hold(),
+    release: () => sender.release(),
+    pause(id) {
+      const stream = streams.get(id)
+      if (stream !== undefined) connection.pause(stream)
+    },
+    resume(id) {
+      const stream = streams.get(id)
+      if (stream !== undefined) connection.resume(stream)
+    },
+    ping(pong) {
+      waitingForPong.push(pong)
+      connection.ping()
+    },
+    get openCalls() {
+      return streams.size
+    },
+    get failed() {
+      return connection.failed
+    },
+    closed(reason) {
+      const status: GrpcStatus = {
+        code: GRPC_STATUS.unavailable,
+        message: reason?.message ?? 'the connection ended',
+      }
+      const open = [...streams.values()]
+      streams.clear()
+      for (const stream of open) finish(stream, status, 'unknown')
+    },
+  }
+}
+
+/** Turns the events of an HTTP/2 connection into those of gRPC calls. */
+function receiving(
+  handlers: GrpcClientHandlers,
+  finish: (stream: Stream, status: GrpcStatus, outcome: Outcome) => void,
+  onPong: () => void,
+): Http2Handlers {
+  return {
+    onHead(stream, block, ends) {
+      const { status } = block.headMemo as ResponseHead
+      // A gRPC Trailers-Only response: one header block and no body.
+      if (ends) return finish(stream, readStatus(block.headers, status), 'answered')
+      const contentType = fieldOf(block.headers, 'content-type') ?? ''
+      if (status !== 200 || !isGrpc(contentType)) finish(stream, foreignStatus(status, contentType), 'answered')
+    },
+    onTrailers(stream, block) {
+      const call = stream.state as ClientCall
+      if (call.reader.isWhole) return finish(stream, readStatus(block.headers, 200), 'answered')
+      finish(stream, { code: GRPC_STATUS.internal, message: 'the answer ends in the middle of a message' }, 'unknown')
+    },
+    onData(stream, bytes, start, end, ends) {
+      const call = stream.state as ClientCall
+      if (call.isOver) return
+      const problem = call.reader.push(bytes, start, end, (message) => {
+        handlers.onMessage(stream.id, message)
+        return !call.isOver
+      })
+      if (problem !== undefined) return finish(stream, problem, 'unknown')
+      if (ends) finish(stream, foreignStatus(200), 'unknown')
+    },
+    onHeadTooLarge(stream) {
+      finish(stream, { code: GRPC_STATUS.internal, message: 'the headers of the answer are too large' }, 'unknown')
+    },
+    onReset(stream, code, notProcessed) {
+      finish(stream, resetStatus(code), notProcessed ? 'not-processed' : 'unknown')
+    },
+    onDrained: (stream) => handlers.onWritable(stream.id),
+    onGoaway: () => handlers.onClosing(undefined),
+    onPong,
+  }
+}
+
+/** Returns a caching encoder of request headers. It omits `grpc-timeout`, so calls to one path encode identically. */
+function createHeads(scheme: string, authority: string): (path: string, metadata: Metadata) => Uint8Array {
+  const heads = new Map<string, { readonly metadata: Metadata; readonly block: Uint8Array }>()
+  return (path, metadata) => {
+    const known = heads.get(path)
+    if (known !== undefined && known.metadata === metadata) return known.block
+    const headers: Header[] = [
+      [':method', 'POST'],
+      [':scheme', scheme],
+      [':path', path],
+      [':authority', authority],
+      ['te', 'trailers'],
+      ['content-type', 'application/grpc'],
+    ]
+    for (const [name, value] of metadata) headers.push([name, value])
+    const block = encodeHeaders(headers)
+    if (heads.size >= MAX_CACHED_HEADS) heads.clear()
+    heads.set(path, { metadata, block })
+    return block
+  }
+}
+
+function fieldOf(headers: readonly Header[], wanted: string): string | undefined {
+  for (const [name, value] of headers) if (name === wanted) return value
+  return undefined
+}

@@ -1,0 +1,273 @@
+/**
+ * A sans-I/O HTTP/1.1 server with keep-alive and pipelining (RFC 9112). Requests without a body are answered
+ * immediately. One claimed by `take` gets its body and an asynchronous, possibly streamed response. A short GET or HEAD
+ * body is discarded; any other body is rejected and closes the connection, which prevents request smuggling.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import { concatBytes, failure, fromLatin1, utf8 } from '../../platform/base/index.ts'
+import type { HttpExchange, HttpReply, HttpRequest } from './grpc-types.ts'
+import { Http1Body } from './http1-body.ts'
+import type { Head } from './http1-head.ts'
+import { HeadReader, readHead } from './http1-head.ts'
+import { httpReason, isBodiless } from './http-status.ts'
+
+/**
+ * The limit of output that waits for a client. A client that sends requests and does not read the answers is
+ * disconnected.
+ */
+const MAX_OUTPUT_BYTES = 4 * 1024 * 1024
+/** Buffers of at least this size are sent without being copied together. */
+const LONG_BYTES = 65_536
+/** The longest body of a GET that is ignored. */
+const MAX_IGNORED_BYTES = 16_384
+const SWITCHING = 101
+const CONTINUE = utf8('HTTP/1.1 100 Continue\r\n\r\n')
+const CRLF = utf8('\r\n')
+const LAST_CHUNK = utf8('0\r\n\r\n')
+
+type Accepted = Extract<Head, { status: undefined }>
+/** A request that was accepted and whose answer is not complete. */
+type Open = {
+  readonly head: Accepted
+  readonly exchange: HttpExchange
+  readonly body: Http1Body
+  /** The client is not, or no longer, waiting for `100 Continue`. */
+  isAsked: boolean
+  /** The response has a Content-Length, so it is not chunked. */
+  hasLength: boolean
+}
+
+/** The server's side of one connection. */
+export class Http1Server {
+  /** Close the connection after flushing the output: the request was malformed, or the client asked for it. */
+  finished = false
+  failed: Failure | undefined
+  /** The last answer had the status 101: what follows belongs to another protocol. */
+  isUpgraded = false
+  private readonly answer: (request: HttpRequest) => HttpReply
+  private readonly take: (request: HttpRequest) => HttpExchange | undefined
+  private readonly heads = new HeadReader()
+  private output: Uint8Array[] = []
+  private outputBytes = 0
+  private open: Open | undefined
+  /** Pipelined input, held until the previous response is complete and its output taken. */
+  private held: Uint8Array[] = []
+  private mustRest = false
+
+  /** `answer` handles requests without a body. `take` may claim a request by returning its body handler. */
+  constructor(
+    answer: (request: HttpRequest) => HttpReply,
+    take: (request: HttpRequest) => HttpExchange | undefined = () => undefined,
+  ) {
+    this.answer = answer
+    this.take = take
+  }
+
+  /** Whether pipelined requests are waiting, in which case the caller should stop reading. */
+  get isHolding(): boolean {
+    return this.held.length > 0
+  }
+
+  /** An answer has just been completed, and the next request waits until `proceed` is called. */
+  get isResting(): boolean {
+    return this.mustRest
+  }
+
+  /** A request has begun but is not complete. The rest should arrive soon. */
+  get isMidRequest(): boolean {
+    const { heads, open } = this
+    return !heads.isEmpty || (open !== undefined && !open.body.isWhole && !open.exchange.isOpenEnded)
+  }
+
+  /** A request that `take` has accepted is not answered yet. */
+  get isAnswering(): boolean {
+    return this.open !== undefined
+  }
+
+  /** Bytes of output not yet returned by `takeOutput`. */
+  get waitingBytes(): number {
+    return this.outputBytes
+  }
+
+  receive(bytes: Uint8Array): void {
+    let at = 0
+    while (at < bytes.length && !this.finished) {
+      if (this.open !== undefined && !this.open.body.isWhole) at = this.receiveBody(this.open, bytes, at)
+      else if (this.open === undefined && !this.mustRest && !this.isUpgraded) at = this.receiveHead(bytes, at)
+      else {
+        this.held.push(bytes.subarray(at))
+        return
+      }
+    }
+    if (this.finished || this.heads.isEmpty) this.heads.clear()
+  }
+
+  /**
+   * Returns the next bytes to send. Call it until it returns undefined. Short pieces are joined, and long ones are
+   * not copied.
+   */
+  takeOutput(): Uint8Array | undefined {
+    const { output } = this
+    const [first] = output
+    if (first === undefined) return undefined
+    const long = output.findIndex(({ length }) => length >= LONG_BYTES)
+    const taken = output.splice(0, long < 0 ? output.length : Math.max(1, long))
+    const bytes = taken.length === 1 ? first : concatBytes(taken)
+    this.outputBytes -= bytes.length
+    return bytes
+  }
+
+  /** Answers the request that `take` has accepted. */
+  reply(reply: HttpReply): void {
+    const { open } = this
+    if (open === undefined) return
+    // A client that never got `100 Continue` may mistake the next response for part of this one.
+    const mustClose = open.head.close || !open.body.isWhole || !open.isAsked
+    this.respond(reply, open.head.request.method === 'HEAD', mustClose)
+    this.complete(open)
+  }
+
+  /** Sends `100 Continue` if the client is waiting for it. */
+  askForBody(): void {
+    if (this.open === undefined || this.open.isAsked) return
+    this.open.isAsked = true
+    this.push(CONTINUE)
+  }
+
+  /** Starts a streamed response; write its body with `write` and `end`. `lengthBytes` sets Content-Length. */
+  begin(reply: Omit<HttpReply, 'body'>): void {
+    if (this.open === undefined) return undefined
+    const { takesChunks, close } = this.open.head
+    this.open.hasLength = reply.lengthBytes !== undefined
+    if (this.open.hasLength) return this.push(encodeHead(reply, `content-length: ${reply.lengthBytes}`, close))
+    // Without chunks, only the end of the connection can mark the end of the answer.
+    return this.push(encodeHead(reply, takesChunks ? 'transfer-encoding: chunked' : undefined, close || !takesChunks))
+  }
+
+  write(bytes: Uint8Array): void {
+    if (this.open === undefined || bytes.length === 0) return
+    const isInChunks = this.open.head.takesChunks && !this.open.hasLength
+    if (isInChunks) this.push(utf8(`${bytes.length.toString(16)}\r\n`))
+    this.push(bytes)
+    if (isInChunks) this.push(CRLF)
+  }
+
+  end(): void {
+    if (this.open === undefined) return
+    const { head, hasLength } = this.open
+    if (head.takesChunks && !hasLength) this.push(LAST_CHUNK)
+    if (head.close || !(head.takesChunks || hasLength)) this.finished = true
+    this.complete(this.open)
+  }
+
+  /** Handles requests that arrived while an earlier one was being answered. Call it after the output was taken. */
+  proceed(): void {
+    if (this.output.length > 0) return
+    this.mustRest = false
+    if (this.held.length > 0 && this.open === undefined) this.receive(this.takeRest())
+  }
+
+  /** Returns the input after the last request. After an upgrade it belongs to the new protocol. */
+  takeRest(): Uint8Array {
+    const rest = concatBytes(this.held)
+    this.held = []
+    return rest
+  }
+
+  private receiveHead(bytes: Uint8Array, at: number): number {
+    const { next, head } = this.heads.take(bytes, at)
+    if (next === -1) this.refuse(431, 'the head of a request has more than 16384 bytes')
+    else if (head !== undefined) this.onHead(readHead(head))
+    return next === -1 ? bytes.length : next
+  }
+
+  private receiveBody({ body, exchange }: Open, bytes: Uint8Array, at: number): number {
+    const next = body.take(bytes, at)
+    if (next !== -1) return next
+    this.open = undefined
+    exchange.onCancel()
+    this.refuse(400, 'the body is malformed')
+    return bytes.length
+  }
+
+  private onHead(head: Head): void {
+    if (head.status !== undefined) return this.refuse(head.status, head.why)
+    const { request, body, close } = head
+    // Without valid framing, the end of the request is unknown.
+    if (body === undefined) return this.refuse(400, 'content-length or transfer-encoding is malformed')
+    const exchange = this.take(request)
+    if (exchange !== undefined) return this.accept(head, body, exchange)
+    if (typeof body === 'number' && body > 0 && body <= MAX_IGNORED_BYTES && /^(?:GET|HEAD)$/.test(request.method))
+      return this.accept(head, body, this.ignoringBody(request))
+    if (body !== 0) return this.refuse(413, 'no body is taken here. S3 takes files in signed requests only')
+    if (request.fields.has('expect')) return this.refuse(417, 'no expectations are met here')
+    this.respond(this.answer(request), request.method === 'HEAD', close)
+    if (this.outputBytes <= MAX_OUTPUT_BYTES || this.finished) return undefined
+    this.failed = failure('protocol-error', 'HTTP/1.1: the client sends requests and does not read the answers')
+    this.finished = true
+    return undefined
+  }
+
+  private accept(head: Accepted, framing: number | 'chunked', exchange: HttpExchange): void {
+    const body = new Http1Body(framing, exchange)
+    // The AWS CLI waits for `100 Continue` even with an empty body.
+    const isWaiting = head.request.fields.get('expect')?.toLowerCase() === '100-continue'
+    this.open = { head, exchange, body, isAsked: !isWaiting, hasLength: false }
+    if (exchange.asksForBody !== true) this.askForBody()
+    body.begin()
+  }
+
+  /**
+   * Some clients send a body with every GET. It must be read, because its bytes would otherwise be taken for the next
+   * request.
+   */
+  private ignoringBody(request: HttpRequest): HttpExchange {
+    return {
+      isOpenEnded: false,
+      onBody() {},
+      onBodyEnd: () => this.reply(this.answer(request)),
+      onCancel() {},
+      onWritable() {},
+    }
+  }
+
+  private refuse(status: number, why: string): void {
+    this.failed = failure('protocol-error', `HTTP/1.1: ${why}`)
+    this.respond({ status, contentType: 'text/plain', body: utf8(`${why}\n`) }, false, true)
+  }
+
+  private respond(reply: HttpReply, isHead: boolean, close: boolean): void {
+    this.isUpgraded = reply.status === SWITCHING
+    const hasBody = !isBodiless(reply.status)
+    const length = hasBody ? `content-length: ${reply.lengthBytes ?? reply.body.length}` : undefined
+    this.push(encodeHead(reply, length, close))
+    if (hasBody && !isHead) this.push(reply.body)
+    if (close) this.finished = true
+  }
+
+  /**
+   * Completes the response. If the request body is unfinished, the connection must close: its remainder would be parsed
+   * as the next request.
+   */
+  private complete({ body }: Open): void {
+    if (!body.isWhole) this.finished = true
+    this.open = undefined
+    this.mustRest = true
+  }
+
+  private push(bytes: Uint8Array): void {
+    this.output.push(bytes)
+    this.outputBytes += bytes.length
+  }
+}
+
+/** `length` is the framing header line: Content-Length or Transfer-Encoding. */
+function encodeHead(reply: Omit<HttpReply, 'body'>, length: string | undefined, close: boolean): Uint8Array {
+  const lines = [`HTTP/1.1 ${reply.status} ${httpReason(reply.status)}`]
+  if (reply.contentType !== '') lines.push(`content-type: ${reply.contentType}`)
+  if (length !== undefined) lines.push(length)
+  if (reply.allow !== undefined) lines.push(`allow: ${reply.allow}`)
+  for (const [name, value] of reply.fields ?? []) lines.push(`${name}: ${value}`)
+  if (close) lines.push('connection: close')
+  return fromLatin1(`${lines.join('\r\n')}\r\n\r\n`)
+}

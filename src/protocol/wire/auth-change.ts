@@ -1,0 +1,111 @@
+/**
+ * Auth commands in the Raft log, and user and role records in the engine. Both are persisted, so fields may only be
+ * added. The receiving server hashes the password, so only the hash is ever stored.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import { err, failure, ok } from '../../platform/base/index.ts'
+import type { MessageCodec, Permission } from '../etcd/index.ts'
+import {
+  boolField,
+  enumField,
+  message,
+  messageField,
+  PERMISSION,
+  repeatedField,
+  STRING,
+  stringField,
+  uint64Field,
+} from '../etcd/index.ts'
+
+/** Tags are never reused. */
+const TYPE = {
+  enable: 1,
+  disable: 2,
+  userAdd: 3,
+  userDelete: 4,
+  userChangePassword: 5,
+  userGrantRole: 6,
+  userRevokeRole: 7,
+  roleAdd: 8,
+  roleDelete: 9,
+  roleGrantPermission: 10,
+  roleRevokePermission: 11,
+  /** Initialises a new space with authentication enabled and a root user with this password. */
+  begin: 12,
+} as const
+const TYPES: ReadonlyMap<number, AuthChangeType> = new Map<number, AuthChangeType>(
+  Object.entries(TYPE).map(([type, tag]) => [tag, type as AuthChangeType]),
+)
+
+export type AuthChangeType = keyof typeof TYPE
+
+/** Fields that `type` does not need are omitted. */
+export type AuthChange = {
+  readonly type: AuthChangeType
+  readonly user?: string
+  readonly role?: string
+  /** Empty for a user without a password. */
+  readonly passwordHash?: string
+  readonly permission?: Permission
+}
+
+type Stored = Omit<AuthChange, 'type'> & { readonly type: number }
+
+const CHANGE: MessageCodec<Stored> = message<Stored>('AuthChange', () => ({ type: 0 }), {
+  type: enumField(1),
+  user: stringField(2),
+  role: stringField(3),
+  passwordHash: stringField(4),
+  permission: messageField(5, PERMISSION),
+})
+
+export function encodeAuthChange(change: AuthChange): Uint8Array {
+  return CHANGE.encode({ ...change, type: TYPE[change.type] })
+}
+
+export function decodeAuthChange(bytes: Uint8Array): Result<AuthChange> {
+  const decoded = CHANGE.decode(bytes)
+  if (!decoded.ok) return decoded
+  const type = TYPES.get(decoded.value.type)
+  if (type === undefined) return err(failure('protocol-error', `there is no change ${decoded.value.type} of users`))
+  return ok({ ...decoded.value, type })
+}
+
+/** `passwordRevision` is the auth revision at which the password was set. It invalidates older tokens. */
+export type UserRecord = {
+  readonly name: string
+  /** A bcrypt hash. Empty for a user who authenticates by client certificate instead of a password. */
+  readonly passwordHash: string
+  readonly passwordRevision: number
+  /** Sorted by name. */
+  readonly roles: readonly string[]
+}
+export type RoleRecord = { readonly name: string; readonly permissions: readonly Permission[] }
+/** `revision` increases with every change to users or roles. */
+export type AuthRecord = { readonly isEnabled: boolean; readonly revision: number }
+
+const USER: MessageCodec<UserRecord> = message<UserRecord>(
+  'User',
+  () => ({ name: '', passwordHash: '', passwordRevision: 0, roles: [] }),
+  {
+    name: stringField(1),
+    passwordHash: stringField(2),
+    passwordRevision: uint64Field(3),
+    roles: repeatedField(4, STRING),
+  },
+)
+const ROLE: MessageCodec<RoleRecord> = message<RoleRecord>('Role', () => ({ name: '', permissions: [] }), {
+  name: stringField(1),
+  permissions: repeatedField(2, PERMISSION),
+})
+const AUTH: MessageCodec<AuthRecord> = message<AuthRecord>('Auth', () => ({ isEnabled: false, revision: 0 }), {
+  isEnabled: boolField(1),
+  revision: uint64Field(2),
+})
+
+export const encodeUserRecord: MessageCodec<UserRecord>['encode'] = USER.encode
+export const decodeUserRecord: MessageCodec<UserRecord>['decode'] = USER.decode
+export const encodeRoleRecord: MessageCodec<RoleRecord>['encode'] = ROLE.encode
+export const decodeRoleRecord: MessageCodec<RoleRecord>['decode'] = ROLE.decode
+export const encodeAuthRecord: MessageCodec<AuthRecord>['encode'] = AUTH.encode
+export const decodeAuthRecord: MessageCodec<AuthRecord>['decode'] = AUTH.decode

@@ -1,0 +1,276 @@
+/**
+ * Messages of `skein.v1.Available`, which reads and writes the CRDTs of an available space. The schema is in
+ * docs/skein.proto. Field numbers never change; fields may be added.
+ */
+import type { Dot } from './causal-types.ts'
+import type { MessageCodec } from '../etcd/index.ts'
+import {
+  bigInt64Field,
+  bigUint64Field,
+  boolField,
+  bytesField,
+  enumField,
+  message,
+  messageField,
+  repeatedField,
+  stringField,
+  uint64Field,
+} from '../etcd/index.ts'
+
+export const AVAILABLE_PATHS = {
+  write: '/skein.v1.Available/Write',
+  read: '/skein.v1.Available/Read',
+  watch: '/skein.v1.Available/Watch',
+  /** The request has no fields. */
+  distance: '/skein.v1.Available/Distance',
+} as const
+
+export const VALUE_TYPE = { register: 0, counter: 1, set: 2 } as const
+export const WRITE_ACTION = { put: 0, remove: 1 } as const
+
+/** Identifies a CRDT in an available space. */
+export type PlaceFields = {
+  /** One of VALUE_TYPE. */
+  readonly type: number
+  readonly name: Uint8Array
+  /** The containing map. Empty for a top-level value. */
+  readonly map: Uint8Array
+}
+
+export type AvailableOperation = PlaceFields & {
+  /** One of WRITE_ACTION. */
+  readonly action: number
+  /** The new value of a register, or the element that is added to a set or removed from it. */
+  readonly value: Uint8Array
+  /** The counter increment. */
+  readonly amount: bigint
+  /** The value expires after this time, never earlier. 0 means no expiry. */
+  readonly ttlMs: number
+}
+
+type OwnWrites = {
+  /** The client's earlier writes (read-your-writes). A replica that lacks one waits briefly for it. */
+  readonly own?: readonly Dot[]
+}
+type LackingWrites = {
+  /** The writes in `own` that did not reach the replica in time. */
+  readonly lacking?: readonly Dot[]
+}
+
+/** The operations are applied atomically, in order. */
+export type AvailableWriteRequest = {
+  readonly operations: readonly AvailableOperation[]
+  /** The server waits briefly for this many replicas to have the write before it responds. */
+  readonly copies: number
+} & OwnWrites
+
+export type AvailableWriteResponse = {
+  /** How many replicas are known to have the write on disk. */
+  readonly copies: number
+  /** The dot (write id) of the last operation. Undefined if there was nothing to remove. */
+  readonly name?: Dot | undefined
+} & LackingWrites
+
+export type AvailableReadRequest = PlaceFields &
+  OwnWrites & {
+    /** Reads only this element of a set. */
+    readonly element: Uint8Array
+    /** Pagination: the response starts after this element, in byte order. */
+    readonly after: Uint8Array
+    /** Bounded staleness: the response must include every write acknowledged up to `staleMs` ago. */
+    readonly bounded: boolean
+    readonly staleMs: number
+  }
+
+export type AvailableValue = {
+  readonly value: Uint8Array
+  /** Write time in Unix milliseconds, by the accepting server's clock. 0 for set elements. */
+  readonly timeMs: number
+}
+
+export type AvailableReadResponse = {
+  /** For a register, all concurrently written values, latest first. */
+  readonly values: readonly AvailableValue[]
+  readonly sum: bigint
+  /** True if there are more elements after the last one. */
+  readonly more: boolean
+} & LackingWrites
+
+/** Opens a watch. The server responds with a stream of `AvailableWatchResponse`. */
+export type AvailableWatchRequest = {
+  /** The name to watch. If `map` is empty, it also matches whole maps by name. */
+  readonly name: Uint8Array
+  readonly map: Uint8Array
+  /** Watches every name that begins with `name`. */
+  readonly prefix: boolean
+  /** Resume token from an earlier response. */
+  readonly token: Uint8Array
+  /** Without a resume token, sends all existing values first. */
+  readonly existing: boolean
+} & OwnWrites
+
+/** The state of a value after a change. */
+export type AvailableChange = PlaceFields & {
+  /** For a set, the element that was added or removed. */
+  readonly element: Uint8Array
+  readonly removed: boolean
+  /** The remaining TTL of a register or set element, if it expires. */
+  readonly leftMs: number
+  /** For a register, the same values as in `AvailableReadResponse`. */
+  readonly values: readonly AvailableValue[]
+  /** For a counter, its total, and how much of the total will expire. */
+  readonly sum: bigint
+  readonly endingSum: bigint
+}
+
+export type AvailableWatchResponse = {
+  readonly changes: readonly AvailableChange[]
+  /** Resume token, valid at any replica. Empty if further responses belong to the same state. */
+  readonly token: Uint8Array
+  /** The client must discard everything it has received; all existing values follow. */
+  readonly reset: boolean
+}
+
+/** A replica's replication lag, as known to the responding replica. */
+export type CopyDistanceView = {
+  readonly memberId: bigint
+  readonly name: string
+  /** How many changes this replica lacks that others have, and for how long it has lacked the oldest. */
+  readonly lacks: number
+  readonly behindMs: number
+  /** How long the responding replica has been disconnected from this one. 0 if connected. */
+  readonly awayMs: number
+  /** The responding replica has never heard from this one, so `lacks` is meaningless. */
+  readonly unknown: boolean
+}
+
+/** The responding replica comes first. */
+export type AvailableDistanceResponse = { readonly copies: readonly CopyDistanceView[] }
+
+const NONE = new Uint8Array(0)
+const PLACE = { type: enumField(1), name: bytesField(2), map: bytesField(3) } as const
+
+const OPERATION: MessageCodec<AvailableOperation> = message<AvailableOperation>(
+  'AvailableOperation',
+  () => ({ type: 0, name: NONE, map: NONE, action: 0, value: NONE, amount: 0n, ttlMs: 0 }),
+  { ...PLACE, action: enumField(4), value: bytesField(5), amount: bigInt64Field(6), ttlMs: uint64Field(7) },
+)
+
+export const WRITE_NAME: MessageCodec<Dot> = message<Dot>('WriteName', () => ({ run: 0n, number: 0 }), {
+  run: bigUint64Field(1),
+  number: uint64Field(2),
+})
+
+const WRITE: MessageCodec<AvailableWriteRequest> = message<AvailableWriteRequest>(
+  'AvailableWriteRequest',
+  () => ({ operations: [], copies: 0, own: [] }),
+  { operations: repeatedField(1, OPERATION), copies: uint64Field(2), own: repeatedField(3, WRITE_NAME) },
+)
+
+const WRITTEN: MessageCodec<AvailableWriteResponse> = message<AvailableWriteResponse>(
+  'AvailableWriteResponse',
+  () => ({ copies: 0, lacking: [] }),
+  { copies: uint64Field(1), name: messageField(2, WRITE_NAME), lacking: repeatedField(3, WRITE_NAME) },
+)
+
+const READ: MessageCodec<AvailableReadRequest> = message<AvailableReadRequest>(
+  'AvailableReadRequest',
+  () => ({ type: 0, name: NONE, map: NONE, element: NONE, after: NONE, bounded: false, staleMs: 0, own: [] }),
+  {
+    ...PLACE,
+    element: bytesField(4),
+    after: bytesField(5),
+    bounded: boolField(6),
+    staleMs: uint64Field(7),
+    own: repeatedField(8, WRITE_NAME),
+  },
+)
+
+const VALUE: MessageCodec<AvailableValue> = message<AvailableValue>(
+  'AvailableValue',
+  () => ({ value: NONE, timeMs: 0 }),
+  { value: bytesField(1), timeMs: uint64Field(2) },
+)
+
+const FOUND: MessageCodec<AvailableReadResponse> = message<AvailableReadResponse>(
+  'AvailableReadResponse',
+  () => ({ values: [], sum: 0n, more: false, lacking: [] }),
+  { values: repeatedField(1, VALUE), sum: bigInt64Field(2), more: boolField(3), lacking: repeatedField(4, WRITE_NAME) },
+)
+
+const WATCH: MessageCodec<AvailableWatchRequest> = message<AvailableWatchRequest>(
+  'AvailableWatchRequest',
+  () => ({ name: NONE, map: NONE, prefix: false, token: NONE, existing: false, own: [] }),
+  {
+    name: bytesField(1),
+    map: bytesField(2),
+    prefix: boolField(3),
+    token: bytesField(4),
+    existing: boolField(5),
+    own: repeatedField(6, WRITE_NAME),
+  },
+)
+
+const CHANGE: MessageCodec<AvailableChange> = message<AvailableChange>(
+  'AvailableChange',
+  () => ({
+    type: 0,
+    name: NONE,
+    map: NONE,
+    element: NONE,
+    removed: false,
+    values: [],
+    sum: 0n,
+    leftMs: 0,
+    endingSum: 0n,
+  }),
+  {
+    ...PLACE,
+    element: bytesField(4),
+    removed: boolField(5),
+    values: repeatedField(6, VALUE),
+    sum: bigInt64Field(7),
+    leftMs: uint64Field(8),
+    endingSum: bigInt64Field(9),
+  },
+)
+
+const NEWS: MessageCodec<AvailableWatchResponse> = message<AvailableWatchResponse>(
+  'AvailableWatchResponse',
+  () => ({ changes: [], token: NONE, reset: false }),
+  { changes: repeatedField(1, CHANGE), token: bytesField(2), reset: boolField(3) },
+)
+
+const DISTANCE: MessageCodec<CopyDistanceView> = message<CopyDistanceView>(
+  'CopyDistance',
+  () => ({ memberId: 0n, name: '', lacks: 0, behindMs: 0, awayMs: 0, unknown: false }),
+  {
+    memberId: bigUint64Field(1),
+    name: stringField(2),
+    lacks: uint64Field(3),
+    behindMs: uint64Field(4),
+    awayMs: uint64Field(5),
+    unknown: boolField(6),
+  },
+)
+
+const DISTANCES: MessageCodec<AvailableDistanceResponse> = message<AvailableDistanceResponse>(
+  'AvailableDistanceResponse',
+  () => ({ copies: [] }),
+  { copies: repeatedField(1, DISTANCE) },
+)
+
+export const decodeAvailableDistance: MessageCodec<AvailableDistanceResponse>['decode'] = DISTANCES.decode
+export const encodeAvailableDistance: MessageCodec<AvailableDistanceResponse>['encode'] = DISTANCES.encode
+export const decodeAvailableWritten: MessageCodec<AvailableWriteResponse>['decode'] = WRITTEN.decode
+export const encodeAvailableWritten: MessageCodec<AvailableWriteResponse>['encode'] = WRITTEN.encode
+export const decodeAvailableWatch: MessageCodec<AvailableWatchRequest>['decode'] = WATCH.decode
+export const encodeAvailableWatch: MessageCodec<AvailableWatchRequest>['encode'] = WATCH.encode
+export const decodeAvailableNews: MessageCodec<AvailableWatchResponse>['decode'] = NEWS.decode
+export const encodeAvailableNews: MessageCodec<AvailableWatchResponse>['encode'] = NEWS.encode
+export const decodeAvailableWrite: MessageCodec<AvailableWriteRequest>['decode'] = WRITE.decode
+export const encodeAvailableWrite: MessageCodec<AvailableWriteRequest>['encode'] = WRITE.encode
+export const decodeAvailableRead: MessageCodec<AvailableReadRequest>['decode'] = READ.decode
+export const encodeAvailableRead: MessageCodec<AvailableReadRequest>['encode'] = READ.encode
+export const decodeAvailableFound: MessageCodec<AvailableReadResponse>['decode'] = FOUND.decode
+export const encodeAvailableFound: MessageCodec<AvailableReadResponse>['encode'] = FOUND.encode

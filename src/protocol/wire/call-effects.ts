@@ -1,0 +1,136 @@
+/**
+ * Classifies every gRPC method by what happens if it runs twice. Clients and forwarding servers both decide by this
+ * table whether a call may go to a second server. `test/integration/call-effects.test.ts` fails for a method that is missing here.
+ */
+import { AUTHENTICATE_PATH, HEALTH_CHECK_PATH } from '../etcd/index.ts'
+import { AVAILABLE_PATHS } from './available-service.ts'
+import { CHUNKS_PATHS } from './chunks-service.ts'
+import { DEVICE_PATHS } from './device-service.ts'
+import { SAVING_PATHS } from './files-saving.ts'
+import { FILES_PATHS } from './files-service.ts'
+import { FOLLOW_PATH } from './follow.ts'
+import { HISTORY_PATH } from './history-service.ts'
+import { PROVE_KEY_PATH } from './key-proof.ts'
+import { RESTORE_PATH } from './restore.ts'
+import { DESCRIBE_PATH } from './skein-session.ts'
+import { AWAIT_JOB_PATH, DO_PATH, FINISH_UPGRADE_PATH } from './skein-store.ts'
+import { SPACE_PATHS } from './space-service.ts'
+
+/**
+ * - `read`: no effect.
+ * - `session`: the servers deduplicate it by the client's session, and answer a duplicate like the original.
+ * - `sequenced`: the request carries a sequence number of its own, by which the servers deduplicate it.
+ * - `at-most-once`: nothing deduplicates it. That it is idempotent is not enough: a duplicate gets another answer, and
+ *   a late one can undo what the client did next.
+ */
+export type CallEffect = 'read' | 'session' | 'sequenced' | 'at-most-once'
+
+const etcd = (service: string, methods: string): readonly string[] =>
+  methods.split(' ').map((method) => `/etcdserverpb.${service}/${method}`)
+
+const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
+  read: [
+    ...etcd('KV', 'Range'),
+    ...etcd('Watch', 'Watch'),
+    ...etcd('Lease', 'LeaseTimeToLive LeaseLeases'),
+    ...etcd('Cluster', 'MemberList'),
+    ...etcd('Maintenance', 'Status Hash HashKV Snapshot'),
+    ...etcd('Auth', 'AuthStatus UserGet UserList RoleGet RoleList'),
+    '/v3electionpb.Election/Leader',
+    '/v3electionpb.Election/Observe',
+    // Tokens are signed, not stored.
+    AUTHENTICATE_PATH,
+    DEVICE_PATHS.token,
+    DEVICE_PATHS.pull,
+    HEALTH_CHECK_PATH,
+    DESCRIBE_PATH,
+    PROVE_KEY_PATH,
+    HISTORY_PATH,
+    AWAIT_JOB_PATH,
+    AVAILABLE_PATHS.read,
+    AVAILABLE_PATHS.watch,
+    AVAILABLE_PATHS.distance,
+    SPACE_PATHS.list,
+    SPACE_PATHS.parts,
+    SPACE_PATHS.users,
+    FILES_PATHS.listBuckets,
+    FILES_PATHS.listKeys,
+    FILES_PATHS.listUsers,
+    FILES_PATHS.check,
+    FILES_PATHS.list,
+    FILES_PATHS.measure,
+    FILES_PATHS.address,
+    SAVING_PATHS.snapshot,
+    SAVING_PATHS.readBlob,
+    CHUNKS_PATHS.read,
+    CHUNKS_PATHS.tallies,
+  ],
+  session: [
+    ...etcd('KV', 'Put DeleteRange Txn Compact'),
+    ...etcd('Lease', 'LeaseGrant LeaseRevoke'),
+    ...etcd('Cluster', 'MemberAdd MemberRemove MemberUpdate MemberPromote'),
+    ...etcd('Maintenance', 'Alarm'),
+    ...etcd('Auth', 'AuthEnable AuthDisable UserAdd UserDelete UserChangePassword UserGrantRole UserRevokeRole'),
+    ...etcd('Auth', 'RoleAdd RoleDelete RoleGrantPermission RoleRevokePermission'),
+    DO_PATH,
+    SPACE_PATHS.create,
+    SPACE_PATHS.createAvailable,
+    SPACE_PATHS.reserve,
+    SPACE_PATHS.createWide,
+    SPACE_PATHS.cut,
+    SPACE_PATHS.delete,
+    SPACE_PATHS.resize,
+    SPACE_PATHS.move,
+    SPACE_PATHS.drain,
+    SPACE_PATHS.lead,
+    SPACE_PATHS.allow,
+  ],
+  // A push carries the offline client's batch number; an etcd replication entry, its revision or `turn`.
+  sequenced: [RESTORE_PATH, DEVICE_PATHS.push, FOLLOW_PATH],
+  'at-most-once': [
+    // A stream that is opened again sends new renewals, not the old ones.
+    ...etcd('Lease', 'LeaseKeepAlive'),
+    ...etcd('Maintenance', 'Defragment Downgrade MoveLeader'),
+    '/v3lockpb.Lock/Lock',
+    '/v3lockpb.Lock/Unlock',
+    '/v3electionpb.Election/Campaign',
+    '/v3electionpb.Election/Proclaim',
+    '/v3electionpb.Election/Resign',
+    FINISH_UPGRADE_PATH,
+    AVAILABLE_PATHS.write,
+    FILES_PATHS.createBucket,
+    FILES_PATHS.deleteBucket,
+    FILES_PATHS.createKey,
+    FILES_PATHS.deleteKey,
+    FILES_PATHS.allow,
+    FILES_PATHS.keep,
+    FILES_PATHS.undelete,
+    SAVING_PATHS.hold,
+    SAVING_PATHS.writeBlob,
+    SAVING_PATHS.restoreFile,
+    SAVING_PATHS.restoreBucket,
+    SAVING_PATHS.restoreKey,
+    SAVING_PATHS.noteBackup,
+    CHUNKS_PATHS.write,
+  ],
+}
+
+export const CALL_EFFECTS: ReadonlyMap<string, CallEffect> = new Map(
+  Object.entries(METHODS).flatMap(([effect, paths]) => paths.map((path) => [path, effect as CallEffect] as const)),
+)
+
+/** Some requests of these methods only read, such as a dry run. */
+const SOMETIMES_READS: ReadonlySet<string> = new Set([
+  ...etcd('KV', 'Txn'),
+  DO_PATH,
+  SPACE_PATHS.drain,
+  FILES_PATHS.keep,
+  FILES_PATHS.undelete,
+  SAVING_PATHS.restoreFile,
+])
+
+/** Whether no request of this method may be hedged or retried like a read, whatever its caller says. */
+export function alwaysWrites(path: string): boolean {
+  const effect = CALL_EFFECTS.get(path)
+  return effect !== 'read' && effect !== 'sequenced' && !SOMETIMES_READS.has(path)
+}

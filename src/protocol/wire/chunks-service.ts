@@ -1,0 +1,30 @@
+/**
+ * `skein.v1.Chunks`: server-only calls that transfer the blobs of large objects. Field numbers never change; fields may
+ * be added.
+ */
+import type { MessageCodec } from '../etcd/index.ts'
+import { message, stringField, uint64Field } from '../etcd/index.ts'
+
+export const CHUNKS_PATHS = {
+  /**
+   * Streams a `BlobRange`, then the blob in pieces. The receiver acknowledges each piece with an empty message, and the
+   * whole blob with one byte once it is on disk.
+   */
+  write: '/skein.v1.Chunks/Write',
+  /** Returns the bytes of a `BlobRange`: fewer if the response would be too large, none past the blob's end. */
+  read: '/skein.v1.Chunks/Read',
+  /** Returns a server's placement group statistics and free disk space as `ShardTallies`. The request is empty. */
+  tallies: '/skein.v1.Chunks/Tallies',
+} as const
+
+/** The byte range [from, to) of a blob. */
+export type BlobRange = { readonly shard: number; readonly id: string; readonly from: number; readonly to: number }
+
+const BLOB_RANGE: MessageCodec<BlobRange> = message<BlobRange>(
+  'BlobRange',
+  () => ({ shard: 0, id: '', from: 0, to: 0 }),
+  { shard: uint64Field(1), id: stringField(2), from: uint64Field(3), to: uint64Field(4) },
+)
+
+export const decodeBlobRange: MessageCodec<BlobRange>['decode'] = BLOB_RANGE.decode
+export const encodeBlobRange: MessageCodec<BlobRange>['encode'] = BLOB_RANGE.encode

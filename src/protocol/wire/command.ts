@@ -1,0 +1,220 @@
+/**
+ * The payload of a Raft log entry: the client's validated request as received, the proposing server and the client
+ * session. The format is persisted and frozen; a change needs a new version number.
+ *
+ * Little-endian: version u8 (1), kind u8, space u16, flags u8 (1: session, 2: user, 4: time), server u64, incarnation
+ * u64, sequence u64, completedBelow u64. Then the time u64, for the kinds `do`, `clock` and `follow`. With a session:
+ * id length u8, id, sequence u64. With a user: name length u16, name, revision u64. The rest is the body.
+ */
+import type { MemberId, Result, SpaceId } from '../../platform/base/index.ts'
+import { EMPTY, invariant, LEVELS, strictText, utf8 } from '../../platform/base/index.ts'
+import {
+  fault,
+  finishReader,
+  finishWriter,
+  getCount,
+  getMember,
+  getRaw,
+  getU16,
+  getU64,
+  getU8,
+  putCount,
+  putRaw,
+  putU16,
+  putU64,
+  putU8,
+  remaining,
+  startReader,
+  startWriter,
+} from './peer-bytes.ts'
+import type { Reader } from './peer-bytes.ts'
+
+export const MAX_SESSION_ID_BYTES = 64
+
+const VERSION = 1
+const WITH_SESSION = 1
+const WITH_USER = 2
+const WITH_TIME = 4
+const HEADER_BYTES = 37
+const TIME_BYTES = 8
+
+/** Tags are never reused. Only the leader proposes 7, 8 and 10: see lease-command.ts and clock-command.ts. */
+const KIND = {
+  put: 1,
+  deleteRange: 2,
+  txn: 3,
+  compact: 4,
+  leaseGrant: 5,
+  leaseRevoke: 6,
+  leaseExpiry: 7,
+  leaseCheckpoints: 8,
+  do: 9,
+  clock: 10,
+  alarm: 16,
+  member: 32,
+  space: 33,
+  bounds: 34,
+  cut: 35,
+  follow: 36,
+  restore: 37,
+  auth: 48,
+} as const
+const KINDS: ReadonlyMap<number, CommandKind> = new Map<number, CommandKind>(
+  Object.entries(KIND).map(([kind, tag]) => [tag, kind as CommandKind]),
+)
+
+export type CommandKind = keyof typeof KIND
+
+/** Command kinds that the leader stamps with the cluster time. */
+const TIMED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind>(['do', 'clock', 'follow'])
+
+/** The cluster feature level (platform/base/levels.ts) required to propose each kind. Unlisted kinds need none. */
+export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
+  space: LEVELS.spaces,
+  auth: LEVELS.auth,
+  do: LEVELS.commands,
+  clock: LEVELS.times,
+  bounds: LEVELS.wide,
+  cut: LEVELS.cuts,
+  follow: LEVELS.follow,
+  restore: LEVELS.restores,
+}
+
+/** Identifies a client's write, to deduplicate retries. The id has 1 to MAX_SESSION_ID_BYTES bytes. */
+export type ClientSession = { readonly id: Uint8Array; readonly sequence: number }
+
+/** The authenticated caller, and the auth revision at that time. Only in spaces with authentication enabled. */
+export type CommandUser = { readonly name: string; readonly revision: number }
+
+export type Command = {
+  readonly kind: CommandKind
+  readonly space: SpaceId
+  /** The member that received the client's request, and the incarnation of its process. */
+  readonly server: MemberId
+  readonly incarnation: bigint
+  readonly sequence: number
+  /** The proposer has the results of all lower sequence numbers. At most `sequence`. */
+  readonly completedBelow: number
+  readonly session: ClientSession | undefined
+  readonly user?: CommandUser | undefined
+  /**
+   * Cluster time (Unix milliseconds) at which the leader appended a `do`, `clock` or `follow` command. 0 until the
+   * leader sets it, or if the leader has no cluster time.
+   */
+  readonly timeMs?: number
+  /**
+   * The etcd request for `kind`, or a format from lease-command.ts, clock-command.ts, member-change.ts,
+   * space-change.ts, part.ts, cut.ts, follow.ts or auth-change.ts.
+   */
+  readonly body: Uint8Array
+}
+
+/** Returns one contiguous array, ready to propose. */
+export function encodeCommand(command: Command): Uint8Array {
+  const { session, user, body } = command
+  invariant(command.completedBelow <= command.sequence, 'command-open')
+  if (session !== undefined) {
+    invariant(session.id.length > 0 && session.id.length <= MAX_SESSION_ID_BYTES, 'session-id-length')
+  }
+  const name = user === undefined ? EMPTY : utf8(user.name)
+  const userBytes = user === undefined ? 0 : 10 + name.length
+  const isTimed = TIMED.has(command.kind)
+  const timeBytes = isTimed ? TIME_BYTES : 0
+  const headerBytes = HEADER_BYTES + timeBytes + (session === undefined ? 0 : 9 + session.id.length) + userBytes
+  const writer = startWriter(headerBytes + body.length)
+  putU8(writer, VERSION)
+  putU8(writer, KIND[command.kind])
+  putU16(writer, command.space)
+  const flags = (session === undefined ? 0 : WITH_SESSION) + (user === undefined ? 0 : WITH_USER)
+  putU8(writer, flags + (isTimed ? WITH_TIME : 0))
+  putU64(writer, command.server)
+  putU64(writer, command.incarnation)
+  putCount(writer, command.sequence)
+  putCount(writer, command.completedBelow)
+  if (isTimed) putCount(writer, command.timeMs ?? 0)
+  if (session !== undefined) {
+    putU8(writer, session.id.length)
+    putRaw(writer, session.id)
+    putCount(writer, session.sequence)
+  }
+  if (user !== undefined) {
+    putU16(writer, name.length)
+    putRaw(writer, name)
+    putCount(writer, user.revision)
+  }
+  writer.chunk.set(body, headerBytes)
+  writer.at = headerBytes + body.length
+  return finishWriter(writer)[0] ?? EMPTY
+}
+
+/** Whether an encoded command changes the membership, and so shares its entry with a Raft configuration. */
+export function isMemberCommand(bytes: Uint8Array): boolean {
+  return bytes[1] === KIND.member
+}
+
+/** Whether the encoded command changes the catalogue of spaces. */
+export function isSpaceCommand(bytes: Uint8Array): boolean {
+  return bytes[1] === KIND.space
+}
+
+/** Whether the leader must timestamp this encoded command. */
+export function isTimedCommand(bytes: Uint8Array): boolean {
+  return bytes[1] === KIND.do || bytes[1] === KIND.clock || bytes[1] === KIND.follow
+}
+
+/** Returns a timestamped copy of an encoded command. The original may belong to an entry already in a log. */
+export function withCommandTime(bytes: Uint8Array, timeMs: number): Uint8Array {
+  const timed = bytes.slice()
+  const writer = startWriter(TIME_BYTES)
+  putCount(writer, timeMs)
+  timed.set(finishWriter(writer)[0] ?? EMPTY, HEADER_BYTES)
+  return timed
+}
+
+/** Fails with protocol-error. The session's id and the body are views of `bytes`. */
+export function decodeCommand(bytes: Uint8Array): Result<Command> {
+  const reader = startReader(bytes)
+  const version = getU8(reader)
+  if (version !== VERSION) fault(reader, `version ${version} is not ${VERSION}`)
+  const kind = KINDS.get(getU8(reader))
+  if (kind === undefined) fault(reader, 'unknown kind')
+  // Every u16 is a valid space id.
+  const space = getU16(reader) as SpaceId
+  const flags = getU8(reader)
+  const isTimed = TIMED.has(kind)
+  if (flags > WITH_SESSION + WITH_USER + WITH_TIME || ((flags & WITH_TIME) !== 0) !== isTimed)
+    fault(reader, `flags ${flags}`)
+  const server = getMember(reader)
+  const incarnation = getU64(reader)
+  const sequence = getCount(reader)
+  const completedBelow = getCount(reader)
+  if (completedBelow > sequence) fault(reader, 'completedBelow above sequence')
+  const timeMs = isTimed ? getCount(reader) : 0
+  const session = (flags & WITH_SESSION) === 0 ? undefined : getSession(reader)
+  const user = (flags & WITH_USER) === 0 ? undefined : getUser(reader)
+  const body = getRaw(reader, remaining(reader))
+  return finishReader(reader, 'a command', {
+    kind: kind ?? 'put',
+    space,
+    server,
+    incarnation,
+    sequence,
+    completedBelow,
+    session,
+    user,
+    ...(isTimed && { timeMs }),
+    body,
+  })
+}
+
+function getUser(reader: Reader): CommandUser {
+  const name = strictText(getRaw(reader, getU16(reader)))
+  if (name === undefined) fault(reader, 'a name that is no text')
+  return { name: name ?? '', revision: getCount(reader) }
+}
+
+function getSession(reader: Reader): ClientSession {
+  const length = getU8(reader)
+  if (length === 0 || length > MAX_SESSION_ID_BYTES) fault(reader, `session id of ${length} bytes`)
+  return { id: getRaw(reader, length), sequence: getCount(reader) }
+}

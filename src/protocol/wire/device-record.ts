@@ -1,0 +1,43 @@
+/** The deduplication record of an offline client: the last write batch that an available space accepted from it. */
+import type { MessageCodec } from '../etcd/index.ts'
+import { bigUint64Field, bytesField, message, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
+
+/** The outcome of one operation. Incrementing a deleted counter or removing nothing gets no write number. */
+export type DeviceResult = {
+  /** The write's counter under the record's actor id. 0 if nothing was written. */
+  readonly number: number
+  /** The reason for rejection. Empty if accepted. */
+  readonly refusal: string
+}
+
+export type DeviceRecord = {
+  /** The end user who owns the device id. No other user may use it. */
+  readonly person: string
+  /** The batch number: gapless, starting at 1. */
+  readonly number: number
+  /** A hash of the batch, which distinguishes a retry from a cloned device's batch with the same number. */
+  readonly digest: Uint8Array
+  /** The actor id of the server that accepted the batch. */
+  readonly run: bigint
+  readonly results: readonly DeviceResult[]
+}
+
+const RESULT: MessageCodec<DeviceResult> = message<DeviceResult>('DeviceResult', () => ({ number: 0, refusal: '' }), {
+  number: uint64Field(1),
+  refusal: stringField(2),
+})
+
+const RECORD: MessageCodec<DeviceRecord> = message<DeviceRecord>(
+  'DeviceRecord',
+  () => ({ person: '', number: 0, digest: new Uint8Array(0), run: 0n, results: [] }),
+  {
+    person: stringField(1),
+    number: uint64Field(2),
+    digest: bytesField(3),
+    run: bigUint64Field(4),
+    results: repeatedField(5, RESULT),
+  },
+)
+
+export const decodeDeviceRecord: MessageCodec<DeviceRecord>['decode'] = RECORD.decode
+export const encodeDeviceRecord: MessageCodec<DeviceRecord>['encode'] = RECORD.encode

@@ -1,0 +1,273 @@
+/**
+ * Messages of `skein.v1.Devices`, with which offline clients sync with an available space without being replicas.
+ * Browsers send them as JSON, with the names in docs/skein.proto. Field numbers never change; fields may be added.
+ */
+import type { PlaceFields } from './available-service.ts'
+import type { Dot } from './causal-types.ts'
+import type { MessageCodec } from '../etcd/index.ts'
+import {
+  BYTES,
+  UINT64,
+  bigInt64Field,
+  bigUint64Field,
+  boolField,
+  bytesField,
+  enumField,
+  message,
+  repeatedField,
+  stringField,
+  uint64Field,
+} from '../etcd/index.ts'
+import { WRITE_NAME } from './available-service.ts'
+
+export const DEVICE_PATHS = {
+  push: '/skein.v1.Devices/Push',
+  pull: '/skein.v1.Devices/Pull',
+  token: '/skein.v1.Devices/Token',
+} as const
+
+/** The values of `outcome` in `DevicePushResponse`. */
+export const PUSH_OUTCOME = { taken: 0, behind: 1, copied: 2, otherLife: 3 } as const
+
+export type DeviceWrite = PlaceFields & {
+  /** One of WRITE_ACTION. */
+  readonly action: number
+  /** The new value of a register, or the element of a set. */
+  readonly value: Uint8Array
+  /** The counter increment. */
+  readonly amount: bigint
+  /** Write time by the device's clock. */
+  readonly timeMs: number
+  /** Causal context: the writes to this value that the device had observed. Only these are replaced or removed. */
+  readonly seen: readonly Dot[]
+  /** Indexes of earlier writes to this value in the same batch that the device had observed. */
+  readonly own: readonly number[]
+}
+
+export type DevicePushRequest = {
+  /** The space generation, server and endpoint instance (`door`) from `DevicePullResponse`, and the attempt number. */
+  readonly life: bigint
+  readonly server: bigint
+  readonly door: bigint
+  readonly attempt: number
+  /** The device id: 16 random bytes, generated once. */
+  readonly device: Uint8Array
+  /** The batch number, starting at 1. */
+  readonly number: number
+  readonly writes: readonly DeviceWrite[]
+  /** The end user who made the writes. Another user's token is rejected. */
+  readonly person: string
+}
+
+export type DevicePushResult = {
+  /** The write's dot (actor id and counter). Both are 0 if nothing was written. */
+  readonly run: bigint
+  readonly number: number
+  /** The reason for rejection. Empty if accepted. */
+  readonly refusal: string
+}
+
+export type DevicePushResponse = {
+  /** One of PUSH_OUTCOME. */
+  readonly outcome: number
+  /** One result per write, if the batch was accepted. */
+  readonly results: readonly DevicePushResult[]
+  /** If this replica cannot accept the batch: the device's last known batch number. */
+  readonly known: number
+  /** No other replica knows a later batch. */
+  readonly whole: boolean
+  /** Writes that the device had observed but this replica lacks. With `whole`, no replica has them any more. */
+  readonly lacking: readonly Dot[]
+  /** The batch was accepted but is not known to be on a second replica. The device keeps its writes until it is. */
+  readonly alone: boolean
+}
+
+export type DevicePullRequest = {
+  /** Subscribes to values whose names start with one of these prefixes. */
+  readonly prefixes: readonly Uint8Array[]
+  /** The version vector to resume from. If empty, all existing values are sent first. */
+  readonly seen: readonly Dot[]
+  /** The end user of the device. Another user's token is rejected. */
+  readonly person: string
+}
+
+export type DeviceValue = Dot & {
+  readonly value: Uint8Array
+  readonly timeMs: number
+  /** For a counter, the sum of this generation. */
+  readonly sum: bigint
+}
+
+/** A CRDT entry after a change. Empty `values` means that it was removed. */
+export type DeviceCell = PlaceFields & {
+  /** For a set, the element. */
+  readonly element: Uint8Array
+  readonly values: readonly DeviceValue[]
+}
+
+export type DevicePullResponse = {
+  readonly life: bigint
+  readonly server: bigint
+  readonly door: bigint
+  readonly cells: readonly DeviceCell[]
+  /** The device's version vector, if it has changed since the last response. */
+  readonly seen: readonly Dot[]
+  /** The entries so far add up to the state at `seen`. If false, more responses follow to complete it. */
+  readonly whole: boolean
+  /** The device must discard everything it has received; the full state follows. */
+  readonly reset: boolean
+}
+
+export type DeviceTokenRequest = {
+  readonly person: string
+  /** Name prefixes that the device may read. */
+  readonly read: readonly Uint8Array[]
+  /** Name prefixes that the device may read and write. */
+  readonly write: readonly Uint8Array[]
+  readonly ttlSeconds: number
+}
+
+const NONE = new Uint8Array(0)
+const PLACE = { type: enumField(1), name: bytesField(2), map: bytesField(3) } as const
+
+const WRITE: MessageCodec<DeviceWrite> = message<DeviceWrite>(
+  'DeviceWrite',
+  () => ({ type: 0, name: NONE, map: NONE, action: 0, value: NONE, amount: 0n, timeMs: 0, seen: [], own: [] }),
+  {
+    ...PLACE,
+    action: enumField(4),
+    value: bytesField(5),
+    amount: bigInt64Field(6),
+    timeMs: uint64Field(7),
+    seen: repeatedField(8, WRITE_NAME),
+    own: repeatedField(9, UINT64),
+  },
+)
+
+const PUSH: MessageCodec<DevicePushRequest> = message<DevicePushRequest>(
+  'DevicePushRequest',
+  () => ({ life: 0n, server: 0n, door: 0n, attempt: 0, device: NONE, number: 0, writes: [], person: '' }),
+  {
+    life: bigUint64Field(1),
+    server: bigUint64Field(2),
+    door: bigUint64Field(3),
+    attempt: uint64Field(4),
+    device: bytesField(5),
+    number: uint64Field(6),
+    writes: repeatedField(7, WRITE),
+    person: stringField(8),
+  },
+)
+
+const RESULT: MessageCodec<DevicePushResult> = message<DevicePushResult>(
+  'DevicePushResult',
+  () => ({ run: 0n, number: 0, refusal: '' }),
+  { run: bigUint64Field(1), number: uint64Field(2), refusal: stringField(3) },
+)
+
+const PUSHED: MessageCodec<DevicePushResponse> = message<DevicePushResponse>(
+  'DevicePushResponse',
+  () => ({ outcome: 0, results: [], known: 0, whole: false, lacking: [], alone: false }),
+  {
+    outcome: enumField(1),
+    results: repeatedField(2, RESULT),
+    known: uint64Field(3),
+    whole: boolField(4),
+    lacking: repeatedField(5, WRITE_NAME),
+    alone: boolField(6),
+  },
+)
+
+const PULL: MessageCodec<DevicePullRequest> = message<DevicePullRequest>(
+  'DevicePullRequest',
+  () => ({ prefixes: [], seen: [], person: '' }),
+  { prefixes: repeatedField(1, BYTES), seen: repeatedField(2, WRITE_NAME), person: stringField(3) },
+)
+
+const VALUE: MessageCodec<DeviceValue> = message<DeviceValue>(
+  'DeviceValue',
+  () => ({ run: 0n, number: 0, value: NONE, timeMs: 0, sum: 0n }),
+  {
+    run: bigUint64Field(1),
+    number: uint64Field(2),
+    value: bytesField(3),
+    timeMs: uint64Field(4),
+    sum: bigInt64Field(5),
+  },
+)
+
+const CELL: MessageCodec<DeviceCell> = message<DeviceCell>(
+  'DeviceCell',
+  () => ({ type: 0, name: NONE, map: NONE, element: NONE, values: [] }),
+  { ...PLACE, element: bytesField(4), values: repeatedField(5, VALUE) },
+)
+
+const NEWS: MessageCodec<DevicePullResponse> = message<DevicePullResponse>(
+  'DevicePullResponse',
+  () => ({ life: 0n, server: 0n, door: 0n, cells: [], seen: [], whole: false, reset: false }),
+  {
+    life: bigUint64Field(1),
+    server: bigUint64Field(2),
+    door: bigUint64Field(3),
+    cells: repeatedField(4, CELL),
+    seen: repeatedField(5, WRITE_NAME),
+    reset: boolField(6),
+    whole: boolField(7),
+  },
+)
+
+const TOKEN: MessageCodec<DeviceTokenRequest> = message<DeviceTokenRequest>(
+  'DeviceTokenRequest',
+  () => ({ person: '', read: [], write: [], ttlSeconds: 0 }),
+  { person: stringField(1), read: repeatedField(2, BYTES), write: repeatedField(3, BYTES), ttlSeconds: uint64Field(4) },
+)
+
+/** The signed claims of a device token. */
+export type DeviceToken = {
+  /** The generation of the space. */
+  readonly life: bigint
+  readonly person: string
+  readonly read: readonly Uint8Array[]
+  readonly write: readonly Uint8Array[]
+  /** Expiry time by the servers' wall clocks. */
+  readonly endsMs: number
+  /** The user who requested the token, and their password revision. Empty if no authentication was required. */
+  readonly user: string
+  readonly passwordRevision: number
+}
+
+const SIGNED: MessageCodec<DeviceToken> = message<DeviceToken>(
+  'DeviceToken',
+  () => ({ life: 0n, person: '', read: [], write: [], endsMs: 0, user: '', passwordRevision: 0 }),
+  {
+    life: bigUint64Field(1),
+    person: stringField(2),
+    read: repeatedField(3, BYTES),
+    write: repeatedField(4, BYTES),
+    endsMs: uint64Field(5),
+    user: stringField(6),
+    passwordRevision: uint64Field(7),
+  },
+)
+
+const TOKEN_ANSWER: MessageCodec<{ readonly token: string }> = message<{ readonly token: string }>(
+  'DeviceTokenResponse',
+  () => ({ token: '' }),
+  { token: stringField(1) },
+)
+
+export const decodeDevicePush: MessageCodec<DevicePushRequest>['decode'] = PUSH.decode
+export const encodeDevicePush: MessageCodec<DevicePushRequest>['encode'] = PUSH.encode
+export const encodeDeviceWrite: MessageCodec<DeviceWrite>['encode'] = WRITE.encode
+export const decodeDevicePushed: MessageCodec<DevicePushResponse>['decode'] = PUSHED.decode
+export const encodeDevicePushed: MessageCodec<DevicePushResponse>['encode'] = PUSHED.encode
+export const decodeDevicePull: MessageCodec<DevicePullRequest>['decode'] = PULL.decode
+export const encodeDevicePull: MessageCodec<DevicePullRequest>['encode'] = PULL.encode
+export const decodeDeviceNews: MessageCodec<DevicePullResponse>['decode'] = NEWS.decode
+export const encodeDeviceNews: MessageCodec<DevicePullResponse>['encode'] = NEWS.encode
+export const decodeDeviceTokenRequest: MessageCodec<DeviceTokenRequest>['decode'] = TOKEN.decode
+export const encodeDeviceTokenRequest: MessageCodec<DeviceTokenRequest>['encode'] = TOKEN.encode
+export const decodeDeviceToken: MessageCodec<{ readonly token: string }>['decode'] = TOKEN_ANSWER.decode
+export const encodeDeviceToken: MessageCodec<{ readonly token: string }>['encode'] = TOKEN_ANSWER.encode
+export const decodeSignedDeviceToken: MessageCodec<DeviceToken>['decode'] = SIGNED.decode
+export const encodeSignedDeviceToken: MessageCodec<DeviceToken>['encode'] = SIGNED.encode

@@ -1,0 +1,144 @@
+/**
+ * Messages that check whether all objects are fully replicated, and that report each server's blob statistics. Field
+ * numbers never change; fields may be added.
+ */
+import type { MessageCodec } from '../etcd/index.ts'
+import {
+  BIG_UINT64,
+  bigUint64Field,
+  boolField,
+  bytesField,
+  message,
+  repeatedField,
+  stringField,
+  uint64Field,
+} from '../etcd/index.ts'
+
+export type CheckFilesRequest = {
+  /** What-if: ids of members to treat as lost, including their disks. */
+  readonly without: readonly bigint[]
+  /** `next` from the previous page, or empty. */
+  readonly after: Uint8Array
+  /** Lists only objects in this bucket. Empty for all buckets. */
+  readonly bucket: string
+}
+
+/** An object that cannot be read completely. */
+export type LostFile = {
+  readonly bucket: string
+  readonly key: Uint8Array
+  readonly sizeBytes: number
+  /** Bytes that no server has. 0 if the object would be lost only without the members in `without`. */
+  readonly lostBytes: number
+  /** The unreadable version's id. Empty if the bucket was unversioned when the object was written. */
+  readonly version: string
+}
+
+/** A server's blob statistics. These fields are user-facing, and call blobs "parts". */
+export type FilesServer = {
+  readonly memberId: bigint
+  readonly isAway: boolean
+  /** The number and total size of the blobs assigned to the server. */
+  readonly parts: number
+  readonly bytes: number
+  /** Blobs of which the server has no complete replica yet. */
+  readonly late: number
+  /** Blobs that the server has not checked since it started. */
+  readonly unchecked: number
+  /** The disk accepts no more blobs: the remaining space is reserved for the database. */
+  readonly isFull: boolean
+}
+
+export type CheckFilesResponse = {
+  readonly files: readonly LostFile[]
+  /** Pagination token. Empty on the last page. */
+  readonly next: Uint8Array
+  readonly servers: readonly FilesServer[]
+  /** Replicas of the object metadata (which includes small objects), and how many would remain. */
+  readonly nameCopies: number
+  readonly nameCopiesLeft: number
+  /** Replicas that no server is creating yet, although there are enough members. */
+  readonly missing: number
+}
+
+const CHECK_REQUEST: MessageCodec<CheckFilesRequest> = message<CheckFilesRequest>(
+  'CheckFilesRequest',
+  () => ({ without: [], after: new Uint8Array(0), bucket: '' }),
+  { without: repeatedField(1, BIG_UINT64), after: bytesField(2), bucket: stringField(3) },
+)
+const LOST_FILE: MessageCodec<LostFile> = message<LostFile>(
+  'LostFile',
+  () => ({ bucket: '', key: new Uint8Array(0), sizeBytes: 0, lostBytes: 0, version: '' }),
+  {
+    bucket: stringField(1),
+    key: bytesField(2),
+    sizeBytes: uint64Field(3),
+    lostBytes: uint64Field(4),
+    version: stringField(5),
+  },
+)
+const FILES_SERVER: MessageCodec<FilesServer> = message<FilesServer>(
+  'FilesServer',
+  () => ({ memberId: 0n, isAway: false, parts: 0, bytes: 0, late: 0, unchecked: 0, isFull: false }),
+  {
+    memberId: bigUint64Field(1),
+    isAway: boolField(2),
+    parts: uint64Field(3),
+    bytes: uint64Field(4),
+    late: uint64Field(5),
+    unchecked: uint64Field(6),
+    isFull: boolField(7),
+  },
+)
+const CHECK_RESPONSE: MessageCodec<CheckFilesResponse> = message<CheckFilesResponse>(
+  'CheckFilesResponse',
+  () => ({ files: [], next: new Uint8Array(0), servers: [], nameCopies: 0, nameCopiesLeft: 0, missing: 0 }),
+  {
+    files: repeatedField(1, LOST_FILE),
+    next: bytesField(2),
+    servers: repeatedField(3, FILES_SERVER),
+    nameCopies: uint64Field(4),
+    nameCopiesLeft: uint64Field(5),
+    missing: uint64Field(6),
+  },
+)
+
+export const decodeCheckFilesRequest: MessageCodec<CheckFilesRequest>['decode'] = CHECK_REQUEST.decode
+export const encodeCheckFilesRequest: MessageCodec<CheckFilesRequest>['encode'] = CHECK_REQUEST.encode
+export const decodeCheckFilesResponse: MessageCodec<CheckFilesResponse>['decode'] = CHECK_RESPONSE.decode
+export const encodeCheckFilesResponse: MessageCodec<CheckFilesResponse>['encode'] = CHECK_RESPONSE.encode
+
+/** A server's blob statistics for one placement group. */
+export type ShardTally = {
+  readonly shard: number
+  readonly blobs: number
+  readonly bytes: number
+  readonly late: number
+  readonly lost: number
+}
+export type ShardTallies = {
+  /** The placement groups that the server has reconciled with the metadata since it started. */
+  readonly shards: readonly ShardTally[]
+  /** Free bytes for blobs, plus one. 0 means unknown. */
+  readonly roomAndOne: number
+}
+
+const SHARD_TALLY: MessageCodec<ShardTally> = message<ShardTally>(
+  'ShardTally',
+  () => ({ shard: 0, blobs: 0, bytes: 0, late: 0, lost: 0 }),
+  {
+    shard: uint64Field(1),
+    blobs: uint64Field(2),
+    bytes: uint64Field(3),
+    late: uint64Field(4),
+    lost: uint64Field(5),
+  },
+)
+const SHARD_TALLIES: MessageCodec<ShardTallies> = message<ShardTallies>(
+  'ShardTallies',
+  () => ({ shards: [], roomAndOne: 0 }),
+  { shards: repeatedField(1, SHARD_TALLY), roomAndOne: uint64Field(2) },
+)
+
+export const decodeShardTallies: MessageCodec<ShardTallies>['decode'] = SHARD_TALLIES.decode
+export const encodeShardTallies: MessageCodec<ShardTallies>['encode'] = SHARD_TALLIES.encode

@@ -1,0 +1,97 @@
+/**
+ * `skein.v1.Files` messages that browse a bucket and download an object without an S3 access key. Field numbers never
+ * change; fields may be added.
+ */
+import type { MessageCodec } from '../etcd/index.ts'
+import { bytesField, message, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
+
+export type ListFilesRequest = {
+  readonly bucket: string
+  /** Lists only objects and folders with this prefix. */
+  readonly prefix: Uint8Array
+  /** `next` from the previous page, or empty. */
+  readonly after: Uint8Array
+  /** The page size. 0 lets the server choose. */
+  readonly most: number
+}
+/** An object, or a folder (common prefix), whose name ends with a slash and whose other fields are 0. */
+export type ListedEntry = {
+  readonly name: Uint8Array
+  readonly sizeBytes: number
+  /** 0 for a folder. */
+  readonly modifiedMs: number
+}
+/** `next` is the pagination token, empty on the last page. */
+export type ListFilesResponse = { readonly entries: readonly ListedEntry[]; readonly next: Uint8Array }
+
+const LIST_REQUEST: MessageCodec<ListFilesRequest> = message<ListFilesRequest>(
+  'ListFilesRequest',
+  () => ({ bucket: '', prefix: new Uint8Array(0), after: new Uint8Array(0), most: 0 }),
+  { bucket: stringField(1), prefix: bytesField(2), after: bytesField(3), most: uint64Field(4) },
+)
+const LISTED_ENTRY: MessageCodec<ListedEntry> = message<ListedEntry>(
+  'ListedEntry',
+  () => ({ name: new Uint8Array(0), sizeBytes: 0, modifiedMs: 0 }),
+  { name: bytesField(1), sizeBytes: uint64Field(2), modifiedMs: uint64Field(3) },
+)
+const LIST_RESPONSE: MessageCodec<ListFilesResponse> = message<ListFilesResponse>(
+  'ListFilesResponse',
+  () => ({ entries: [], next: new Uint8Array(0) }),
+  { entries: repeatedField(1, LISTED_ENTRY), next: bytesField(2) },
+)
+
+export const decodeListFilesRequest: MessageCodec<ListFilesRequest>['decode'] = LIST_REQUEST.decode
+export const encodeListFilesRequest: MessageCodec<ListFilesRequest>['encode'] = LIST_REQUEST.encode
+export const decodeListFilesResponse: MessageCodec<ListFilesResponse>['decode'] = LIST_RESPONSE.decode
+export const encodeListFilesResponse: MessageCodec<ListFilesResponse>['encode'] = LIST_RESPONSE.encode
+
+export type MeasureRequest = {
+  readonly bucket: string
+  /** Counts only objects with this prefix. */
+  readonly prefix: Uint8Array
+  /** `next` from the previous page, or empty. */
+  readonly after: Uint8Array
+}
+/** Totals for one time-limited page. `next` is non-empty if there are more objects. */
+export type MeasureResponse = { readonly files: number; readonly sizeBytes: number; readonly next: Uint8Array }
+
+const MEASURE_REQUEST: MessageCodec<MeasureRequest> = message<MeasureRequest>(
+  'MeasureRequest',
+  () => ({ bucket: '', prefix: new Uint8Array(0), after: new Uint8Array(0) }),
+  { bucket: stringField(1), prefix: bytesField(2), after: bytesField(3) },
+)
+const MEASURE_RESPONSE: MessageCodec<MeasureResponse> = message<MeasureResponse>(
+  'MeasureResponse',
+  () => ({ files: 0, sizeBytes: 0, next: new Uint8Array(0) }),
+  { files: uint64Field(1), sizeBytes: uint64Field(2), next: bytesField(3) },
+)
+
+export const decodeMeasureRequest: MessageCodec<MeasureRequest>['decode'] = MEASURE_REQUEST.decode
+export const encodeMeasureRequest: MessageCodec<MeasureRequest>['encode'] = MEASURE_REQUEST.encode
+export const decodeMeasureResponse: MessageCodec<MeasureResponse>['decode'] = MEASURE_RESPONSE.decode
+export const encodeMeasureResponse: MessageCodec<MeasureResponse>['encode'] = MEASURE_RESPONSE.encode
+
+export type AddressRequest = {
+  readonly bucket: string
+  readonly key: Uint8Array
+  /** The host and port of the download. The presigned URL is valid only there. */
+  readonly host: string
+}
+/** Path and query of a presigned URL, which grants read access to the object for one minute. */
+export type AddressResponse = { readonly path: string }
+
+const ADDRESS_REQUEST: MessageCodec<AddressRequest> = message<AddressRequest>(
+  'AddressRequest',
+  () => ({ bucket: '', key: new Uint8Array(0), host: '' }),
+  { bucket: stringField(1), key: bytesField(2), host: stringField(3) },
+)
+const ADDRESS_RESPONSE: MessageCodec<AddressResponse> = message<AddressResponse>(
+  'AddressResponse',
+  () => ({ path: '' }),
+  { path: stringField(1) },
+)
+
+export const decodeAddressRequest: MessageCodec<AddressRequest>['decode'] = ADDRESS_REQUEST.decode
+export const encodeAddressRequest: MessageCodec<AddressRequest>['encode'] = ADDRESS_REQUEST.encode
+export const decodeAddressResponse: MessageCodec<AddressResponse>['decode'] = ADDRESS_RESPONSE.decode
+export const encodeAddressResponse: MessageCodec<AddressResponse>['encode'] = ADDRESS_RESPONSE.encode

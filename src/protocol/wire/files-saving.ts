@@ -1,0 +1,193 @@
+/**
+ * Messages with which `skein backup --files` reads a cluster's objects and `skein restore` writes them back. The calls
+ * require root. Field numbers never change; fields may be added.
+ */
+import type { MessageCodec } from '../etcd/index.ts'
+import { boolField, bytesField, message, repeatedField, STRING, stringField, uint64Field } from '../etcd/index.ts'
+
+export const SAVING_PATHS = {
+  /** `HoldRequest` → `HoldResponse`. */
+  hold: '/skein.v1.Files/Hold',
+  /** Streams a backup of the object metadata space, as `Maintenance/Snapshot` does for other spaces. */
+  snapshot: '/skein.v1.Files/Snapshot',
+  /** Returns the first bytes of a `BlobRange`, prefixed with their CRC-32. */
+  readBlob: '/skein.v1.Files/ReadBlob',
+  /**
+   * Streams a `FileBlob`, then the content in pieces. The server acknowledges each piece with an empty message, and the
+   * whole blob with a one-element blob list.
+   */
+  writeBlob: '/skein.v1.Files/WriteBlob',
+  /** `RestoreFileRequest` → `RestoreResponse`. */
+  restoreFile: '/skein.v1.Files/RestoreFile',
+  /** `RestoreBucketRequest` → `RestoreResponse`. */
+  restoreBucket: '/skein.v1.Files/RestoreBucket',
+  /** `RestoreKeyRequest` → `RestoreResponse`. */
+  restoreKey: '/skein.v1.Files/RestoreKey',
+  /** Records that a full backup has just completed. Request and response are empty. */
+  noteBackup: '/skein.v1.Files/NoteBackup',
+} as const
+
+/** A backup pin: while it lasts, the cluster keeps the blobs of objects deleted after it was taken. */
+export type HoldRequest = {
+  /** The pin's id, chosen at random by the caller: 32 hex digits. */
+  readonly id: string
+  /** Creates, renews or releases the pin. */
+  readonly act: HoldAct
+}
+export type HoldAct = 'begin' | 'renew' | 'end'
+
+/** The metadata revision at which the pin was taken. 0 if there is no such pin, or no objects at all. */
+export type HoldResponse = { readonly revision: number }
+
+type StoredHold = { readonly id: string; readonly act: string }
+const HOLD_REQUEST: MessageCodec<StoredHold> = message<StoredHold>('HoldRequest', () => ({ id: '', act: '' }), {
+  id: stringField(1),
+  act: stringField(2),
+})
+const HOLD_RESPONSE: MessageCodec<HoldResponse> = message<HoldResponse>('HoldResponse', () => ({ revision: 0 }), {
+  revision: uint64Field(1),
+})
+
+export const decodeHoldRequest: MessageCodec<StoredHold>['decode'] = HOLD_REQUEST.decode
+export const encodeHoldRequest = (request: HoldRequest): Uint8Array => HOLD_REQUEST.encode(request)
+export const decodeHoldResponse: MessageCodec<HoldResponse>['decode'] = HOLD_RESPONSE.decode
+export const encodeHoldResponse: MessageCodec<HoldResponse>['encode'] = HOLD_RESPONSE.encode
+
+/** A blob uploaded for an object being restored. The pin keeps it alive until the object is written. */
+export type FileBlob = {
+  readonly hold: string
+  /** Identifies the object among those restored under the pin: 32 hex digits. */
+  readonly file: string
+}
+const FILE_BLOB: MessageCodec<FileBlob> = message<FileBlob>('FileBlob', () => ({ hold: '', file: '' }), {
+  hold: stringField(1),
+  file: stringField(2),
+})
+export const decodeFileBlob: MessageCodec<FileBlob>['decode'] = FILE_BLOB.decode
+export const encodeFileBlob: MessageCodec<FileBlob>['encode'] = FILE_BLOB.encode
+
+export type RestoreFileRequest = FileBlob & {
+  readonly bucket: string
+  readonly key: Uint8Array
+  /** The object's metadata record from the backup: size, ETag, date and headers. */
+  readonly head: Uint8Array
+  /** The inline content of a small object. */
+  readonly content: Uint8Array
+  /** The list of blobs uploaded for the object. Empty for a small object. */
+  readonly blobs: Uint8Array
+  /** Overwrites an existing object. */
+  readonly replaces: boolean
+  /** Whether this is a noncurrent version. */
+  readonly isOld: boolean
+  /** Dry run before uploading the content: only checks whether the object would be written. */
+  readonly asks: boolean
+}
+const RESTORE_FILE: MessageCodec<RestoreFileRequest> = message<RestoreFileRequest>(
+  'RestoreFileRequest',
+  () => ({
+    hold: '',
+    file: '',
+    bucket: '',
+    key: new Uint8Array(0),
+    head: new Uint8Array(0),
+    content: new Uint8Array(0),
+    blobs: new Uint8Array(0),
+    replaces: false,
+    isOld: false,
+    asks: false,
+  }),
+  {
+    hold: stringField(1),
+    file: stringField(2),
+    bucket: stringField(3),
+    key: bytesField(4),
+    head: bytesField(5),
+    content: bytesField(6),
+    blobs: bytesField(7),
+    replaces: boolField(8),
+    isOld: boolField(9),
+    asks: boolField(10),
+  },
+)
+export const decodeRestoreFileRequest: MessageCodec<RestoreFileRequest>['decode'] = RESTORE_FILE.decode
+export const encodeRestoreFileRequest: MessageCodec<RestoreFileRequest>['encode'] = RESTORE_FILE.encode
+
+export type RestoreBucketRequest = {
+  readonly bucket: string
+  /** The bucket's record from the backup. */
+  readonly record: Uint8Array
+  /** Users with read-only and with read-write access to the bucket. */
+  readonly readers: readonly string[]
+  readonly writers: readonly string[]
+  /** The restore is complete, so the bucket opens to clients. Until then it accepts only restored objects. */
+  readonly opens: boolean
+  /** The stored lifecycle configuration, if the bucket had one. Servers before 0.5.0 ignore it. */
+  readonly rules?: Uint8Array
+}
+type WholeBucket = Required<RestoreBucketRequest>
+const RESTORE_BUCKET: MessageCodec<WholeBucket> = message<WholeBucket>(
+  'RestoreBucketRequest',
+  () => ({ bucket: '', record: new Uint8Array(0), readers: [], writers: [], opens: false, rules: new Uint8Array(0) }),
+  {
+    bucket: stringField(1),
+    record: bytesField(2),
+    readers: repeatedField(3, STRING),
+    writers: repeatedField(4, STRING),
+    opens: boolField(5),
+    rules: bytesField(6),
+  },
+)
+export const decodeRestoreBucketRequest: MessageCodec<RestoreBucketRequest>['decode'] = RESTORE_BUCKET.decode
+export const encodeRestoreBucketRequest = (request: RestoreBucketRequest): Uint8Array =>
+  RESTORE_BUCKET.encode({ rules: new Uint8Array(0), ...request })
+
+export type RestoreKeyRequest = {
+  /** The access key id. */
+  readonly id: string
+  /** The access key's record from the backup. */
+  readonly record: Uint8Array
+  /** The key's owner. Empty for root's keys, and for keys created before the cluster had users. */
+  readonly user: string
+}
+const RESTORE_KEY: MessageCodec<RestoreKeyRequest> = message<RestoreKeyRequest>(
+  'RestoreKeyRequest',
+  () => ({ id: '', record: new Uint8Array(0), user: '' }),
+  { id: stringField(1), record: bytesField(2), user: stringField(3) },
+)
+export const decodeRestoreKeyRequest: MessageCodec<RestoreKeyRequest>['decode'] = RESTORE_KEY.decode
+export const encodeRestoreKeyRequest: MessageCodec<RestoreKeyRequest>['encode'] = RESTORE_KEY.encode
+
+export type RestoreResponse = {
+  /** False if the item already existed and was not written. */
+  readonly isNew: boolean
+  /** The users that do not exist in this cluster. */
+  readonly missingUsers: readonly string[]
+  /** The bucket cannot hold this noncurrent version, so it was skipped. This is not an error. */
+  readonly isLeftOut?: boolean
+  /** The bucket was closed already, because an earlier restore was interrupted. */
+  readonly wasClosed?: boolean
+  /** The bucket now has exactly the lifecycle rules of the request. */
+  readonly hasSameRules?: boolean
+  /** When a lifecycle rule will expire the restored version, or 0 if none will. */
+  readonly expiresMs?: number
+  /** The id of that rule. */
+  readonly ruleId?: string
+}
+type WholeResponse = Required<RestoreResponse>
+const OPTIONAL = { isLeftOut: false, wasClosed: false, hasSameRules: false, expiresMs: 0, ruleId: '' } as const
+const RESTORE_RESPONSE: MessageCodec<WholeResponse> = message<WholeResponse>(
+  'RestoreResponse',
+  () => ({ isNew: false, missingUsers: [], ...OPTIONAL }),
+  {
+    isNew: boolField(1),
+    missingUsers: repeatedField(2, STRING),
+    isLeftOut: boolField(3),
+    wasClosed: boolField(4),
+    hasSameRules: boolField(5),
+    expiresMs: uint64Field(6),
+    ruleId: stringField(7),
+  },
+)
+export const decodeRestoreResponse: MessageCodec<WholeResponse>['decode'] = RESTORE_RESPONSE.decode
+export const encodeRestoreResponse = (response: RestoreResponse): Uint8Array =>
+  RESTORE_RESPONSE.encode({ ...OPTIONAL, ...response })

@@ -1,0 +1,154 @@
+/**
+ * `skein.v1.Files` messages for bucket versioning and for undeleting objects. Field numbers never change; fields may be
+ * added.
+ */
+import type { MessageCodec } from '../etcd/index.ts'
+import { boolField, BYTES, bytesField, message, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
+
+export type KeepRequest = {
+  readonly bucket: string
+  /** `show` only reads; `on` enables versioning; `off` suspends it and keeps existing versions. */
+  readonly act: string
+  /** Days to retain a noncurrent version. */
+  readonly days: number
+}
+
+export type KeepResponse = {
+  /** `never`, `on` or `off`. */
+  readonly state: string
+  /** Days until the earliest bucket-wide lifecycle rule expires noncurrent versions. 0 if there is no such rule. */
+  readonly days: number
+  /**
+   * Enabled lifecycle rules that expire objects or versions. Omits this call's own rule if `days` fully describes it.
+   */
+  readonly rules: readonly RuleSummary[]
+  readonly flaws: readonly RuleFlaw[]
+}
+
+/** What a lifecycle rule expires. A number is 0 if the rule does not have it. */
+export type RuleSummary = {
+  readonly id: string
+  readonly prefix: string
+  readonly hasSizeFilter: boolean
+  /** Current objects expire at this age, or from this date on. */
+  readonly days: number
+  readonly dateMs: number
+  /** Noncurrent versions expire after this many days, except for the newest `newerNoncurrentVersions`. */
+  readonly noncurrentDays: number
+  readonly newerNoncurrentVersions: number
+}
+
+/** A lifecycle rule that an older version has stored and that does not do what it says. */
+export type RuleFlaw = { readonly id: string; readonly flaw: string }
+
+const RULE_SUMMARY: MessageCodec<RuleSummary> = message<RuleSummary>(
+  'RuleSummary',
+  () => ({
+    id: '',
+    prefix: '',
+    hasSizeFilter: false,
+    days: 0,
+    dateMs: 0,
+    noncurrentDays: 0,
+    newerNoncurrentVersions: 0,
+  }),
+  {
+    id: stringField(1),
+    prefix: stringField(2),
+    hasSizeFilter: boolField(3),
+    days: uint64Field(4),
+    dateMs: uint64Field(5),
+    noncurrentDays: uint64Field(6),
+    newerNoncurrentVersions: uint64Field(7),
+  },
+)
+const RULE_FLAW: MessageCodec<RuleFlaw> = message<RuleFlaw>('RuleFlaw', () => ({ id: '', flaw: '' }), {
+  id: stringField(1),
+  flaw: stringField(2),
+})
+
+const KEEP_REQUEST: MessageCodec<KeepRequest> = message<KeepRequest>(
+  'KeepRequest',
+  () => ({ bucket: '', act: '', days: 0 }),
+  { bucket: stringField(1), act: stringField(2), days: uint64Field(3) },
+)
+const KEEP_RESPONSE: MessageCodec<KeepResponse> = message<KeepResponse>(
+  'KeepResponse',
+  () => ({ state: '', days: 0, rules: [], flaws: [] }),
+  {
+    state: stringField(1),
+    days: uint64Field(2),
+    rules: repeatedField(3, RULE_SUMMARY),
+    flaws: repeatedField(4, RULE_FLAW),
+  },
+)
+
+export const decodeKeepRequest: MessageCodec<KeepRequest>['decode'] = KEEP_REQUEST.decode
+export const encodeKeepRequest: MessageCodec<KeepRequest>['encode'] = KEEP_REQUEST.encode
+export const decodeKeepResponse: MessageCodec<KeepResponse>['decode'] = KEEP_RESPONSE.decode
+export const encodeKeepResponse: MessageCodec<KeepResponse>['encode'] = KEEP_RESPONSE.encode
+
+export type UndeleteRequest = {
+  readonly bucket: string
+  readonly prefix: Uint8Array
+  /** Restores objects that existed this long ago. A duration, so that the caller's clock does not matter. */
+  readonly withinMs: number
+  readonly isDryRun: boolean
+  /** Also restores objects that a lifecycle rule has expired. */
+  readonly withExpired: boolean
+  /** `next` from the previous page, or empty. */
+  readonly after: Uint8Array
+}
+/** `next` is the pagination token, empty on the last page. */
+export type UndeleteResponse = {
+  readonly keys: readonly Uint8Array[]
+  readonly next: Uint8Array
+  /** For each of `keys` that a lifecycle rule covers. */
+  readonly expirations: readonly Expiration[]
+}
+
+/** When a lifecycle rule will expire an undeleted object. */
+export type Expiration = {
+  readonly key: string
+  /** The id of the rule. */
+  readonly rule: string
+  readonly atMs: number
+  /** The object is already old enough, so the next daily pass expires it, at `atMs` or before. */
+  readonly isDue: boolean
+}
+
+const EXPIRATION: MessageCodec<Expiration> = message<Expiration>(
+  'Expiration',
+  () => ({ key: '', rule: '', atMs: 0, isDue: false }),
+  { key: stringField(1), rule: stringField(2), atMs: uint64Field(3), isDue: boolField(4) },
+)
+
+const UNDELETE_REQUEST: MessageCodec<UndeleteRequest> = message<UndeleteRequest>(
+  'UndeleteRequest',
+  () => ({
+    bucket: '',
+    prefix: new Uint8Array(0),
+    withinMs: 0,
+    isDryRun: false,
+    withExpired: false,
+    after: new Uint8Array(0),
+  }),
+  {
+    bucket: stringField(1),
+    prefix: bytesField(2),
+    withinMs: uint64Field(3),
+    isDryRun: boolField(4),
+    withExpired: boolField(5),
+    after: bytesField(6),
+  },
+)
+const UNDELETE_RESPONSE: MessageCodec<UndeleteResponse> = message<UndeleteResponse>(
+  'UndeleteResponse',
+  () => ({ keys: [], next: new Uint8Array(0), expirations: [] }),
+  { keys: repeatedField(1, BYTES), next: bytesField(2), expirations: repeatedField(3, EXPIRATION) },
+)
+
+export const decodeUndeleteRequest: MessageCodec<UndeleteRequest>['decode'] = UNDELETE_REQUEST.decode
+export const encodeUndeleteRequest: MessageCodec<UndeleteRequest>['encode'] = UNDELETE_REQUEST.encode
+export const decodeUndeleteResponse: MessageCodec<UndeleteResponse>['decode'] = UNDELETE_RESPONSE.decode
+export const encodeUndeleteResponse: MessageCodec<UndeleteResponse>['encode'] = UNDELETE_RESPONSE.encode

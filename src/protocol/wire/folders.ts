@@ -1,0 +1,73 @@
+/**
+ * Partition keys of a sharded space. All keys with the same partition key stay in one shard, so a transaction can
+ * update them atomically. A key's partition key is its prefix up to and including the first slash, ignoring a leading
+ * slash. A key without a slash is its own partition: `a` is not in `a/`, because keys such as `a-b` sort between them.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import { compareBytes, concatBytes, EMPTY, equalBytes, failure, text, utf8 } from '../../platform/base/index.ts'
+import type { RequestOp, TxnRequest } from '../etcd/index.ts'
+
+/** An etcd key range: an empty `rangeEnd` means a single key, and a zero byte all keys from `key` on. */
+export type KeyInterval = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
+
+const SLASH = 0x2f
+
+/** Returns a key's partition key, or the key itself if it has no such prefix. */
+export function folderOf(key: Uint8Array): Uint8Array {
+  const slash = key.indexOf(SLASH, 1)
+  return slash < 0 ? key : key.subarray(0, slash + 1)
+}
+
+/** Whether a shard may start at this key, which must not be inside a partition. */
+export const isCut = (key: Uint8Array): boolean => key.length > 0 && folderOf(key).length === key.length
+
+/** Whether the whole key range is inside the partition. */
+function isInFolder(folder: Uint8Array, key: Uint8Array, rangeEnd: Uint8Array): boolean {
+  if (!equalBytes(folderOf(key), folder)) return false
+  if (rangeEnd.length === 0) return true
+  // The partition's exclusive upper bound: its prefix with the final slash incremented.
+  const end = folder.at(-1) === SLASH && folder.length > 1 ? after(folder) : concatBytes([folder, Uint8Array.of(0)])
+  return !(rangeEnd.length === 1 && rangeEnd[0] === 0) && compareBytes(rangeEnd, end) <= 0
+}
+
+function after(folder: Uint8Array): Uint8Array {
+  const end = folder.slice()
+  end[end.length - 1] = SLASH + 1
+  return end
+}
+
+/** Returns a failure if the request spans more than one partition key. */
+export function refuseFolders(keys: readonly KeyInterval[]): Failure | undefined {
+  const [first] = keys
+  if (first === undefined) return undefined
+  const folder = folderOf(first.key)
+  const other = keys.find(({ key, rangeEnd }) => !isInFolder(folder, key, rangeEnd))
+  if (other === undefined) return undefined
+  const isRange = equalBytes(folderOf(other.key), folder)
+  const which = isRange ? 'keys after it' : JSON.stringify(text(folderOf(other.key)))
+  return failure('folders-apart', `one request uses the folder ${JSON.stringify(text(folder))} and ${which}`)
+}
+
+/** Returns the keys in all branches of a transaction, so that its validity does not depend on its outcome. */
+export function keysOfTransaction({ compare, success, failure: otherwise }: TxnRequest): readonly KeyInterval[] {
+  return [...compare, ...[...success, ...otherwise].flatMap(keysOfOperation)]
+}
+
+function keysOfOperation(op: RequestOp): readonly KeyInterval[] {
+  switch (op.type) {
+    case 'put':
+      return [{ key: op.put.key, rangeEnd: EMPTY }]
+    case 'range':
+      return [op.range]
+    case 'deleteRange':
+      return [op.deleteRange]
+    case 'txn':
+      return keysOfTransaction(op.txn)
+    case 'take':
+      return [{ key: concatBytes([op.take.queue, utf8('/')]), rangeEnd: EMPTY }]
+    case 'none':
+      return []
+    default:
+      return op satisfies never
+  }
+}

@@ -1,0 +1,460 @@
+/**
+ * Samples of Skein's binary formats: every kind and version, with and without each optional field. `verdictsOn` reports
+ * how a decoder treats small mutations of a sample.
+ */
+import type { RaftMessage } from '../../raft/index.ts'
+import type { GroupId, MemberId, Result } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, groupId, logIndex, memberId, term, toHex, utf8 } from '../../platform/base/index.ts'
+import { decodeChanges, decodeHeld, decodeVector, encodeChanges, encodeHeld, encodeVector } from './causal.ts'
+import type { CausalMessage, Change, Held, Vector } from './causal-types.ts'
+import { decodeCutEntry, decodePartCuts, encodeCutEntry, encodePartCuts } from './cut.ts'
+import type { CutEntry, PartCuts } from './cut.ts'
+import {
+  decodeFollowEntry,
+  decodeFollowRecord,
+  decodeFollowState,
+  encodeFollowEntry,
+  encodeFollowRecord,
+  encodeFollowState,
+} from './follow.ts'
+import type { FollowEntry, FollowRecord } from './follow.ts'
+import {
+  decodeLeaseCheckpoints,
+  decodeLeaseExpiry,
+  encodeLeaseCheckpoints,
+  encodeLeaseExpiry,
+} from './lease-command.ts'
+import type { LeaseCheckpoints, LeaseExpiry } from './lease-command.ts'
+import { decodeMemberChange, decodeMemberRecord, encodeMemberChange, encodeMemberRecord } from './member-change.ts'
+import type { MemberChange, MemberRecord } from './member-change.ts'
+import { decodePartBounds, encodePartBounds } from './part.ts'
+import type { PartBounds } from './part.ts'
+import { decodePeerFrame, encodePeerFrame } from './peer-frame.ts'
+import type { PeerFrame } from './peer-types.ts'
+import { exampleFrames, exampleMessages } from './peer.testkit.ts'
+import {
+  decodeRestoreEntry,
+  decodeRestoreProgress,
+  decodeRestoreRecord,
+  decodeSpaceSettings,
+  encodeRestoreEntry,
+  encodeRestoreProgress,
+  encodeRestoreRecord,
+  encodeSpaceSettings,
+} from './restore.ts'
+import { decodeSpaceChange, decodeSpaceRecord, encodeSpaceChange, encodeSpaceRecord } from './space-change.ts'
+import type { CopyPhase, CopyReason, SpaceChange, SpaceCopy, SpaceRecord } from './space-change.ts'
+
+export type Sample = {
+  readonly name: string
+  readonly value: unknown
+  readonly encode: (value: unknown) => Uint8Array
+  readonly decode: (bytes: Uint8Array) => Result<unknown>
+}
+
+function samplesOf<T>(
+  format: string,
+  encode: (value: T) => Uint8Array,
+  decode: (bytes: Uint8Array) => Result<T>,
+  values: Readonly<Record<string, T>>,
+): readonly Sample[] {
+  return Object.entries(values).map(([name, value]) => ({
+    name: `${format}: ${name}`,
+    value,
+    encode: (other) => encode(other as T),
+    decode,
+  }))
+}
+
+const A: MemberId = memberId(0xa1a2a3a4a5a6a7a8n)
+const B: MemberId = memberId(0xbn)
+const G: GroupId = groupId(0x01020304)
+const INSTANCE = new Uint8Array(16).fill(7)
+
+const copy = (reason: CopyReason, state: CopyPhase = 'stays'): SpaceCopy => ({ id: A, server: B, state, reason })
+const one = { wanted: 1, copies: [copy('created')] }
+/** Covers every replica state and reason. */
+const many = {
+  wanted: 7,
+  copies: [
+    copy('created', 'joining'),
+    copy('number', 'leaving'),
+    ...(['asked', 'away', 'drained', 'balance', 'apart', 'full', 'size', 'end', 'load'] as const).map((reason) =>
+      copy(reason),
+    ),
+  ],
+}
+const low: PartBounds = { start: EMPTY, end: utf8('m/') }
+const middle: PartBounds = { start: utf8('m/'), end: utf8('p') }
+const high: PartBounds = { start: utf8('p'), end: EMPTY }
+
+const spaceChanges: Readonly<Record<string, SpaceChange>> = {
+  'create a strong space': { type: 'create', name: 'orders', ...many },
+  'create an available space': { type: 'create', name: 'carts', kind: 'available', ...one },
+  'create the space for files': { type: 'create', name: '.files', ...one },
+  reserve: { type: 'reserve', name: 'orders', ...one },
+  delete: { type: 'delete', name: 'orders', number: G },
+  'delete whatever has the name': { type: 'delete', name: 'orders', number: groupId(0) },
+  place: { type: 'place', number: G, version: 9, ...many },
+  drain: { type: 'drain', server: A, isDrained: true },
+  'undo a drain': { type: 'drain', server: A, isDrained: false },
+  'allow to read': { type: 'allow', number: G, user: 'ann', right: 'read' },
+  'allow to write': { type: 'allow', number: G, user: 'Zoë', right: 'write' },
+  'allow both': { type: 'allow', number: G, user: '', right: 'readwrite' },
+  'allow nothing': { type: 'allow', number: G, user: 'ann', right: undefined },
+  'create a wide space': {
+    type: 'createWide',
+    name: 'visitors',
+    parts: [
+      { ...low, ...one },
+      { ...middle, ...one },
+      { ...high, ...one },
+    ],
+  },
+  cut: { type: 'cut', number: G, version: 9, at: utf8('m/'), ...one },
+  'settle by opening': { type: 'settle', number: G, isOpen: true },
+  'settle by deleting': { type: 'settle', number: G, isOpen: false },
+  'lead from a zone': { type: 'lead', number: G, zone: 'eu-1a' },
+  'lead from any zone': { type: 'lead', number: G, zone: '' },
+  'number a user': { type: 'numberUser', user: 'ann' },
+}
+
+const space: SpaceRecord = { number: G, name: 'orders', version: 9, ...one, founders: [A, B] }
+const part = { first: groupId(5), ...middle }
+const spaceRecords: Readonly<Record<string, SpaceRecord>> = {
+  strong: { ...space, ...many },
+  'without founders': { ...space, founders: [] },
+  available: { ...space, kind: 'available' },
+  'with a zone': { ...space, leadZone: 'eu-1a' },
+  part: { ...space, name: 'visitors.7', part },
+  'part with a zone': { ...space, name: 'visitors.7', part, leadZone: 'eu-1a' },
+  'closed heir': { ...space, name: 'visitors.7', part: { ...part, cutFrom: { giver: groupId(6), isOpen: false } } },
+  'open heir with a zone': {
+    ...space,
+    name: 'visitors.7',
+    part: { ...part, cutFrom: { giver: groupId(6), isOpen: true } },
+    leadZone: 'eu-1a',
+  },
+}
+
+const urls = ['http://10.0.0.1:7800', 'http://[::1]:7800']
+const memberChanges: Readonly<Record<string, MemberChange>> = {
+  bootstrap: {
+    type: 'bootstrap',
+    members: [
+      { id: A, name: 'S1' },
+      { id: B, name: 'Größe' },
+    ],
+  },
+  'add a learner': { type: 'add', id: A, peerUrls: urls, isLearner: true, replaces: undefined },
+  'add in the place of another': { type: 'add', id: A, peerUrls: [], isLearner: false, replaces: B },
+  remove: { type: 'remove', id: A },
+  update: { type: 'update', id: A, peerUrls: urls },
+  promote: { type: 'promote', id: A },
+  publish: { type: 'publish', id: A, name: 'S1', peerUrls: [], clientUrls: urls, instance: INSTANCE },
+  raise: { type: 'raise', level: 0x0102 },
+}
+const unborn = { name: '', peerUrls: urls, clientUrls: [], instance: undefined, joining: true, replaces: B }
+const memberRecords: Readonly<Record<string, MemberRecord>> = {
+  'before the first start': { ...unborn, leaves: false },
+  started: { ...unborn, name: 'S1', instance: INSTANCE, joining: false, replaces: undefined, leaves: false },
+  leaving: { ...unborn, name: 'S1', instance: INSTANCE, joining: false, replaces: undefined, leaves: true },
+}
+
+const cutEntries: Readonly<Record<string, CutEntry>> = {
+  begin: { type: 'begin', heir: G, at: utf8('m/') },
+  drop: { type: 'drop', heir: G },
+  give: { type: 'give', heir: G },
+  given: { type: 'given', heir: G },
+  discard: { type: 'discard', heir: G },
+  receive: { type: 'receive' },
+  'take pages': {
+    type: 'take',
+    from: { type: 'key', key: EMPTY },
+    to: { type: 'key', key: utf8('n') },
+    pairs: [
+      { key: utf8('m'), stored: utf8('first') },
+      { key: utf8('mm'), stored: EMPTY },
+    ],
+  },
+  'take changes': {
+    type: 'take',
+    from: { type: 'change', main: 0x010203040506, sub: 0 },
+    to: { type: 'change', main: 0x010203040506, sub: 7 },
+    pairs: [],
+  },
+  open: { type: 'open', revision: 258 },
+}
+const partCuts: Readonly<Record<string, PartCuts>> = {
+  none: { highest: 0, gifts: [] },
+  running: { highest: 7, running: { heir: G, at: utf8('m/'), since: 258 }, gifts: [] },
+  'receiving pages': { highest: 0, receiving: { type: 'key', key: utf8('n') }, gifts: [] },
+  'receiving changes': { highest: 0, receiving: { type: 'change', main: 258, sub: 3 }, gifts: [] },
+  gifts: {
+    highest: 9,
+    gifts: [
+      { heir: groupId(9), ...low, revision: 9, phase: 'closed' },
+      { heir: groupId(8), ...middle, revision: 8, phase: 'given' },
+      { heir: groupId(7), ...high, revision: 7, phase: 'discarded' },
+    ],
+  },
+}
+
+const dot = { run: 0xf1f2f3f4f5f6f7f8n, number: 3 }
+const other = { run: 4n, number: 1 }
+const at = (number: number): Omit<Change, 'effect'> => ({ dot: { ...dot, number }, cell: utf8('c'), replaces: [] })
+const changes: Readonly<Record<string, readonly Change[]>> = {
+  none: [],
+  'a value': [{ ...at(3), replaces: [other, dot], effect: { type: 'put', timeMs: 258, bytes: utf8('v') } }],
+  'a value that ends': [{ ...at(3), effect: { type: 'put', timeMs: 258, bytes: EMPTY, endsMs: 9 } }],
+  'an addition': [{ ...at(3), effect: { type: 'add', life: other, amount: -2n } }],
+  'an addition that ends': [{ ...at(3), effect: { type: 'add', life: other, amount: 2n, endsMs: 9 } }],
+  'the first addition': [{ ...at(3), effect: { type: 'add', life: dot, amount: 2n } }],
+  'the first addition, with an end': [{ ...at(3), effect: { type: 'add', life: dot, amount: 2n, endsMs: 9 } }],
+  'a removal, and others that follow it or do not': [
+    { ...at(3), effect: { type: 'remove' } },
+    { ...at(4), effect: { type: 'remove' } },
+    { ...at(6), effect: { type: 'remove' } },
+    { ...at(7), dot: other, effect: { type: 'remove' } },
+  ],
+}
+const value: Held = { dot, timeMs: 258, bytes: utf8('v'), shares: [] }
+const sum: Held = { dot: other, timeMs: 0, bytes: EMPTY, shares: [{ run: 4n, upTo: 9, sum: -2n }] }
+const held: Readonly<Record<string, readonly Held[]>> = {
+  none: [],
+  values: [value, sum],
+  'values of which one ends': [{ ...value, endsMs: 9 }, sum],
+}
+const vectors: Readonly<Record<string, Vector>> = {
+  empty: new Map(),
+  'two runs': new Map([
+    [dot.run, 3],
+    [4n, 1],
+  ]),
+}
+const vector = new Map([[dot.run, 3]])
+const cells = { type: 'cells', stream: 2, sequence: 1, vector } as const
+const causalMessages: Readonly<Record<string, CausalMessage>> = {
+  ask: { type: 'ask', vector },
+  changes: { type: 'changes', changes: Object.values(changes).flat() },
+  cells: { ...cells, cells: [{ key: utf8('c'), held: [value, sum] }], isLast: false },
+  'cells with a value that ends': {
+    ...cells,
+    cells: [
+      { key: utf8('c'), held: [sum] },
+      { key: utf8('d'), held: [{ ...value, endsMs: 9 }] },
+    ],
+    isLast: true,
+  },
+  what: { type: 'what', number: 258 },
+  have: { type: 'have', number: 258, vector },
+  more: { type: 'more', stream: 2, taken: 1 },
+}
+
+const { hashReply, snapshotAck, spaces } = exampleFrames
+const failure = { code: 'disk-full', message: 'größer' } as const
+const config = { voters: [B, A], votersOutgoing: [], learners: [A], learnersNext: [], autoLeave: false }
+const snapshot = { ...exampleMessages.snapshot, meta: { index: logIndex(8), term: term(4), config } } as RaftMessage
+const levelled = { ...snapshot, meta: { index: logIndex(8), term: term(4), config: { ...config, level: 258 } } }
+const raft = (message: RaftMessage): PeerFrame => ({ type: 'raft', messages: [{ group: G, message }] })
+const frames: Readonly<Record<string, PeerFrame>> = {
+  ...exampleFrames,
+  ...Object.fromEntries(Object.entries(exampleMessages).map(([type, message]) => [`Raft ${type}`, raft(message)])),
+  'Raft heartbeat that asks for a promise': raft({ ...exampleMessages.heartbeat, promiseMs: 1_200 } as RaftMessage),
+  'Raft heartbeatReply with a promise': raft({ ...exampleMessages.heartbeatReply, isPromised: true } as RaftMessage),
+  'Raft snapshot during no change': raft(snapshot),
+  'Raft snapshot with a level': raft(levelled),
+  'two Raft messages': {
+    type: 'raft',
+    messages: [
+      { group: G, message: exampleMessages.heartbeat },
+      { group: groupId(0), message: exampleMessages.timeoutNow },
+    ],
+  },
+  'snapshotAck without a failure': { type: 'snapshotAck', group: G, stream: 2, accepted: true },
+  'hashReply with a failure': { type: 'hashReply', group: G, id: 3, failure },
+  'hashReply with nothing': { type: 'hashReply', group: G, id: 3 },
+  'hashReply with both': { ...hashReply, failure } as PeerFrame,
+  'snapshotAck with a failure and accepted': { ...snapshotAck, accepted: true } as PeerFrame,
+  'spaces with full folders and figures': {
+    ...spaces,
+    figures: { sizeBytes: 4096, writesPerMinute: 0 },
+    fullFolders: [G, groupId(5)],
+  } as PeerFrame,
+  'spaces of a server that has none': {
+    type: 'spaces',
+    copies: [],
+    ports: [],
+    site: { zone: '', machine: '' },
+    isFull: false,
+    figures: undefined,
+    fullFolders: [],
+  },
+  ...Object.fromEntries(
+    Object.entries(causalMessages).map(([name, message]) => [`causal ${name}`, { type: 'causal', group: G, message }]),
+  ),
+}
+
+const expiries: Readonly<Record<string, LeaseExpiry>> = {
+  none: { term: term(5), ids: [] },
+  two: { term: term(5), ids: [0x1234n, -2n] },
+}
+const checkpoints: Readonly<Record<string, LeaseCheckpoints>> = {
+  none: { term: term(5), checkpoints: [] },
+  two: {
+    term: term(5),
+    checkpoints: [
+      { id: 0x1234n, remaining: 0 },
+      { id: -2n, remaining: 430 },
+    ],
+  },
+}
+
+const revision = {
+  main: 7,
+  changes: [
+    { key: utf8('a'), value: utf8('one'), lease: -2n },
+    { key: utf8('b'), value: undefined, lease: 0n },
+  ],
+}
+const followEntries: Readonly<Record<string, FollowEntry>> = {
+  look: { type: 'look' },
+  news: { type: 'news', seen: 9, revisions: [revision], granted: [{ id: -2n, ttl: 60 }], gone: [5n] },
+  compact: { type: 'compact', revision: 6 },
+  phase: { type: 'phase', phase: 'equal', etcd: 0x99n, turn: 4n, alarm: 5n, after: 3n, revision: 7 },
+}
+const following: FollowRecord = {
+  phase: 'following',
+  etcd: 0x99n,
+  turn: 3n,
+  alarm: 0n,
+  sinceMs: 1_000,
+  heardMs: 2_000,
+  seen: 9,
+}
+
+export const SAMPLES: readonly Sample[] = [
+  ...samplesOf('change of the catalogue', encodeSpaceChange, decodeSpaceChange, spaceChanges),
+  ...samplesOf('record of a space', encodeSpaceRecord, decodeSpaceRecord, spaceRecords),
+  ...samplesOf('change of members', encodeMemberChange, decodeMemberChange, memberChanges),
+  ...samplesOf('record of a member', encodeMemberRecord, decodeMemberRecord, memberRecords),
+  ...samplesOf('bounds of a part', encodePartBounds, decodePartBounds, { first: low, middle, last: high }),
+  ...samplesOf('entry of a cut', encodeCutEntry, decodeCutEntry, cutEntries),
+  ...samplesOf('cuts of a part', encodePartCuts, decodePartCuts, partCuts),
+  ...samplesOf('entry of following', encodeFollowEntry, decodeFollowEntry, followEntries),
+  ...samplesOf('record of following', encodeFollowRecord, decodeFollowRecord, { one: following }),
+  ...samplesOf('state of following', encodeFollowState, decodeFollowState, {
+    new: { ...following, revision: 7, compactedRevision: -1, nowMs: 2_500, leases: [{ id: -2n, ttl: 60 }] },
+  }),
+  ...samplesOf('restore entry', encodeRestoreEntry, decodeRestoreEntry, {
+    reserve: { type: 'reserve' },
+    begin: { type: 'begin', backup: utf8('sum'), revision: 7 },
+    records: {
+      type: 'records',
+      backup: utf8('sum'),
+      after: utf8('a'),
+      records: [{ key: utf8('b'), value: utf8('c') }],
+    },
+    finish: { type: 'finish', backup: utf8('sum'), after: utf8('b'), compactedRevision: undefined },
+    compacted: { type: 'finish', backup: utf8('sum'), after: utf8('b'), compactedRevision: 5 },
+  }),
+  ...samplesOf('progress of a restore', encodeRestoreProgress, decodeRestoreProgress, {
+    one: { phase: 'restoring', last: utf8('b'), revision: 1 },
+  }),
+  ...samplesOf('record of a restore', encodeRestoreRecord, decodeRestoreRecord, {
+    one: {
+      phase: 'restoring',
+      backup: utf8('sum'),
+      revision: 7,
+      last: utf8('b'),
+      keys: 2,
+      leases: 1,
+      hasAuth: true,
+      authRevision: 4,
+    },
+  }),
+  ...samplesOf('settings of a space', encodeSpaceSettings, decodeSpaceSettings, {
+    one: [{ start: utf8('m'), copies: 5, leadZone: 'east' }],
+  }),
+  ...samplesOf('changes of an available space', encodeChanges, decodeChanges, changes),
+  ...samplesOf('values of a cell', encodeHeld, decodeHeld, held),
+  ...samplesOf('vector', encodeVector, decodeVector, vectors),
+  ...samplesOf('expiry of leases', encodeLeaseExpiry, decodeLeaseExpiry, expiries),
+  ...samplesOf('checkpoint of leases', encodeLeaseCheckpoints, decodeLeaseCheckpoints, checkpoints),
+  ...samplesOf('frame', (frame: PeerFrame) => concatBytes(encodePeerFrame(frame)), decodePeerFrame, frames),
+]
+
+/** Byte values to substitute: every valid tag, flag and version, plus some invalid ones. */
+const TRIED: readonly number[] = [...Array.from({ length: 24 }, (_, i) => i), 46, 97, 128, 255]
+/** Trailing bytes to append to a sample. */
+const REST: readonly Uint8Array[] = [
+  ...[1, 2, 4, 8, 16].map((length) => new Uint8Array(length)),
+  Uint8Array.of(1),
+  Uint8Array.of(255),
+  Uint8Array.of(1, 0, 0, 0, 7, 0, 0, 0),
+]
+
+/**
+ * The mutations of a sample that its decoder accepts. An arrow shows the re-encoded bytes if they differ.
+ * - `shorter`: accepted truncation lengths.
+ * - `longer`: accepted trailing bytes.
+ * - `changed`: accepted byte values at each position.
+ */
+export type Verdicts = {
+  readonly shorter: string
+  readonly longer: string
+  readonly changed: Readonly<Record<string, string>>
+}
+
+export function verdictsOn({ encode, decode }: Sample, bytes: Uint8Array): Verdicts {
+  /** Returns undefined if the decoder rejects the bytes. */
+  const taken = (form: Uint8Array): string | undefined => {
+    const decoded = decode(form)
+    if (decoded.ok) {
+      const again = toHex(encode(decoded.value))
+      return again === toHex(form) ? '' : ` → ${again}`
+    }
+    if (decoded.error.code !== 'protocol-error') throw new Error(`refused with ${decoded.error.code}`)
+    return undefined
+  }
+  const named = (forms: readonly (readonly [string, Uint8Array])[]): string =>
+    forms
+      .flatMap(([name, form]) => {
+        const again = taken(form)
+        return again === undefined ? [] : [`${name}${again}`]
+      })
+      .join(', ')
+  const changed = Array.from(bytes, (_, at) => {
+    const values = groupBy(TRIED.keys(), (i) => taken(bytes.with(at, TRIED[i] ?? 0)))
+    values.delete(undefined)
+    return Array.from(values, ([again, tried]) => `${rangesOf(tried, (i) => TRIED[i] ?? 0)}${again}`).join(', ')
+  })
+  return {
+    shorter: named(Array.from(bytes, (_, length) => [`${length}`, bytes.subarray(0, length)])),
+    longer: named(REST.map((rest) => [toHex(rest), concatBytes([bytes, rest])])),
+    changed: Object.fromEntries(
+      Array.from(
+        groupBy(changed.keys(), (at) => changed[at] ?? ''),
+        ([values, positions]) => [rangesOf(positions, (at) => at), values],
+      ),
+    ),
+  }
+}
+
+function groupBy<K>(numbers: Iterable<number>, keyOf: (number: number) => K): Map<K, number[]> {
+  const groups = new Map<K, number[]>()
+  for (const number of numbers) {
+    const key = keyOf(number)
+    groups.set(key, [...(groups.get(key) ?? []), number])
+  }
+  return groups
+}
+
+/** Formats ascending numbers, with consecutive ones as a range. `nameOf` maps each to the printed value. */
+function rangesOf(numbers: readonly number[], nameOf: (number: number) => number): string {
+  const starts = numbers.filter((number, i) => numbers[i - 1] !== number - 1)
+  const ends = numbers.filter((number, i) => numbers[i + 1] !== number + 1)
+  return starts
+    .map((start, i) => (start === ends[i] ? nameOf(start) : `${nameOf(start)}-${nameOf(ends[i] ?? 0)}`))
+    .join(' ')
+}

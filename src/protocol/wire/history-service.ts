@@ -1,0 +1,95 @@
+/**
+ * `skein.v1.Store/History`: a paginated list of past key changes, with their times and users. Field numbers never
+ * change; fields may be added.
+ */
+import { EMPTY } from '../../platform/base/index.ts'
+import type { KeyValue, MessageCodec } from '../etcd/index.ts'
+import {
+  boolField,
+  bytesField,
+  KEY_VALUE,
+  message,
+  messageField,
+  repeatedField,
+  stringField,
+  uint64Field,
+} from '../etcd/index.ts'
+
+export const HISTORY_PATH = '/skein.v1.Store/History'
+
+export type HistoryRequest = {
+  readonly key: Uint8Array
+  readonly rangeEnd: Uint8Array
+  /** The revision at which the previous page ended. If 0, `afterMs` and `withinMs` set the start. */
+  readonly revision: number
+  readonly sub: number
+  /** Only changes after this time, in Unix milliseconds. 0 means no limit. */
+  readonly afterMs: number
+  /** Only changes in this many most recent milliseconds, by the servers' clocks. 0 means no limit. */
+  readonly withinMs: number
+}
+
+export type HistoryChange = {
+  /** A deletion has only the key and, as `modRevision`, the revision that deleted it. */
+  readonly kv: KeyValue
+  readonly isDeletion: boolean
+  /** Unix milliseconds. 0 if the change predates the recording of times. */
+  readonly timeMs: number
+  /** Empty if the change was anonymous or its user is unknown. */
+  readonly user: string
+}
+
+export type HistoryResponse = {
+  readonly changes: readonly HistoryChange[]
+  /** The start of the next page. `nextRevision` is 0 on the last page. */
+  readonly nextRevision: number
+  readonly nextSub: number
+  /** Whether some requested changes are missing because of compaction. */
+  readonly isCut: boolean
+}
+
+const REQUEST: MessageCodec<HistoryRequest> = message<HistoryRequest>(
+  'HistoryRequest',
+  () => ({ key: EMPTY, rangeEnd: EMPTY, revision: 0, sub: 0, afterMs: 0, withinMs: 0 }),
+  {
+    key: bytesField(1),
+    rangeEnd: bytesField(2),
+    revision: uint64Field(3),
+    sub: uint64Field(4),
+    afterMs: uint64Field(5),
+    withinMs: uint64Field(6),
+  },
+)
+
+/** A new object each time, because the decoder fills it. */
+const keyValue = (): KeyValue => ({
+  key: EMPTY,
+  value: EMPTY,
+  createRevision: 0,
+  modRevision: 0,
+  version: 0,
+  lease: 0n,
+})
+
+const CHANGE: MessageCodec<HistoryChange> = message<HistoryChange>(
+  'HistoryChange',
+  () => ({ kv: keyValue(), isDeletion: false, timeMs: 0, user: '' }),
+  { kv: messageField(1, KEY_VALUE), isDeletion: boolField(2), timeMs: uint64Field(3), user: stringField(4) },
+)
+
+/** Field 1 is etcd's response header, which the server prepends. */
+const RESPONSE: MessageCodec<HistoryResponse> = message<HistoryResponse>(
+  'HistoryResponse',
+  () => ({ changes: [], nextRevision: 0, nextSub: 0, isCut: false }),
+  {
+    changes: repeatedField(2, CHANGE),
+    nextRevision: uint64Field(3),
+    nextSub: uint64Field(4),
+    isCut: boolField(5),
+  },
+)
+
+export const decodeHistoryRequest: MessageCodec<HistoryRequest>['decode'] = REQUEST.decode
+export const encodeHistoryRequest: MessageCodec<HistoryRequest>['encode'] = REQUEST.encode
+export const decodeHistoryResponse: MessageCodec<HistoryResponse>['decode'] = RESPONSE.decode
+export const encodeHistoryResponse: MessageCodec<HistoryResponse>['encode'] = RESPONSE.encode

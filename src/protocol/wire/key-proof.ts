@@ -1,0 +1,30 @@
+/**
+ * Challenge-response check of the cluster key, made before a server asks to join. With a wrong key it would be added as
+ * a member that no peer accepts. It sends a random nonce to `PROVE_KEY_PATH` and verifies the response with its own
+ * key.
+ */
+import { EMPTY } from '../../platform/base/index.ts'
+import type { MessageCodec } from '../etcd/index.ts'
+import { bytesField, message } from '../etcd/index.ts'
+
+export const PROVE_KEY_PATH = '/skein.v1.Server/ProveKey'
+
+export const KEY_NONCE_BYTES = 16
+
+/** `proof` is the HMAC of `nonce` under the cluster key. */
+type ProveKeyRequest = { readonly nonce: Uint8Array }
+type ProveKeyResponse = { readonly proof: Uint8Array }
+
+const REQUEST: MessageCodec<ProveKeyRequest> = message<ProveKeyRequest>('ProveKeyRequest', () => ({ nonce: EMPTY }), {
+  nonce: bytesField(1),
+})
+const RESPONSE: MessageCodec<ProveKeyResponse> = message<ProveKeyResponse>(
+  'ProveKeyResponse',
+  () => ({ proof: EMPTY }),
+  { proof: bytesField(1) },
+)
+
+export const decodeProveKeyRequest: MessageCodec<ProveKeyRequest>['decode'] = REQUEST.decode
+export const encodeProveKeyRequest: MessageCodec<ProveKeyRequest>['encode'] = REQUEST.encode
+export const decodeProveKeyResponse: MessageCodec<ProveKeyResponse>['decode'] = RESPONSE.decode
+export const encodeProveKeyResponse: MessageCodec<ProveKeyResponse>['encode'] = RESPONSE.encode

@@ -1,0 +1,114 @@
+/**
+ * Membership changes, which share a log entry with the resulting Raft configuration, and member records. The formats
+ * are persisted and frozen; a change needs a new version number.
+ *
+ * Little-endian: version u8 (1), for a change its kind u8, then the fields in table order. Strings and lists have a u32
+ * length prefix, an instance id a presence flag. A leaving member's record differs only in having version 2.
+ */
+import type { MemberId, Result } from '../../platform/base/index.ts'
+import { getRaw, getU64, putRaw, putU64 } from './peer-bytes.ts'
+import type { Codec } from './table.ts'
+import { flag, format, list, member, oneOf, optional, record, text, u16, word } from './table.ts'
+
+/** Limits on a member's name and each URL, in UTF-8 bytes, and on the number of URLs of each kind. */
+export const MAX_MEMBER_NAME_BYTES = 128
+export const MAX_MEMBER_URL_BYTES = 512
+export const MAX_MEMBER_URLS = 8
+const MAX_BOOTSTRAP_MEMBERS = 64
+const INSTANCE_BYTES = 16
+
+/** Everything about a member but its role, which is in the Raft configuration. */
+export type MemberRecord = {
+  /** Empty until the member's server has started. */
+  readonly name: string
+  /** The addresses that peers connect to, as `http://HOST:PORT`. */
+  readonly peerUrls: readonly string[]
+  readonly clientUrls: readonly string[]
+  /** 16 random bytes generated at the server's first start. Undefined until then. */
+  readonly instance: Uint8Array | undefined
+  /** The leader promotes this learner to voter once it has caught up. */
+  readonly joining: boolean
+  /** The member that this one replaces when it is promoted. */
+  readonly replaces: MemberId | undefined
+  /**
+   * The member was replaced as a voter, and is removed once it has no replicas or blobs. Written only if all members
+   * support the feature level of the same name (platform/base/levels.ts).
+   */
+  readonly leaves: boolean
+}
+
+export type MemberChange =
+  /** Creates the cluster. Each server announces its addresses later, with `publish`. */
+  | { readonly type: 'bootstrap'; readonly members: readonly { readonly id: MemberId; readonly name: string }[] }
+  /** Adds a learner. Unless `isLearner` is set, it is promoted once it has caught up, replacing `replaces` if given. */
+  | {
+      readonly type: 'add'
+      readonly id: MemberId
+      readonly peerUrls: readonly string[]
+      readonly isLearner: boolean
+      readonly replaces: MemberId | undefined
+    }
+  | { readonly type: 'remove'; readonly id: MemberId }
+  | { readonly type: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
+  | { readonly type: 'promote'; readonly id: MemberId }
+  /** Raises the cluster feature level (platform/base/levels.ts). Written only if every member supports the new level. */
+  | { readonly type: 'raise'; readonly level: number }
+  /** A server announces its name and addresses. `peerUrls` is left empty, because it does not change. */
+  | {
+      readonly type: 'publish'
+      readonly id: MemberId
+      readonly name: string
+      readonly peerUrls: readonly string[]
+      readonly clientUrls: readonly string[]
+      readonly instance: Uint8Array
+    }
+
+const name = text(MAX_MEMBER_NAME_BYTES)
+const urls = list(text(MAX_MEMBER_URL_BYTES), 0, MAX_MEMBER_URLS)
+/** Decodes to a copy, because the member record outlives the log entry. */
+const instance: Codec<Uint8Array> = {
+  put: putRaw,
+  get: (reader) => getRaw(reader, INSTANCE_BYTES).slice(),
+  leastBytes: INSTANCE_BYTES,
+}
+/** A member id, or 0 for none. Every other u64 is a valid member id. */
+const replaces: Codec<MemberId | undefined> = {
+  put: (writer, id) => putU64(writer, id ?? 0n),
+  get: (reader) => (getU64(reader) || undefined) as MemberId | undefined,
+  leastBytes: 8,
+}
+
+const CHANGE = format(
+  'a membership change',
+  1,
+  oneOf<MemberChange>('kind of change', {
+    bootstrap: [1, { members: list(record({ id: member, name }), 0, MAX_BOOTSTRAP_MEMBERS) }],
+    add: [2, { id: member, peerUrls: urls, isLearner: flag, replaces }],
+    remove: [3, { id: member }],
+    update: [4, { id: member, peerUrls: urls }],
+    promote: [5, { id: member }],
+    publish: [6, { id: member, name, peerUrls: urls, clientUrls: urls, instance }],
+    raise: [7, { level: u16 }],
+  }),
+)
+
+const RECORD = format(
+  'the record of a member',
+  undefined,
+  record<MemberRecord>({
+    // Doubles as the format version: 1, or 2 for a leaving member.
+    leaves: word('version', [false, true], 1),
+    name,
+    peerUrls: urls,
+    clientUrls: urls,
+    instance: optional(instance),
+    joining: flag,
+    replaces,
+  }),
+)
+
+export const encodeMemberChange = (change: MemberChange): Uint8Array => CHANGE.encode(change)
+export const decodeMemberChange = (bytes: Uint8Array): Result<MemberChange> => CHANGE.decode(bytes)
+export const encodeMemberRecord = (written: MemberRecord): Uint8Array => RECORD.encode(written)
+/** Fails with protocol-error. The record shares no memory with `bytes`. */
+export const decodeMemberRecord = (bytes: Uint8Array): Result<MemberRecord> => RECORD.decode(bytes)

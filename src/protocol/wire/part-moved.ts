@@ -1,0 +1,41 @@
+/**
+ * The redirect by which a shard reports that keys have moved to another shard. Calls carry it in the trailer
+ * `MOVED_METADATA`, with the failure `part-moved`. Watches carry it in the cancel reason, because etcd's message has no
+ * other field for it.
+ */
+import { fromBase64, toBase64 } from '../../platform/base/index.ts'
+import type { MessageCodec } from '../etcd/index.ts'
+import { message, messageField, uint64Field } from '../etcd/index.ts'
+import type { SpaceView } from './space-service.ts'
+import { SPACE } from './space-service.ts'
+
+export const MOVED_METADATA = 'skein-moved'
+
+export type PartMoved = {
+  /** The shard that now owns the keys, as listed by `Spaces/Parts`. */
+  readonly part: SpaceView
+  /** The last revision at which the old shard owned the keys. The new shard continues after it. */
+  readonly revision: number
+}
+
+const MOVED: MessageCodec<{ readonly part?: SpaceView; readonly revision: number }> = message<{
+  readonly part?: SpaceView
+  readonly revision: number
+}>('PartMoved', () => ({ revision: 0 }), { part: messageField(1, SPACE), revision: uint64Field(2) })
+
+const REASON = /^skein: part-moved ([A-Za-z0-9+/=]+)$/
+
+export const encodePartMoved = (moved: PartMoved): string => toBase64(MOVED.encode(moved))
+
+/** Returns undefined if the text is not a valid shard redirect. */
+export function decodePartMoved(text: string | undefined): PartMoved | undefined {
+  const bytes = text === undefined ? undefined : fromBase64(text)
+  const moved = bytes === undefined ? undefined : MOVED.decode(bytes)
+  if (moved?.ok !== true || moved.value.part === undefined || moved.value.part.name === '') return undefined
+  return { part: moved.value.part, revision: moved.value.revision }
+}
+
+export const reasonOfMove = (moved: PartMoved): string => `skein: part-moved ${encodePartMoved(moved)}`
+
+/** Parses a watch's `cancelReason`. Undefined if it is not a shard redirect. */
+export const moveOfReason = (reason: string): PartMoved | undefined => decodePartMoved(REASON.exec(reason)?.[1])

@@ -1,0 +1,144 @@
+/**
+ * Encodes peer frames: format u8, tag u8, then the fields in table order (see peer-types.ts). Numbers are 8 bytes,
+ * little-endian, below 2^53; groups are u32; byte strings and lists have a u32 length prefix, optional fields a flag.
+ * The `links` module delimits and checksums frames.
+ *
+ * Guarantees: (1) decode(encode(frame)) equals the frame; (2) for any input, decoding returns a frame or a
+ * protocol-error, never throws, and allocates memory linear in the input size.
+ */
+import type { FailureCode, Result } from '../../platform/base/index.ts'
+import { FAILURE_KINDS } from '../../platform/base/index.ts'
+import { causalMessage } from './causal.ts'
+import type { Writer } from './peer-bytes.ts'
+import { fault, finishReader, finishWriter, getU8, putU8, startReader, startWriter } from './peer-bytes.ts'
+import { getRaftMessage, MIN_RAFT_MESSAGE_BYTES, putRaftMessage } from './peer-raft.ts'
+import { SERVED } from './peer-space.ts'
+import type { LeaseAnswer, LeaseAsk, PeerFrame, SnapshotPair } from './peer-types.ts'
+import { MAX_LEASE_ASKS, MAX_TEXT_CHARS } from './peer-types.ts'
+import type { Codec, Fields } from './table.ts'
+import {
+  bytes,
+  checked,
+  count,
+  flag,
+  group,
+  i64,
+  index,
+  leftOut,
+  list,
+  member,
+  oneOf,
+  record,
+  term,
+  text,
+  u32,
+  u64,
+  word,
+} from './table.ts'
+
+const FORMAT = 1
+const SHARED_BYTES = 4_096
+const MAX_VERSION_BYTES = 64
+
+type RaftMessages = Extract<PeerFrame, { readonly type: 'raft' }>['messages']
+type RunOfPast = Extract<PeerFrame, { readonly type: 'pastKnown' }>['runs'][number]
+type HashResult = NonNullable<Extract<PeerFrame, { readonly type: 'hashReply' }>['result']>
+
+const raftMessage: Codec<RaftMessages[number]> = {
+  put: (writer, sent) => putRaftMessage(writer, sent.group, sent.message),
+  get: getRaftMessage,
+  leastBytes: MIN_RAFT_MESSAGE_BYTES,
+}
+/** A UTF-16 code unit takes at most three bytes in UTF-8. */
+const message = text(MAX_TEXT_CHARS * 3)
+const FAILURE: Fields<{ readonly code: FailureCode; readonly message: string }> = {
+  // An unknown failure code is a decoding error, so new codes need a new protocol number.
+  code: checked(text(), (code) => Object.hasOwn(FAILURE_KINDS, code), 'unknown failure code') as Codec<FailureCode>,
+  message: { ...message, put: (writer, why) => message.put(writer, why.slice(0, MAX_TEXT_CHARS)) },
+}
+const failure = leftOut(record(FAILURE))
+/** Encoded plus one, because it may be -1 and peer frames carry only unsigned numbers. */
+const compactedRevision: Codec<number> = {
+  put: (writer, revision) => count.put(writer, revision + 1),
+  get: (reader) => count.get(reader) - 1,
+  leastBytes: count.leastBytes,
+}
+const stream = { group, stream: count } as const
+
+const FRAME = oneOf<PeerFrame>('kind of frame', {
+  raft: [1, { messages: list(raftMessage) }],
+  proposal: [2, { group, server: member, incarnation: u64, sequence: count, command: bytes }],
+  proposalRefused: [3, { group, incarnation: u64, sequence: count, ...FAILURE }],
+  snapshotStart: [4, { ...stream, from: member, to: member, term, index, indexTerm: term, config: bytes }],
+  snapshotChunk: [5, { ...stream, sequence: count, pairs: list(record<SnapshotPair>({ key: bytes, value: bytes })) }],
+  snapshotEnd: [6, { ...stream, pairs: count }],
+  snapshotAck: [7, { ...stream, accepted: flag, failure }],
+  stopping: [8, {}],
+  snapshotProgress: [9, { ...stream, received: count }],
+  leaseAsks: [
+    10,
+    {
+      group,
+      incarnation: u64,
+      asks: list(record<LeaseAsk>({ number: count, renew: flag, lease: i64 }), 0, MAX_LEASE_ASKS),
+    },
+  ],
+  leaseAnswers: [
+    11,
+    {
+      group,
+      incarnation: u64,
+      answers: list(
+        record<LeaseAnswer>({
+          number: count,
+          knowledge: word('knowledge of a lease', ['known', 'unknown', 'refused']),
+          grantedTtl: count,
+          remainingMs: count,
+        }),
+        0,
+        MAX_LEASE_ASKS,
+      ),
+    },
+  ],
+  spaces: [12, SERVED],
+  causal: [13, { group, message: causalMessage }],
+  version: [14, { version: text(MAX_VERSION_BYTES) }],
+  hashRequest: [16, { group, id: count, revision: count }],
+  hashReply: [
+    17,
+    {
+      group,
+      id: count,
+      result: leftOut(record<HashResult>({ hash: u32, revision: count, compactedRevision })),
+      failure,
+    },
+  ],
+  clock: [18, { wallMs: count }],
+  pastKnown: [19, { sinceMs: count, runs: list(record<RunOfPast>({ run: text(), number: count })) }],
+  pastEvents: [20, { events: list(text()) }],
+})
+
+/** Returns the frame as buffers to be concatenated. Large byte strings are not copied. */
+export function encodePeerFrame(frame: PeerFrame): readonly Uint8Array[] {
+  return encodeWith(startWriter(), frame)
+}
+
+/** Returns a reusable encoder whose small frames share a buffer. */
+export function createPeerEncoder(): typeof encodePeerFrame {
+  const writer = startWriter(SHARED_BYTES)
+  return (frame) => encodeWith(writer, frame)
+}
+
+function encodeWith(writer: Writer, frame: PeerFrame): readonly Uint8Array[] {
+  putU8(writer, FORMAT)
+  FRAME.put(writer, frame)
+  return finishWriter(writer)
+}
+
+/** Fails with protocol-error. Byte strings in the frame are views of `bytes`. */
+export function decodePeerFrame(encoded: Uint8Array): Result<PeerFrame> {
+  const reader = startReader(encoded)
+  const found = getU8(reader)
+  if (found !== FORMAT) fault(reader, `format ${found} is not ${FORMAT}`)
+  return finishReader(reader, 'a frame between members', FRAME.get(reader))
+}

@@ -1,0 +1,183 @@
+/**
+ * The messages that members exchange after the handshake. New kinds or fields, including in Raft messages, need a new
+ * protocol number in the handshake.
+ */
+import type { FailureCode, GroupId, LogIndex, MemberId, Term } from '../../platform/base/index.ts'
+import type { RaftMessage } from '../../raft/index.ts'
+import type { CausalMessage } from './causal-types.ts'
+
+export type SnapshotPair = { readonly key: Uint8Array; readonly value: Uint8Array }
+
+/**
+ * A lease TTL query to the leader, which owns lease clocks. `renew` makes it a keep-alive; `number` is a request id.
+ */
+export type LeaseAsk = { readonly number: number; readonly renew: boolean; readonly lease: bigint }
+
+/**
+ * `known`: the lease has `remainingMs` left. `unknown`: no such lease. `refused`: the server could not confirm its
+ * leadership and did nothing. Unknown times are 0.
+ */
+export type LeaseKnowledge = 'known' | 'unknown' | 'refused'
+
+export type LeaseAnswer = {
+  readonly number: number
+  readonly knowledge: LeaseKnowledge
+  readonly grantedTtl: number
+  readonly remainingMs: number
+}
+
+/** The maximum number of lease queries per frame. The decoder rejects more. */
+export const MAX_LEASE_ASKS = 4_096
+
+/** Statistics for `skein space list`, if the sender has measured them. */
+export type SpaceFigures = {
+  /** The space's total size, including its history. */
+  readonly sizeBytes: number
+  readonly writesPerMinute: number
+}
+
+/** A replica that the sender serves, and the space's leader if the sender knows it. */
+export type ServedCopy = {
+  /** The Raft group number, which identifies this generation of the space. */
+  readonly space: GroupId
+  readonly name: string
+  readonly term: Term
+  readonly leader: MemberId | undefined
+  readonly figures: SpaceFigures | undefined
+}
+
+/** A port dedicated to one space, for clients that cannot send Skein's gRPC metadata. */
+export type SpacePort = { readonly name: string; readonly address: string }
+
+/** A server's failure domains. An empty name counts as distinct from all others. */
+export type ServerSite = { readonly zone: string; readonly machine: string }
+
+/** The maximum number of dedicated space ports per server. The decoder rejects more. */
+export const MAX_SPACE_PORTS = 500
+
+/** A frame between members. Decoded bytes are views of the frame, so copy small slices that are retained. */
+export type PeerFrame =
+  /** All Raft messages for one member from one event-loop turn, across groups, in send order. */
+  | {
+      readonly type: 'raft'
+      readonly messages: readonly { readonly group: GroupId; readonly message: RaftMessage }[]
+    }
+  /** A command (command.ts) forwarded to the leader, with its origin so that the leader can send a rejection. */
+  | {
+      readonly type: 'proposal'
+      readonly group: GroupId
+      readonly server: MemberId
+      readonly incarnation: bigint
+      readonly sequence: number
+      readonly command: Uint8Array
+    }
+  /** The sender's wall clock, from which the cluster time is derived. */
+  | { readonly type: 'clock'; readonly wallMs: number }
+  /** This attempt at the proposal will not take effect. `message` is truncated to MAX_TEXT_CHARS. */
+  | {
+      readonly type: 'proposalRefused'
+      readonly group: GroupId
+      readonly incarnation: bigint
+      readonly sequence: number
+      readonly code: FailureCode
+      readonly message: string
+    }
+  /** Sent on the bulk connection. `config` is encoded by the Raft core; `index` and `indexTerm` locate the snapshot. */
+  | {
+      readonly type: 'snapshotStart'
+      readonly group: GroupId
+      readonly stream: number
+      readonly from: MemberId
+      readonly to: MemberId
+      readonly term: Term
+      readonly index: LogIndex
+      readonly indexTerm: Term
+      readonly config: Uint8Array
+    }
+  /** Sent on the bulk connection. The `links` module guarantees its integrity. */
+  | {
+      readonly type: 'snapshotChunk'
+      readonly group: GroupId
+      readonly stream: number
+      readonly sequence: number
+      readonly pairs: readonly SnapshotPair[]
+    }
+  /** Sent on the bulk connection. `pairs` is the total over all chunks. */
+  | {
+      readonly type: 'snapshotEnd'
+      readonly group: GroupId
+      readonly stream: number
+      readonly pairs: number
+    }
+  /** Flow control: the number of chunks accepted in order. The sender limits the chunks in flight. */
+  | {
+      readonly type: 'snapshotProgress'
+      readonly group: GroupId
+      readonly stream: number
+      readonly received: number
+    }
+  /** If the snapshot was rejected, `failure` gives the reason for the sender to log. */
+  | {
+      readonly type: 'snapshotAck'
+      readonly group: GroupId
+      readonly stream: number
+      readonly accepted: boolean
+      readonly failure?: { readonly code: FailureCode; readonly message: string }
+    }
+  /** Lease queries for the leader. `incarnation` is that of the requesting server. */
+  | {
+      readonly type: 'leaseAsks'
+      readonly group: GroupId
+      readonly incarnation: bigint
+      readonly asks: readonly LeaseAsk[]
+    }
+  /** A batch of lease replies, addressed to the requester's incarnation. */
+  | {
+      readonly type: 'leaseAnswers'
+      readonly group: GroupId
+      readonly incarnation: bigint
+      readonly answers: readonly LeaseAnswer[]
+    }
+  /** Requests the hash of the keys at a revision. */
+  | { readonly type: 'hashRequest'; readonly group: GroupId; readonly id: number; readonly revision: number }
+  /** The hash, or the failure. `compactedRevision` is -1 before the first compaction. */
+  | {
+      readonly type: 'hashReply'
+      readonly group: GroupId
+      readonly id: number
+      readonly result?: { readonly hash: number; readonly revision: number; readonly compactedRevision: number }
+      readonly failure?: { readonly code: FailureCode; readonly message: string }
+    }
+  /** All replicas that the sender serves. Supersedes its earlier frame. Requires the feature level for spaces. */
+  | {
+      readonly type: 'spaces'
+      readonly copies: readonly ServedCopy[]
+      readonly ports: readonly SpacePort[]
+      readonly site: ServerSite
+      /** The sender's disk is full, so a new replica cannot catch up there. */
+      readonly isFull: boolean
+      /** Size and write rate of the `default` space. */
+      readonly figures: SpaceFigures | undefined
+      /** Shards that the sender leads and cannot split, because one partition key holds nearly all their data. */
+      readonly fullFolders: readonly GroupId[]
+    }
+  /** Anti-entropy between CRDT replicas. Requires the feature level for available spaces. */
+  | { readonly type: 'causal'; readonly group: GroupId; readonly message: CausalMessage }
+  /** The sender's release, such as `0.3.0`. Sent only to members that support the feature level `versions`. */
+  | { readonly type: 'version'; readonly version: string }
+  /**
+   * The sender's version vector of the event history: per incarnation, the last event without gaps. It keeps no events
+   * older than `sinceMs`. This frame and `pastEvents` require the feature level `events`.
+   */
+  | {
+      readonly type: 'pastKnown'
+      readonly sinceMs: number
+      readonly runs: readonly { readonly run: string; readonly number: number }[]
+    }
+  /** Events of the event history as JSON lines: see past-event.ts. */
+  | { readonly type: 'pastEvents'; readonly events: readonly string[] }
+  /** The sender is shutting down gracefully. It must not become leader, and its absence is not a failure. */
+  | { readonly type: 'stopping' }
+
+/** The maximum length of a failure message, in UTF-16 code units. */
+export const MAX_TEXT_CHARS = 1000

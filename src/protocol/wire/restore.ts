@@ -1,0 +1,112 @@
+/**
+ * The log entries that restore a backup into a strong space with its revisions, and the record of their progress. They
+ * are written to logs, snapshots and backups, so a change of their formats needs a new version number.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import type { BackupPair } from './backup-file.ts'
+import { bytes, count, flag, format, list, oneOf, optional, ownBytes, record, text, u8, word } from './table.ts'
+
+/** Takes a RestoreEntry, and answers with the RestoreProgress after it. */
+export const RESTORE_PATH = '/skein.v1.Server/Restore'
+
+/** Bounds the time that one entry takes to apply. */
+export const MAX_RESTORE_RECORDS = 1_000
+
+/**
+ * `backup` is the SHA-256 of the file. Record keys lack the prefix of their space, and ascend as in the file. `after` is
+ * the key of the last record before this entry, which makes entries idempotent and reveals a gap.
+ */
+export type RestoreEntry =
+  /** One of the first entries of a space that was created for a restore. Clients cannot send it. */
+  | { readonly type: 'reserve' }
+  /** Starts the restore, or asks where to resume it. */
+  | { readonly type: 'begin'; readonly backup: Uint8Array; readonly revision: number }
+  | {
+      readonly type: 'records'
+      readonly backup: Uint8Array
+      readonly after: Uint8Array
+      readonly records: readonly BackupPair[]
+    }
+  /** Opens the space. A `compactedRevision` above the revision of the backup bumps the revision. */
+  | {
+      readonly type: 'finish'
+      readonly backup: Uint8Array
+      readonly after: Uint8Array
+      readonly compactedRevision: number | undefined
+    }
+
+export type RestoreProgress = {
+  /** `in-use`: the space has a history of its own, so it cannot get that of a backup. */
+  readonly phase: 'restoring' | 'restored' | 'in-use'
+  /** The key of the last record that the space has. */
+  readonly last: Uint8Array
+  readonly revision: number
+}
+
+export type RestoreRecord = {
+  readonly phase: 'reserved' | 'restoring' | 'restored'
+  readonly backup: Uint8Array
+  /** That of the backup, and once restored that with which the space was opened. */
+  readonly revision: number
+  readonly last: Uint8Array
+  readonly keys: number
+  readonly leases: number
+  /** The backup's authentication state, which takes effect with `finish`. */
+  readonly hasAuth: boolean
+  readonly authRevision: number
+}
+
+/** The catalogue's settings for a space, or for the shard that begins at `start`. An empty zone means none. */
+export type SpaceSettings = { readonly start: Uint8Array; readonly copies: number; readonly leadZone: string }
+
+const VERSION = 1
+const RECORDS = list(record<BackupPair>({ key: bytes, value: bytes }), 1, MAX_RESTORE_RECORDS)
+
+const ENTRY = format(
+  'a restore entry',
+  VERSION,
+  oneOf<RestoreEntry>('restore entry', {
+    reserve: [0, {}],
+    begin: [1, { backup: ownBytes, revision: count }],
+    records: [2, { backup: bytes, after: bytes, records: RECORDS }],
+    finish: [3, { backup: bytes, after: bytes, compactedRevision: optional(count) }],
+  }),
+)
+const PROGRESS = format(
+  'the progress of a restore',
+  VERSION,
+  record<RestoreProgress>({
+    phase: word('restore phase', ['restoring', 'restored', 'in-use']),
+    last: ownBytes,
+    revision: count,
+  }),
+)
+const RECORD = format(
+  'the record of a restore',
+  VERSION,
+  record<RestoreRecord>({
+    phase: word('restore phase', ['reserved', 'restoring', 'restored']),
+    backup: ownBytes,
+    revision: count,
+    last: ownBytes,
+    keys: count,
+    leases: count,
+    hasAuth: flag,
+    authRevision: count,
+  }),
+)
+const SETTINGS = format(
+  'the settings of a space',
+  VERSION,
+  list(record<SpaceSettings>({ start: ownBytes, copies: u8, leadZone: text() })),
+)
+
+export const encodeRestoreEntry = (entry: RestoreEntry): Uint8Array => ENTRY.encode(entry)
+/** Records are views of `encoded`. */
+export const decodeRestoreEntry = (encoded: Uint8Array): Result<RestoreEntry> => ENTRY.decode(encoded)
+export const encodeRestoreProgress = (progress: RestoreProgress): Uint8Array => PROGRESS.encode(progress)
+export const decodeRestoreProgress = (encoded: Uint8Array): Result<RestoreProgress> => PROGRESS.decode(encoded)
+export const encodeRestoreRecord = (restore: RestoreRecord): Uint8Array => RECORD.encode(restore)
+export const decodeRestoreRecord = (encoded: Uint8Array): Result<RestoreRecord> => RECORD.decode(encoded)
+export const encodeSpaceSettings = (settings: readonly SpaceSettings[]): Uint8Array => SETTINGS.encode(settings)
+export const decodeSpaceSettings = (encoded: Uint8Array): Result<readonly SpaceSettings[]> => SETTINGS.decode(encoded)

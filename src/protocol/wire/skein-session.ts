@@ -1,0 +1,66 @@
+/**
+ * The session handshake that makes writes safe to retry. The client calls `DESCRIBE_PATH` on each new connection: etcd
+ * returns `unimplemented`, Skein its cluster id and applied index. A session starts with its first write, and its id
+ * embeds that index, so a cluster that has evicted old sessions can tell them from new ones.
+ */
+import { latin1 } from '../../platform/base/index.ts'
+import type { MessageCodec } from '../etcd/index.ts'
+import { bigUint64Field, boolField, message, uint64Field } from '../etcd/index.ts'
+
+export const DESCRIBE_PATH = '/skein.v1.Server/Describe'
+
+/** Results kept per session for deduplication. A client's in-flight sequence numbers must span less than this. */
+export const RESULTS_PER_SESSION = 16
+
+export type DescribeResponse = {
+  readonly clusterId: bigint
+  readonly memberId: bigint
+  /** The server's applied log index. Every later write has a higher one. */
+  readonly appliedIndex: number
+  /**
+   * Whether the called server has a serving replica of the space. Omitted for forwarded calls, for `default`, and by
+   * older versions.
+   */
+  readonly isHere?: boolean
+  /** Whether the responding replica is the leader. */
+  readonly leads?: boolean
+  /** The server's clock in Unix milliseconds. Older versions omit it. */
+  readonly wallMs?: number
+}
+
+const DESCRIBE_RESPONSE: MessageCodec<DescribeResponse> = message<DescribeResponse>(
+  'DescribeResponse',
+  () => ({ clusterId: 0n, memberId: 0n, appliedIndex: 0 }),
+  {
+    clusterId: bigUint64Field(1),
+    memberId: bigUint64Field(2),
+    appliedIndex: uint64Field(3),
+    isHere: boolField(4),
+    leads: boolField(5),
+    wallMs: uint64Field(6),
+  },
+)
+
+export const decodeDescribeResponse: MessageCodec<DescribeResponse>['decode'] = DESCRIBE_RESPONSE.decode
+export const encodeDescribeResponse: MessageCodec<DescribeResponse>['encode'] = DESCRIBE_RESPONSE.encode
+
+/**
+ * Builds the `skein-session` id `after-<position>-<life>-<random>`. `life` is the space's generation: the cluster id in
+ * its responses, which changes if it is recreated. `random` has at most 12 bytes.
+ */
+export function sessionIdAfter(position: number, life: bigint, random: Uint8Array): string {
+  const hex = Array.from(random, (byte) => byte.toString(16).padStart(2, '0')).join('')
+  return `after-${position}-${life.toString(16).padStart(16, '0')}-${hex}`
+}
+
+/** The log index in a session id, or undefined if the client chose an id of another form. */
+export function positionInSessionId(id: Uint8Array): number | undefined {
+  const found = /^after-(\d{1,15})-/.exec(latin1(id.subarray(0, 32)))
+  return found === null ? undefined : Number(found[1])
+}
+
+/** The space generation in a session id. Undefined if it has none, as with older clients. */
+export function lifeInSessionId(id: Uint8Array): bigint | undefined {
+  const found = /^after-\d{1,15}-([0-9a-f]{16})-/.exec(latin1(id))
+  return found === null ? undefined : BigInt(`0x${found[1]}`)
+}

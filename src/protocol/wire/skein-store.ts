@@ -1,0 +1,23 @@
+/** Skein's extensions to the etcd API. etcd itself returns `unimplemented` for them. */
+import { EMPTY } from '../../platform/base/index.ts'
+import type { MessageCodec } from '../etcd/index.ts'
+import { bytesField, message } from '../etcd/index.ts'
+
+/** Like Txn, but the TxnRequest and TxnResponse may also contain Skein's own operations. */
+export const DO_PATH = '/skein.v1.Store/Do'
+
+/** Raises the cluster feature level once all servers are upgraded. Request and response are empty. */
+export const FINISH_UPGRADE_PATH = '/skein.v1.Server/FinishUpgrade'
+
+/** Long poll that returns when a queue may have a job. A stream with one request and one empty response. */
+export const AWAIT_JOB_PATH = '/skein.v1.Store/AwaitJob'
+
+type AwaitJobRequest = { readonly queue: Uint8Array }
+const AWAIT_JOB_REQUEST: MessageCodec<AwaitJobRequest> = message<AwaitJobRequest>(
+  'AwaitJobRequest',
+  () => ({ queue: EMPTY }),
+  { queue: bytesField(1) },
+)
+
+export const decodeAwaitJobRequest: MessageCodec<AwaitJobRequest>['decode'] = AWAIT_JOB_REQUEST.decode
+export const encodeAwaitJobRequest: MessageCodec<AwaitJobRequest>['encode'] = AWAIT_JOB_REQUEST.encode

@@ -1,0 +1,223 @@
+/**
+ * Commands that change the catalogue of spaces in the home group, and the record of each space. The formats are
+ * persisted and frozen; a change needs a new version number.
+ *
+ * Little-endian: version u8 (1; 2: available space; 3: record with `leadZone`; 4: shard record; 5: child shard record),
+ * for a change its kind u8, then the fields in table order. Strings and lists have a u32 length prefix.
+ */
+import type { GroupId, MemberId, Result } from '../../platform/base/index.ts'
+import { concatBytes, strictText } from '../../platform/base/index.ts'
+import type { Reader } from './peer-bytes.ts'
+import { fault, finishReader, finishWriter, getBytes, getU8, putU8, startReader, startWriter } from './peer-bytes.ts'
+import type { PartBounds, SpacePart } from './part.ts'
+import { BOUNDS, withBounds } from './part.ts'
+import { isPlaceName, isStoredSpaceName, MAX_LISTED_COPIES, MAX_SPACE_COPIES } from './space-rules.ts'
+import type { SpaceRight } from './space-right.ts'
+import { RIGHTS } from './space-right.ts'
+import type { Codec, Fields } from './table.ts'
+import { checked, elsewhere, flag, group, list, member, oneOf, ownBytes, record, text, u32, u8, word } from './table.ts'
+
+/**
+ * A replica only advances from `joining` to `stays` (which it may skip) to `leaving`. So a step computed from a stale
+ * catalogue cannot revive a replica whose data may be gone.
+ */
+export type CopyPhase = 'joining' | 'stays' | 'leaving'
+
+/**
+ * Why a replica was added or is leaving:
+ * - `created`: it is an initial replica.
+ * - `number`: the replication factor changed.
+ * - `asked`: an operator moved it.
+ * - `away`: its server was down for too long.
+ * - `drained`: its server is drained or no longer a member.
+ * - `balance`: rebalancing.
+ * - `apart`: two replicas shared a zone or machine.
+ * - `full`: it could not catch up, because its disk was full.
+ *
+ * The initial replicas of an automatically split shard carry a `CutReason`.
+ */
+export type CopyReason = 'created' | 'number' | 'asked' | 'away' | 'drained' | 'balance' | 'apart' | 'full' | CutReason
+/**
+ * Why a shard was split automatically. `size`: it was large, and is halved. `end`: it was large, and most new keys
+ * arrive at its upper end. `load`: it had many writes, which are halved.
+ */
+export type CutReason = 'size' | 'end' | 'load'
+
+/** One server's replica of a space. */
+export type SpaceCopy = {
+  /** Chosen at random when the replica is added, and never reused. */
+  readonly id: MemberId
+  readonly server: MemberId
+  readonly state: CopyPhase
+  readonly reason: CopyReason
+}
+
+export type SpaceRecord = {
+  /** The Raft group number. It identifies the space's generation: a recreated space gets a new one. */
+  readonly number: GroupId
+  readonly name: string
+  /** Omitted for a strong space. */
+  readonly kind?: 'available'
+  /** For a shard, its initial bounds, which are never updated here. Its own log has the current bounds. */
+  readonly part?: SpacePart
+  /** The replication factor. */
+  readonly wanted: number
+  /** Increases when `wanted` or `copies` changes. A change carries the version that it was computed from. */
+  readonly version: number
+  readonly copies: readonly SpaceCopy[]
+  /**
+   * The initial replicas, including removed ones. Each bootstraps its log with the same entry that lists them all,
+   * however late it starts. Later replicas start empty and catch up from the others.
+   */
+  readonly founders: readonly MemberId[]
+  /** The preferred leader zone of a strong space. Omitted if there is none. */
+  readonly leadZone?: string
+}
+
+export type SpaceChange =
+  /** All listed replicas become founders (initial replicas). */
+  | ({ readonly type: 'create' } & Pick<SpaceRecord, 'name' | 'kind' | 'wanted' | 'copies'>)
+  /** Creates a strong space that rejects clients until a backup has been restored into it. */
+  | ({ readonly type: 'reserve' } & Pick<SpaceRecord, 'name' | 'wanted' | 'copies'>)
+  /**
+   * `number` is the generation to delete, or 0 if there is none. It keeps a delayed deletion from removing a new space
+   * with the same name.
+   */
+  | { readonly type: 'delete'; readonly name: string; readonly number: GroupId }
+  /** Adds replicas and changes the states of others. A no-op unless `version` matches the record. */
+  | ({ readonly type: 'place' } & Pick<SpaceRecord, 'number' | 'version' | 'wanted' | 'copies'>)
+  /** Moves all replicas off the server, and places no new ones there until the drain is undone. */
+  | { readonly type: 'drain'; readonly server: MemberId; readonly isDrained: boolean }
+  /** Sets the permission of a user of `default` on an available space. Undefined revokes it. */
+  | {
+      readonly type: 'allow'
+      readonly number: GroupId
+      readonly user: string
+      readonly right: SpaceRight | undefined
+    }
+  /** Creates a sharded space. The shards' ranges are contiguous and cover all keys. */
+  | { readonly type: 'createWide'; readonly name: string; readonly parts: readonly NewPart[] }
+  /**
+   * Creates a child shard for the keys from `at` on, with all replicas as founders. A no-op unless `version` matches
+   * the parent's record.
+   */
+  | ({ readonly type: 'cut'; readonly number: GroupId; readonly at: Uint8Array } & Pick<
+      SpaceRecord,
+      'version' | 'wanted' | 'copies'
+    >)
+  /** Marks a child shard as open, or deletes it if its split was aborted. */
+  | { readonly type: 'settle'; readonly number: GroupId; readonly isOpen: boolean }
+  /** Sets a strong space's preferred leader zone. An empty zone clears it. */
+  | { readonly type: 'lead'; readonly number: GroupId; readonly zone: string }
+  /** Assigns a user of `default` a numeric id, which records in other spaces can refer to. */
+  | { readonly type: 'numberUser'; readonly user: string }
+
+export type NewPart = PartBounds & Pick<SpaceRecord, 'wanted' | 'copies'>
+
+const VERSION = { strong: 1, available: 2, zoned: 3, part: 4, heir: 5 } as const
+type Copies = Pick<SpaceRecord, 'wanted' | 'copies'>
+
+const COPIES: Fields<Copies> = {
+  wanted: checked(u8, (wanted) => wanted > 0 && wanted <= MAX_SPACE_COPIES, 'a number of copies that no space has'),
+  copies: list(
+    record<SpaceCopy>({
+      id: member,
+      server: member,
+      state: word<CopyPhase>('state of a copy', ['joining', 'stays', 'leaving']),
+      reason: word<CopyReason>('reason of a copy', [
+        'created',
+        'number',
+        'asked',
+        'away',
+        'drained',
+        'balance',
+        'apart',
+        'full',
+        'size',
+        'end',
+        'load',
+      ]),
+    }),
+    1,
+    MAX_LISTED_COPIES,
+  ),
+}
+export const spaceName: Codec<string> = checked(text(), isStoredSpaceName, 'a name that no space has')
+const user = text()
+/** All releases decode invalid UTF-8 as an empty zone. Keep that: every server must accept the same entries. */
+const zone = checked(
+  { ...text(), get: (reader) => strictText(getBytes(reader)) ?? '' },
+  isPlaceName,
+  'a malformed zone',
+)
+
+const CHANGE = oneOf<SpaceChange>('kind of change', {
+  create: [1, { name: spaceName, kind: elsewhere(), ...COPIES }],
+  delete: [2, { name: spaceName, number: group }],
+  place: [3, { number: group, version: u32, ...COPIES }],
+  drain: [4, { server: member, isDrained: flag }],
+  allow: [5, { number: group, user, right: word('right', RIGHTS) }],
+  lead: [6, { number: group, zone }],
+  createWide: [7, { name: spaceName, parts: list(withBounds<NewPart>({ ...BOUNDS, ...COPIES }), 1) }],
+  numberUser: [8, { user }],
+  cut: [9, { number: group, version: u32, at: ownBytes, ...COPIES }],
+  settle: [10, { number: group, isOpen: flag }],
+  reserve: [11, { name: spaceName, ...COPIES }],
+})
+
+export function encodeSpaceChange(change: SpaceChange): Uint8Array {
+  const writer = startWriter()
+  putU8(writer, VERSION[(change.type === 'create' && change.kind) || 'strong'])
+  CHANGE.put(writer, change)
+  return concatBytes(finishWriter(writer))
+}
+
+export function decodeSpaceChange(bytes: Uint8Array): Result<SpaceChange> {
+  const reader = startReader(bytes)
+  const kind = kindOf(reader, getU8(reader))
+  const change = CHANGE.get(reader)
+  if (kind.kind !== undefined && change.type !== 'create') fault(reader, 'a kind of space that changes')
+  return finishReader(reader, 'a change of the catalogue', { ...change, ...kind })
+}
+
+type Head = Copies & Pick<SpaceRecord, 'number' | 'name' | 'version' | 'founders'>
+const HEAD = record<Head>({ number: group, name: spaceName, version: u32, ...COPIES, founders: list(member) })
+const PART = withBounds<Omit<SpacePart, 'cutFrom'>>({ first: group, ...BOUNDS })
+const CUT_FROM = record<NonNullable<SpacePart['cutFrom']>>({ giver: group, isOpen: flag })
+
+export function encodeSpaceRecord(space: SpaceRecord): Uint8Array {
+  const writer = startWriter()
+  const { part, leadZone } = space
+  const ofPart = part?.cutFrom === undefined ? 'part' : 'heir'
+  putU8(writer, VERSION[part !== undefined ? ofPart : leadZone === undefined ? (space.kind ?? 'strong') : 'zoned'])
+  HEAD.put(writer, space)
+  if (part !== undefined) PART.put(writer, part)
+  if (part !== undefined || leadZone !== undefined) zone.put(writer, leadZone ?? '')
+  if (part?.cutFrom !== undefined) CUT_FROM.put(writer, part.cutFrom)
+  return concatBytes(finishWriter(writer))
+}
+
+export function decodeSpaceRecord(bytes: Uint8Array): Result<SpaceRecord> {
+  const reader = startReader(bytes)
+  const version = getU8(reader)
+  const isPart = version === VERSION.part || version === VERSION.heir
+  const hasZone = isPart || version === VERSION.zoned
+  const kind = hasZone ? {} : kindOf(reader, version)
+  const head = HEAD.get(reader)
+  const own = isPart && PART.get(reader)
+  const leadZone = hasZone ? zone.get(reader) : ''
+  const cutFrom = version === VERSION.heir && { cutFrom: CUT_FROM.get(reader) }
+  const part = own !== false && { part: { ...own, ...cutFrom } }
+  return finishReader(reader, 'the record of a space', {
+    ...head,
+    ...kind,
+    ...part,
+    ...(leadZone !== '' && { leadZone }),
+  })
+}
+
+function kindOf(reader: Reader, version: number): Pick<SpaceRecord, 'kind'> {
+  if (version === VERSION.available) return { kind: 'available' }
+  if (version !== VERSION.strong) fault(reader, `version ${version} is not ${VERSION.strong} or ${VERSION.available}`)
+  return {}
+}

@@ -1,0 +1,310 @@
+/**
+ * Messages of `skein.v1.Spaces`, which creates, lists, moves and deletes spaces. Any server accepts these calls. Field
+ * numbers never change; fields may be added.
+ */
+import { EMPTY } from '../../platform/base/index.ts'
+import type { MessageCodec } from '../etcd/index.ts'
+import {
+  bigUint64Field,
+  boolField,
+  BYTES,
+  bytesField,
+  message,
+  repeatedField,
+  stringField,
+  uint64Field,
+} from '../etcd/index.ts'
+
+export const SPACE_PATHS = {
+  create: '/skein.v1.Spaces/Create',
+  /**
+   * Takes a `CreateSpaceRequest`. A separate method, so that older servers reject it instead of creating a strong
+   * space.
+   */
+  createAvailable: '/skein.v1.Spaces/CreateAvailable',
+  /** Takes a `CreateSpaceRequest`. The strong space rejects clients until a backup has been restored into it. */
+  reserve: '/skein.v1.Spaces/Reserve',
+  /** Takes a `CreateWideRequest` and returns the new space's shards. */
+  createWide: '/skein.v1.Spaces/CreateWide',
+  /** Takes a `PartsRequest` and returns the space's shards in key order. */
+  parts: '/skein.v1.Spaces/Parts',
+  /** Takes a `CutSpaceRequest` and returns the child shard, which receives its keys afterwards. */
+  cut: '/skein.v1.Spaces/Cut',
+  delete: '/skein.v1.Spaces/Delete',
+  list: '/skein.v1.Spaces/List',
+  /** Takes a `CreateSpaceRequest` with the new replication factor. */
+  resize: '/skein.v1.Spaces/Resize',
+  move: '/skein.v1.Spaces/Move',
+  drain: '/skein.v1.Spaces/Drain',
+  lead: '/skein.v1.Spaces/Lead',
+  allow: '/skein.v1.Spaces/Allow',
+  users: '/skein.v1.Spaces/Users',
+} as const
+
+/** The gRPC metadata key that selects a call's space. */
+export const SPACE_METADATA = 'skein-space'
+/** Marks a forwarded call. The receiver must serve it or report that it has no replica, never forward it again. */
+export const PASSED_ON_METADATA = 'skein-passed-on'
+/** Marks a write to the object metadata space that frees storage, and so may use the reserved rest of the quota. */
+export const FREES_METADATA = 'skein-frees'
+/** Requests a lease read. Older servers ignore it and serve an ordinary read. */
+export const TRUST_CLOCKS_METADATA = 'skein-trust-clocks'
+
+export type SpaceCopyView = {
+  /** The member id of the replica's server. */
+  readonly memberId: bigint
+  readonly name: string
+  /** Empty for a settled replica, `joining` while it catches up, `leaving` until it has been replaced. */
+  readonly state: string
+  /** Why the replica is joining or leaving: a `CopyReason`. */
+  readonly reason: string
+  /** The server's zone and machine. Empty if the server has none. */
+  readonly zone: string
+  readonly machine: string
+  /** The responding server is disconnected from the replica's server. */
+  readonly isAway: boolean
+  /** The server's disk is full, so the replica cannot store writes. */
+  readonly isFull: boolean
+}
+
+/** A space as clients see it. */
+export type SpaceView = {
+  readonly name: string
+  /** The cluster id in this space's response headers. It changes if the space is recreated. */
+  readonly clusterId: bigint
+  /** The replication factor. */
+  readonly wanted: number
+  readonly copies: readonly SpaceCopyView[]
+  /** The leader's member id. 0 if the responding server does not know it. */
+  readonly leader: bigint
+  /** True for an available space, which is leaderless and accepts writes at every replica. */
+  readonly isAvailable: boolean
+  /** The space's total size, including its history. 0 if unknown. */
+  readonly sizeBytes: number
+  /** Writes in the last minute, plus one. 0 if unknown. */
+  readonly writesAndOne: number
+  /** The preferred leader zone. Empty if there is none. */
+  readonly leadZone: string
+  /** For a shard, the name of its sharded space. Otherwise empty. */
+  readonly partOf: string
+  /** The shard's key range [start, end). Empty means unbounded; both are empty if the caller lacks permission. */
+  readonly partStart: Uint8Array
+  readonly partEnd: Uint8Array
+  /** The parent shard while a split is in progress. Empty once this shard is open. */
+  readonly cutFrom: string
+  /**
+   * The reason for the split: `asked` by an operator, or a `CutReason`. `folder-full` for a large shard that cannot be
+   * split because one partition key holds nearly all its data. Otherwise empty.
+   */
+  readonly cutWhy: string
+}
+
+export type CreateSpaceRequest = { readonly name: string; readonly copies: number }
+/** `cuts` are the split keys: each is the first key of a shard. */
+export type CreateWideRequest = CreateSpaceRequest & { readonly cuts: readonly Uint8Array[] }
+/** `at` is the first key of the child shard. */
+export type CutSpaceRequest = { readonly name: string; readonly at: Uint8Array }
+export type DeleteSpaceRequest = { readonly name: string }
+/** `from` and `to` are member ids. */
+export type MoveSpaceRequest = { readonly name: string; readonly from: bigint; readonly to: bigint }
+/** An empty zone clears the leader zone preference. */
+export type LeadSpaceRequest = { readonly name: string; readonly zone: string }
+/**
+ * Drains all replicas from `member` (0: changes nothing), or with `undo` lets it host replicas again. `diskLost`
+ * declares its data unrecoverable, so the drain does not wait for its replicas.
+ */
+export type DrainRequest = { readonly member: bigint; readonly undo: boolean; readonly diskLost: boolean }
+/** Sets the permission of a user of `default` on an available space. `right` is a number from space-right.ts. */
+export type AllowRequest = { readonly name: string; readonly user: string; readonly right: number }
+/** `serializable` means the same as in `ListSpacesRequest`. */
+export type SpaceUsersRequest = { readonly name: string; readonly serializable: boolean }
+/** The response to `Allow` and `Users`: the users other than root who may access the space. */
+export type SpaceUsersResponse = { readonly users: readonly SpaceUserView[] }
+export type SpaceUserView = { readonly name: string; readonly right: number }
+export type ListSpacesRequest = {
+  /** Reads the server's local state, which works even if the home group has no leader. */
+  readonly serializable: boolean
+  /**
+   * The client understands shards. Otherwise each sharded space is listed as one available space, because an older
+   * client would mistake each shard for a strong space.
+   */
+  readonly parts: boolean
+}
+export type PartsRequest = {
+  /** The name of a sharded space. */
+  readonly name: string
+  /** The client's shard map is stale, so the server must get a newer one from a leader. */
+  readonly fresh: boolean
+}
+/** The response to every call: the created, changed or deleted space, or all spaces. */
+export type SpacesResponse = {
+  readonly spaces: readonly SpaceView[]
+  /** The drained members. Set only by `List` and `Drain`. */
+  readonly drained: readonly DrainedView[]
+}
+export type DrainedView = { readonly memberId: bigint; readonly name: string }
+
+const COPY: MessageCodec<SpaceCopyView> = message<SpaceCopyView>(
+  'SpaceCopy',
+  () => ({ memberId: 0n, name: '', state: '', reason: '', zone: '', machine: '', isAway: false, isFull: false }),
+  {
+    memberId: bigUint64Field(1),
+    name: stringField(2),
+    state: stringField(3),
+    reason: stringField(4),
+    zone: stringField(5),
+    machine: stringField(6),
+    isAway: boolField(7),
+    isFull: boolField(8),
+  },
+)
+
+const DRAINED: MessageCodec<DrainedView> = message<DrainedView>('Drained', () => ({ memberId: 0n, name: '' }), {
+  memberId: bigUint64Field(1),
+  name: stringField(2),
+})
+
+export const SPACE: MessageCodec<SpaceView> = message<SpaceView>(
+  'Space',
+  () => ({
+    name: '',
+    clusterId: 0n,
+    wanted: 0,
+    copies: [],
+    leader: 0n,
+    isAvailable: false,
+    sizeBytes: 0,
+    writesAndOne: 0,
+    leadZone: '',
+    partOf: '',
+    partStart: EMPTY,
+    partEnd: EMPTY,
+    cutFrom: '',
+    cutWhy: '',
+  }),
+  {
+    name: stringField(1),
+    clusterId: bigUint64Field(2),
+    wanted: uint64Field(3),
+    copies: repeatedField(4, COPY),
+    leader: bigUint64Field(5),
+    isAvailable: boolField(6),
+    sizeBytes: uint64Field(7),
+    writesAndOne: uint64Field(8),
+    leadZone: stringField(9),
+    partOf: stringField(10),
+    partStart: bytesField(11),
+    partEnd: bytesField(12),
+    cutFrom: stringField(13),
+    cutWhy: stringField(14),
+  },
+)
+
+const CREATE: MessageCodec<CreateSpaceRequest> = message<CreateSpaceRequest>(
+  'CreateSpaceRequest',
+  () => ({ name: '', copies: 0 }),
+  { name: stringField(1), copies: uint64Field(2) },
+)
+
+const CREATE_WIDE: MessageCodec<CreateWideRequest> = message<CreateWideRequest>(
+  'CreateWideRequest',
+  () => ({ name: '', copies: 0, cuts: [] }),
+  { name: stringField(1), copies: uint64Field(2), cuts: repeatedField(3, BYTES) },
+)
+
+const CUT: MessageCodec<CutSpaceRequest> = message<CutSpaceRequest>(
+  'CutSpaceRequest',
+  () => ({ name: '', at: EMPTY }),
+  { name: stringField(1), at: bytesField(2) },
+)
+
+const DELETE: MessageCodec<DeleteSpaceRequest> = message<DeleteSpaceRequest>(
+  'DeleteSpaceRequest',
+  () => ({ name: '' }),
+  { name: stringField(1) },
+)
+
+const MOVE: MessageCodec<MoveSpaceRequest> = message<MoveSpaceRequest>(
+  'MoveSpaceRequest',
+  () => ({ name: '', from: 0n, to: 0n }),
+  { name: stringField(1), from: bigUint64Field(2), to: bigUint64Field(3) },
+)
+
+const LEAD: MessageCodec<LeadSpaceRequest> = message<LeadSpaceRequest>(
+  'LeadSpaceRequest',
+  () => ({ name: '', zone: '' }),
+  { name: stringField(1), zone: stringField(2) },
+)
+
+const DRAIN: MessageCodec<DrainRequest> = message<DrainRequest>(
+  'DrainRequest',
+  () => ({ member: 0n, undo: false, diskLost: false }),
+  { member: bigUint64Field(1), undo: boolField(2), diskLost: boolField(3) },
+)
+
+const ALLOW: MessageCodec<AllowRequest> = message<AllowRequest>(
+  'AllowRequest',
+  () => ({ name: '', user: '', right: 0 }),
+  { name: stringField(1), user: stringField(2), right: uint64Field(3) },
+)
+
+const ASK_USERS: MessageCodec<SpaceUsersRequest> = message<SpaceUsersRequest>(
+  'SpaceUsersRequest',
+  () => ({ name: '', serializable: false }),
+  { name: stringField(1), serializable: boolField(2) },
+)
+
+const USER: MessageCodec<SpaceUserView> = message<SpaceUserView>('SpaceUser', () => ({ name: '', right: 0 }), {
+  name: stringField(1),
+  right: uint64Field(2),
+})
+
+const USERS: MessageCodec<SpaceUsersResponse> = message<SpaceUsersResponse>(
+  'SpaceUsersResponse',
+  () => ({ users: [] }),
+  { users: repeatedField(1, USER) },
+)
+
+const LIST: MessageCodec<ListSpacesRequest> = message<ListSpacesRequest>(
+  'ListSpacesRequest',
+  () => ({ serializable: false, parts: false }),
+  { serializable: boolField(1), parts: boolField(2) },
+)
+
+const PARTS: MessageCodec<PartsRequest> = message<PartsRequest>('PartsRequest', () => ({ name: '', fresh: false }), {
+  name: stringField(1),
+  fresh: boolField(2),
+})
+
+const SPACES: MessageCodec<SpacesResponse> = message<SpacesResponse>(
+  'SpacesResponse',
+  () => ({ spaces: [], drained: [] }),
+  { spaces: repeatedField(2, SPACE), drained: repeatedField(3, DRAINED) },
+)
+
+export const decodeCreateSpaceRequest: MessageCodec<CreateSpaceRequest>['decode'] = CREATE.decode
+export const encodeCreateSpaceRequest: MessageCodec<CreateSpaceRequest>['encode'] = CREATE.encode
+export const decodeCreateWideRequest: MessageCodec<CreateWideRequest>['decode'] = CREATE_WIDE.decode
+export const encodeCreateWideRequest: MessageCodec<CreateWideRequest>['encode'] = CREATE_WIDE.encode
+export const decodeCutSpaceRequest: MessageCodec<CutSpaceRequest>['decode'] = CUT.decode
+export const encodeCutSpaceRequest: MessageCodec<CutSpaceRequest>['encode'] = CUT.encode
+export const decodeDeleteSpaceRequest: MessageCodec<DeleteSpaceRequest>['decode'] = DELETE.decode
+export const encodeDeleteSpaceRequest: MessageCodec<DeleteSpaceRequest>['encode'] = DELETE.encode
+export const decodePartsRequest: MessageCodec<PartsRequest>['decode'] = PARTS.decode
+export const encodePartsRequest: MessageCodec<PartsRequest>['encode'] = PARTS.encode
+export const decodeListSpacesRequest: MessageCodec<ListSpacesRequest>['decode'] = LIST.decode
+export const encodeListSpacesRequest: MessageCodec<ListSpacesRequest>['encode'] = LIST.encode
+export const decodeSpacesResponse: MessageCodec<SpacesResponse>['decode'] = SPACES.decode
+export const encodeSpacesResponse: MessageCodec<SpacesResponse>['encode'] = SPACES.encode
+export const decodeMoveSpaceRequest: MessageCodec<MoveSpaceRequest>['decode'] = MOVE.decode
+export const encodeMoveSpaceRequest: MessageCodec<MoveSpaceRequest>['encode'] = MOVE.encode
+export const decodeLeadSpaceRequest: MessageCodec<LeadSpaceRequest>['decode'] = LEAD.decode
+export const encodeLeadSpaceRequest: MessageCodec<LeadSpaceRequest>['encode'] = LEAD.encode
+export const decodeDrainRequest: MessageCodec<DrainRequest>['decode'] = DRAIN.decode
+export const encodeDrainRequest: MessageCodec<DrainRequest>['encode'] = DRAIN.encode
+export const decodeAllowRequest: MessageCodec<AllowRequest>['decode'] = ALLOW.decode
+export const encodeAllowRequest: MessageCodec<AllowRequest>['encode'] = ALLOW.encode
+export const decodeSpaceUsersResponse: MessageCodec<SpaceUsersResponse>['decode'] = USERS.decode
+export const encodeSpaceUsersResponse: MessageCodec<SpaceUsersResponse>['encode'] = USERS.encode
+export const decodeSpaceUsersRequest: MessageCodec<SpaceUsersRequest>['decode'] = ASK_USERS.decode
+export const encodeSpaceUsersRequest: MessageCodec<SpaceUsersRequest>['encode'] = ASK_USERS.encode

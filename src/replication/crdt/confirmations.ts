@@ -1,0 +1,75 @@
+/** Waits for peers to acknowledge local writes. A peer's next sync request, sent once they are durable, is the ack. */
+import type { MemberId } from '../../platform/base/index.ts'
+import type { Dot, Vector } from '../../protocol/wire/index.ts'
+import type { Timer } from '../../platform/world/index.ts'
+import type { CopyState } from './state.ts'
+
+const PATIENCE_MS = 1_000
+
+export interface Confirmations {
+  /**
+   * Waits until `copies` replicas, this one included, have `write` (default: all local writes so far), all connected
+   * peers have it, or a second has passed. Calls back with the number of replicas that have it.
+   */
+  wait(copies: number, done: (copies: number) => void, write?: Dot): void
+  /** Records the version vector that a peer has made durable. */
+  heard(from: MemberId, vector: Vector): void
+  onDown(peer: MemberId): void
+  close(): void
+}
+
+type ConfirmationWait = {
+  /** The last dot that needs acknowledging. */
+  readonly write: Dot
+  readonly copies: number
+  readonly done: (copies: number) => void
+  readonly timer: Timer
+}
+
+export function createConfirmations(state: CopyState): Confirmations {
+  const { run, environment } = state
+  const { world, peers } = environment
+  /** Version vector of each connected peer. */
+  const connected = new Map<MemberId, Vector>()
+  const waiting = new Set<ConfirmationWait>()
+
+  const settle = (one: ConfirmationWait, copies: number): void => {
+    if (!waiting.delete(one)) return
+    one.timer.cancel()
+    one.done(copies)
+  }
+  const has = (peer: MemberId, { run, number }: Dot): boolean => {
+    const vector = connected.get(peer)
+    return vector !== undefined && (vector.get(run) ?? 0) >= number
+  }
+  const countOf = ({ write }: Pick<ConfirmationWait, 'write'>): number =>
+    1 + peers().filter((peer) => has(peer, write)).length
+  const look = (one: ConfirmationWait): void => {
+    const count = countOf(one)
+    const isLast = count > peers().filter((peer) => connected.has(peer)).length
+    if (count >= one.copies || isLast) settle(one, count)
+  }
+  const lookAll = (): void => {
+    for (const one of Array.from(waiting)) look(one)
+  }
+
+  return {
+    wait(copies, done, write = { run, number: state.vector.get(run) ?? 0 }) {
+      const timer = world.clock.setTimer(PATIENCE_MS, () => settle(one, countOf(one)))
+      const one: ConfirmationWait = { write, copies, done, timer }
+      waiting.add(one)
+      look(one)
+    },
+    heard(from, vector) {
+      connected.set(from, vector)
+      if (waiting.size > 0) lookAll()
+    },
+    onDown(peer) {
+      connected.delete(peer)
+      lookAll()
+    },
+    close() {
+      for (const one of Array.from(waiting)) settle(one, countOf(one))
+    },
+  }
+}

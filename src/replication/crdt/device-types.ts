@@ -1,0 +1,58 @@
+/** Types of the sync protocol between offline clients and a replica. */
+import type { Result } from '../../platform/base/index.ts'
+import type { Dot } from '../../protocol/wire/index.ts'
+import type { Operation } from './draft.ts'
+
+export type DeviceOperation = {
+  readonly operation: Exclude<Operation, { readonly type: 'end' }>
+  /**
+   * Causal context: the dots the offline client had observed, and (`own`) indexes of earlier operations in this batch.
+   */
+  readonly seen: readonly Dot[]
+  readonly own: readonly number[]
+  /** If set, the operation is rejected with this message. */
+  readonly refusal?: string | undefined
+}
+
+export type DeviceBatch = {
+  readonly device: Uint8Array
+  readonly person: string
+  readonly number: number
+  readonly digest: Uint8Array
+  /** Incarnation token of the replica this request was built for. Undefined if that server is no longer a member. */
+  readonly door: bigint | undefined
+  /** The offline client's attempt counter. A retransmitted request keeps its number. */
+  readonly attempt: number
+  readonly operations: readonly DeviceOperation[]
+}
+
+export type DeviceAnswer =
+  | {
+      readonly type: 'taken'
+      readonly results: readonly { readonly name?: Dot; readonly refusal?: string }[]
+      /** True if the space has other replicas, but none is known to have this batch and its predecessors. */
+      readonly isAlone: boolean
+    }
+  /**
+   * The replica has not applied this attempt and never will. `known` is the client's last batch number known here;
+   * `isWhole` means that no other replica knows a later one.
+   */
+  | {
+      readonly type: 'behind'
+      readonly known: number
+      readonly isWhole: boolean
+      /** Dots the client had observed that this replica lacks. If `isWhole`, they were lost with a disk. */
+      readonly lacking: readonly Dot[]
+    }
+  /** Another offline client has the same id: one was restored from the other's backup, or belongs to another user. */
+  | { readonly type: 'copied' }
+
+export interface Devices {
+  /**
+   * Incarnation token that requests must carry. A mismatch tells a restarted replica that it may have applied the batch
+   * before.
+   */
+  readonly door: bigint
+  /** Failures: `stale` if the replica must consult unreachable peers, and those of `Writes.add`. */
+  push(batch: DeviceBatch, deadlineMs: number, done: (answer: Result<DeviceAnswer>) => void): void
+}

@@ -1,0 +1,103 @@
+/** Replication lag as seen from this replica: how many changes each replica lacks, and for how long. */
+import type { MemberId } from '../../platform/base/index.ts'
+import type { Change, Vector } from '../../protocol/wire/index.ts'
+import { newestOf } from './exchange.ts'
+import type { Freshness } from './freshness.ts'
+import type { CopyState } from './state.ts'
+import type { CopyDistance } from './types.ts'
+import { covers, lackingIn, union } from './vectors.ts'
+
+/**
+ * Limit on remembered peer version vectors that this replica has yet to reach. Beyond it, every second one is dropped.
+ */
+const MAX_OWED = 16
+
+export interface Distances {
+  /** Returns the last known lag of each replica, this one first, without polling peers. */
+  known(): readonly CopyDistance[]
+  /** Polls peers and calls back within a second with each replica's lag, this one first. */
+  measure(done: (copies: readonly CopyDistance[]) => void): void
+  /** Records a version vector reported by a peer. */
+  heard(from: MemberId, vector: Vector): void
+  /** Records that the peer has these changes, since it sent them. */
+  sent(from: MemberId, changes: readonly Change[]): void
+  onDown(peer: MemberId): void
+}
+
+type Heard = {
+  readonly vector: Vector
+  readonly atMs: number
+  readonly isAway: boolean
+  /** The peer's version vectors that this replica has yet to reach, oldest first, with their arrival times. */
+  readonly owed: readonly { readonly vector: Vector; readonly atMs: number }[]
+}
+
+export function createDistances(state: CopyState, freshness: Pick<Freshness, 'survey' | 'lastMs'>): Distances {
+  const { world, peers } = state.environment
+  const others = new Map<MemberId, Heard>()
+  const openedMs = world.clock.monotonicMs()
+
+  /** Age of the oldest local change that `vector` lacks. */
+  const lackedFor = (vector: Vector, nowMs: number): number =>
+    nowMs - (state.marks.find((mark) => !covers(vector, mark.vector))?.atMs ?? nowMs)
+
+  /** Current peers only: a deleted replica may have had changes that no other can ever catch up with. */
+  const listed = (): readonly (readonly [MemberId, Heard])[] => {
+    const ids = new Set(peers())
+    return Array.from(others).filter(([id]) => ids.has(id))
+  }
+  const allOf = (copies: ReturnType<typeof listed>): Vector =>
+    copies.reduce((sum: Vector, [, { vector }]) => union(sum, vector), state.vector)
+
+  const own = (copies: ReturnType<typeof listed>, nowMs: number): CopyDistance => {
+    const lacks = lackingIn(state.vector, allOf(copies))
+    const since = copies.map(([id, { vector }]) =>
+      covers(state.vector, vector) ? nowMs : (freshness.lastMs(id) ?? openedMs),
+    )
+    return { server: undefined, lacks, behindMs: lacks === 0 ? 0 : nowMs - Math.min(nowMs, ...since), awayMs: 0 }
+  }
+
+  const copiesOf = (all: Vector, nowMs: number): readonly CopyDistance[] =>
+    peers().map((server) => {
+      const heard = others.get(server)
+      if (heard === undefined) return { server, lacks: undefined, behindMs: 0, awayMs: nowMs - openedMs }
+      const { vector, atMs, isAway } = heard
+      const awayMs = isAway ? nowMs - atMs : 0
+      return { server, lacks: lackingIn(vector, all), behindMs: lackedFor(vector, nowMs), awayMs }
+    })
+  const isMissing = ({ vector }: { readonly vector: Vector }): boolean => !covers(state.vector, vector)
+
+  return {
+    known() {
+      const nowMs = world.clock.monotonicMs()
+      const copies = listed()
+      const all = allOf(copies)
+      const since = copies.flatMap(([, { owed }]) => owed.find(isMissing)?.atMs ?? [])
+      const behindMs = nowMs - Math.min(nowMs, ...since)
+      return [{ server: undefined, lacks: lackingIn(state.vector, all), behindMs, awayMs: 0 }, ...copiesOf(all, nowMs)]
+    },
+    measure(done) {
+      freshness.survey(() => {
+        const nowMs = world.clock.monotonicMs()
+        const copies = listed()
+        done([own(copies, nowMs), ...copiesOf(allOf(copies), nowMs)])
+      })
+    },
+    heard(from, vector) {
+      const atMs = world.clock.monotonicMs()
+      // Drop vectors that the peer no longer covers: it may have restarted empty.
+      const before = (others.get(from)?.owed ?? []).filter((one) => isMissing(one) && covers(vector, one.vector))
+      const owed = isMissing({ vector }) ? [...before, { vector, atMs }] : before
+      const kept = owed.length > MAX_OWED ? owed.filter((_, place) => place % 2 === 0) : owed
+      others.set(from, { vector, atMs, isAway: false, owed: kept })
+    },
+    sent(from, changes) {
+      const heard = others.get(from)
+      if (heard !== undefined) others.set(from, { ...heard, vector: union(heard.vector, newestOf(changes)) })
+    },
+    onDown(peer) {
+      const heard = others.get(peer)
+      if (heard !== undefined) others.set(peer, { ...heard, atMs: world.clock.monotonicMs(), isAway: true })
+    },
+  }
+}

@@ -1,0 +1,163 @@
+/**
+ * An in-memory overlay of uncommitted changes on the replica's state. A draft is built before its changes are logged,
+ * and stored once they are durable. Recovery rebuilds the same draft from the log.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import { latin1 } from '../../platform/base/index.ts'
+import type { Cell, Change, Dot, Held, Vector } from '../../protocol/wire/index.ts'
+import { changed, refusalOfAddition } from './held.ts'
+import { compareDots, includes, isSameDot } from './vectors.ts'
+
+/** A client's operation on one CRDT entry. */
+export type Operation = {
+  readonly cell: Uint8Array
+  /**
+   * Causal context: only these dots are overwritten or removed (default: all that the replica has). An increment is
+   * dropped if all the counter generations it observed were deleted.
+   */
+  readonly seen?: readonly Dot[]
+} &
+  /** With `ttlMs`, the value expires no earlier than that. */
+  (
+    | { readonly type: 'put'; readonly timeMs: number; readonly bytes: Uint8Array; readonly ttlMs?: number }
+    /** With `ttlMs`, the increment expires after that time, or up to an eighth later. */
+    | { readonly type: 'add'; readonly amount: bigint; readonly ttlMs?: number }
+    | { readonly type: 'remove' }
+    /** Removes the value with this dot because its TTL has expired. */
+    | { readonly type: 'end'; readonly dot: Dot }
+  )
+
+/** A modified CRDT entry, with its stored values in `before`. */
+export type DraftCell = Cell & { readonly before: readonly Held[] }
+
+export interface Draft {
+  readonly vector: Vector
+  /** The modified CRDT entries. */
+  readonly cells: ReadonlyMap<string, DraftCell>
+  /** The entry's values, including the draft's changes. */
+  heldIn(cell: Uint8Array): readonly Held[]
+  /**
+   * Applies a local operation and returns its change, or undefined for a no-op. `nowMs` is on the replica's TTL clock.
+   */
+  write(run: bigint, operation: Operation, nowMs: number): Change | undefined
+  /** Dry-runs the operations in order. Returns the failure if one would overflow a counter. */
+  refusal(run: bigint, operations: readonly Operation[], nowMs: number): Failure | undefined
+  /**
+   * Applies a change from a peer or the log. `gap`: a causal dependency, such as the same actor's previous write, is
+   * missing. `known`: a duplicate.
+   */
+  take(change: Change): 'new' | 'known' | 'gap'
+}
+
+export function createDraft(stored: (cell: Uint8Array) => readonly Held[], before: Vector): Draft {
+  const vector = new Map(before)
+  const cells = new Map<string, DraftCell>()
+  const heldIn = (cell: Uint8Array): readonly Held[] => cells.get(latin1(cell))?.held ?? stored(cell)
+
+  const take = (change: Change): 'new' | 'known' | 'gap' => {
+    const { run, number } = change.dot
+    const next = (vector.get(run) ?? 0) + 1
+    if (number !== next) return number < next ? 'known' : 'gap'
+    // The change may be meant for an earlier replica on this server. The values it overwrites would then arrive after
+    // it and survive.
+    if (!basesOf(change).every((dot) => includes(vector, dot))) return 'gap'
+    vector.set(run, number)
+    const name = latin1(change.cell)
+    const known = cells.get(name)
+    const before = known?.before ?? stored(change.cell)
+    cells.set(name, { key: change.cell, before, held: changed(known?.held ?? before, change) })
+    return 'new'
+  }
+
+  return {
+    vector,
+    cells,
+    heldIn,
+    write(run, operation, nowMs) {
+      const held = heldIn(operation.cell).filter(concerns(operation))
+      const isRemoval = operation.type === 'remove' || operation.type === 'end'
+      const isLost = operation.type === 'add' && operation.seen !== undefined && operation.seen.length > 0
+      if ((isRemoval || isLost) && held.length === 0) return undefined
+      const dot = { run, number: (vector.get(run) ?? 0) + 1 }
+      const change = { dot, cell: operation.cell, ...effectOf(operation, dot, held, nowMs) }
+      take(change)
+      return change
+    },
+    refusal(run, operations, nowMs) {
+      if (!operations.some(({ type }) => type === 'add')) return undefined
+      const trial = createDraft(heldIn, vector)
+      for (const operation of operations) {
+        const held = trial.cells.get(latin1(operation.cell))?.held ?? heldIn(operation.cell)
+        const why = operation.type === 'add' ? refusalOfAddition(held, run, operation.amount) : undefined
+        if (why !== undefined) return why
+        // Only later operations of the same request can depend on this one.
+        if (operations.length > 1) trial.write(run, operation, nowMs)
+      }
+      return undefined
+    },
+    take,
+  }
+}
+
+/** Returns a predicate for the values that the operation overwrites, removes or increments. */
+function concerns(operation: Operation): (held: Held) => boolean {
+  const { type, seen } = operation
+  if (type === 'end') return ({ dot }) => isSameDot(dot, operation.dot)
+  // An increment that observed no counter applies to the existing one.
+  if (seen === undefined || (type === 'add' && seen.length === 0)) return () => true
+  return ({ dot }) => seen.some((one) => isSameDot(one, dot))
+}
+
+/** A change's causal dependencies: the dots it overwrites, or the counter generation it increments. */
+function basesOf({ dot, replaces, effect }: Change): readonly Dot[] {
+  return effect.type === 'add' && !isSameDot(effect.life, dot) ? [effect.life] : replaces
+}
+
+function effectOf(
+  operation: Operation,
+  dot: Dot,
+  held: readonly Held[],
+  nowMs: number,
+): Pick<Change, 'replaces' | 'effect'> {
+  const replaces = held.map((one) => one.dot)
+  switch (operation.type) {
+    case 'put': {
+      const { timeMs, bytes, ttlMs } = operation
+      const effect = { type: 'put', timeMs, bytes } as const
+      return { replaces, effect: ttlMs === undefined ? effect : { ...effect, endsMs: Math.ceil(nowMs + ttlMs) } }
+    }
+    case 'add':
+      return { replaces: [], effect: additionOf(operation, dot, held, nowMs) }
+    case 'end':
+    case 'remove':
+      return { replaces, effect: { type: 'remove' } }
+    default:
+      return operation satisfies never
+  }
+}
+
+/** Increments whose expiry times are within this fraction of the TTL share a counter generation. */
+const SHARED_PART = 1 / 8
+
+/**
+ * An increment with a TTL joins only a counter generation of the same actor. That actor expires it first, so even a
+ * replica that missed the increment cannot expire it early.
+ */
+function additionOf(
+  { amount, ttlMs }: Extract<Operation, { type: 'add' }>,
+  dot: Dot,
+  held: readonly Held[],
+  nowMs: number,
+): Change['effect'] {
+  if (ttlMs === undefined) {
+    const [life = dot] = held.flatMap((one) => (one.endsMs === undefined ? [one.dot] : [])).sort(compareDots)
+    return { type: 'add', life, amount }
+  }
+  const latestMs = Math.ceil(nowMs + ttlMs * (1 + SHARED_PART))
+  const life = held.find(
+    ({ dot: { run }, endsMs = 0 }) => run === dot.run && endsMs >= nowMs + ttlMs && endsMs <= latestMs,
+  )
+  return life === undefined
+    ? { type: 'add', life: dot, amount, endsMs: latestMs }
+    : { type: 'add', life: life.dot, amount }
+}

@@ -1,0 +1,106 @@
+/** Removes expired CRDT values through ordinary writes. A removal names the expired dots, so later writes survive. */
+import { concatBytes, EMPTY, workSlice } from '../../platform/base/index.ts'
+import type { Timer } from '../../platform/world/index.ts'
+import type { Draft } from './draft.ts'
+import { followEnds, hasEnd, isOrdered, nextEnds, writeTime } from './ends.ts'
+import type { CopyState } from './state.ts'
+import { cellInterval, cellPrefixBytes, heldOf, recordKey } from './state.ts'
+import type { Writes } from './writes.ts'
+
+/** Maximum expirations per log entry. */
+const MOST_AT_ONCE = 500
+/** How often the TTL clock is persisted while any value has a TTL. It resumes from there after a restart. */
+const STORE_MS = 10_000
+const RETRY_MS = 1_000
+const SLICE = { maxMs: 5, maxSteps: 1_000 } as const
+const ZERO: Uint8Array = new Uint8Array(1)
+
+export interface Expiry {
+  /** Reschedules the expiry timer. Call after storing each log entry. */
+  stored(draft: Pick<Draft, 'cells'>): void
+  /** Rebuilds the expiry index. Call after a full-state merge. */
+  replaced(): void
+  close(): void
+}
+
+export function createExpiry(state: CopyState, writes: Pick<Writes, 'add'>, isReplacing: () => boolean): Expiry {
+  const { options, environment } = state
+  const { world, engine } = environment
+  let timer: Timer | undefined
+  let isBusy = false
+
+  const again = (inMs: number, act: () => void): void => {
+    timer?.cancel()
+    timer = world.clock.setTimer(inMs, () => {
+      if (!state.isClosed && !isReplacing()) act()
+    })
+  }
+  const look = (): void => {
+    if (state.isClosed || isBusy || isReplacing()) return
+    const [first] = nextEnds(state, 1)
+    if (first === undefined) timer?.cancel()
+    // Round up: a timer may fire a fraction of a millisecond early, and the value would never be seen as expired.
+    else again(Math.min(STORE_MS, Math.max(0, Math.ceil(first.endsMs - state.nowMs()))), end)
+  }
+
+  const end = (): void => {
+    if (engine.underPressure) return again(RETRY_MS, end)
+    engine.applyBatch(options.group, engine.appliedIndex(options.group), (writer) =>
+      writeTime(state, writer, isOrdered(state)),
+    )
+    const nowMs = state.nowMs()
+    const due = nextEnds(state, MOST_AT_ONCE).filter(({ endsMs }) => endsMs <= nowMs)
+    if (due.length === 0) return look()
+    isBusy = true
+    return writes.add({
+      sizeBytes: due.reduce((sum, { cell }) => sum + 64 + cell.length, 0),
+      make: (draft) => due.flatMap(({ cell, dot }) => draft.write(state.run, { type: 'end', cell, dot }, nowMs) ?? []),
+      done({ ok }) {
+        isBusy = false
+        if (ok) look()
+        else if (!state.isClosed) again(RETRY_MS, end)
+      },
+    })
+  }
+
+  /** Rebuilds the expiry index, which a full-state merge drops, in one time slice per turn. */
+  const order = (from: Uint8Array): void => {
+    if (state.isClosed || isReplacing()) return
+    isBusy = true
+    if (engine.underPressure) return again(RETRY_MS, () => order(from))
+    const cursor = engine.scan(recordKey(options, 'cell', from), cellInterval(options).end)
+    let last = from
+    let isOver = false
+    engine.applyBatch(options.group, engine.appliedIndex(options.group), (writer) => {
+      isOver = workSlice(
+        () => world.clock.monotonicMs(),
+        SLICE,
+        () => {
+          if (!cursor.next()) return true
+          last = cursor.key.slice(cellPrefixBytes(options))
+          followEnds(state, writer, { key: last, before: [], held: heldOf(cursor.value) })
+          return false
+        },
+      )
+      if (isOver) writeTime(state, writer, true)
+    })
+    cursor.close()
+    if (!isOver) return world.endOfTurn(() => order(concatBytes([last, ZERO])))
+    isBusy = false
+    return look()
+  }
+
+  const begin = (): void => {
+    isBusy = false
+    if (isOrdered(state)) look()
+    else order(EMPTY)
+  }
+  begin()
+  return {
+    stored({ cells }) {
+      for (const { held } of cells.values()) if (held.some(hasEnd)) return look()
+    },
+    replaced: begin,
+    close: () => timer?.cancel(),
+  }
+}

@@ -1,0 +1,61 @@
+/** Log compaction for CRDT replicas. The log serves slightly lagging peers; others need a full-state transfer. */
+import { EMPTY } from '../../platform/base/index.ts'
+import type { Vector } from '../../protocol/wire/index.ts'
+import type { CopyState, LogMark } from './state.ts'
+import { encodeFloor, recordKey } from './state.ts'
+import { TERM } from './writes.ts'
+
+/** Size limit of the retained log, regardless of `keepEntries`. */
+const MAX_KEPT_BYTES = 67_108_864
+/** Compact only when at least this fraction of the retention limit can be dropped. */
+const LEAST_PART = 1 / 8
+
+/**
+ * Compacts the log if worthwhile, retaining entries after `neededFrom`. Call when the engine's durable index advances.
+ * `isKnownToAll` says whether all peers cover a version vector.
+ */
+export function cutLog(state: CopyState, neededFrom: number, isKnownToAll: (vector: Vector) => boolean): void {
+  const { options, environment, marks, floor } = state
+  const { log, engine } = environment
+  const { group } = options
+  const limit = Math.min(engine.durableIndex(group), neededFrom)
+  const able = marks.filter((mark) => floor.index < mark.index && mark.index <= limit)
+  const place = dueIn(state, able) ?? leftOver(state, able, isKnownToAll)
+  if (place === undefined) return
+  const { index, vector, writtenBytes } = place
+  state.floor = { index, vector }
+  state.cutBytes = writtenBytes
+  state.marks = marks.filter((mark) => mark.index > index)
+  // If a crash loses this record, the log counts as incomplete and peers fall back to a full-state transfer.
+  engine.applyBatch(group, engine.appliedIndex(group), (writer) =>
+    writer.put(recordKey(options, 'floor'), encodeFloor(state.floor)),
+  )
+  log.compact(group, { index, term: TERM, config: EMPTY })
+}
+
+/** Returns the latest mark outside the retention limits, if compacting up to it frees enough. */
+function dueIn(
+  { options: { keepEntries }, lastIndex, floor, writtenBytes, cutBytes }: CopyState,
+  able: readonly LogMark[],
+): LogMark | undefined {
+  const place = able.findLast(
+    (mark) => mark.index <= lastIndex - keepEntries || writtenBytes - mark.writtenBytes > MAX_KEPT_BYTES,
+  )
+  if (place === undefined) return undefined
+  const isLong = place.index - floor.index >= Math.max(1, keepEntries * LEAST_PART)
+  return isLong || place.writtenBytes - cutBytes >= MAX_KEPT_BYTES * LEAST_PART ? place : undefined
+}
+
+/**
+ * Finds a compaction point for entries from earlier incarnations, which have no marks. Otherwise a server that restarts
+ * often would never compact its log.
+ */
+function leftOver(
+  { options: { keepEntries }, lastIndex, floor }: CopyState,
+  [first]: readonly LogMark[],
+  isKnownToAll: (vector: Vector) => boolean,
+): LogMark | undefined {
+  if (first === undefined) return undefined
+  const isOfEarlierRuns = first.writtenBytes === 0 && isKnownToAll(first.vector)
+  return isOfEarlierRuns || lastIndex - floor.index > 2 * keepEntries ? first : undefined
+}

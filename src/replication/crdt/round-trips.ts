@@ -1,0 +1,45 @@
+/**
+ * Measures the round-trip time (RTT) to each peer, to scale anti-entropy delays for distant replicas. It uses the
+ * version vector probe, which every release answers immediately.
+ */
+import type { MemberId } from '../../platform/base/index.ts'
+import type { CopyEnvironment } from './types.ts'
+
+/** Probe number reserved for RTT measurement; `freshness.ts` numbers its probes from 1. */
+const NUMBER = 0
+const AGAIN_MS = 10_000
+
+export interface RoundTrips {
+  /** Probes the peer unless a probe is in flight or the last RTT sample is recent. Safe to call often. */
+  measure(peer: MemberId): void
+  /** Handles a probe reply. Returns false if it is not for an RTT probe. */
+  onHave(peer: MemberId, number: number): boolean
+  onDown(peer: MemberId): void
+  /** The longest RTT to a connected peer, or 0 if none is known. */
+  readonly longestMs: number
+}
+
+export function createRoundTrips({ world, send }: Pick<CopyEnvironment, 'world' | 'send'>): RoundTrips {
+  const askedMs = new Map<MemberId, number>()
+  const tookMs = new Map<MemberId, number>()
+  const nowMs = (): number => world.clock.monotonicMs()
+  return {
+    measure(peer) {
+      const last = askedMs.get(peer)
+      if (last !== undefined && (!tookMs.has(peer) || nowMs() - last < AGAIN_MS)) return
+      if (send(peer, { type: 'what', number: NUMBER }) === 'sent') askedMs.set(peer, nowMs())
+    },
+    onHave(peer, number) {
+      const sinceMs = askedMs.get(peer)
+      if (number === NUMBER && sinceMs !== undefined) tookMs.set(peer, nowMs() - sinceMs)
+      return number === NUMBER
+    },
+    onDown(peer) {
+      askedMs.delete(peer)
+      tookMs.delete(peer)
+    },
+    get longestMs() {
+      return Math.max(0, ...tookMs.values())
+    },
+  }
+}

@@ -1,0 +1,44 @@
+/** Detects write stalls caused by a replica's disk, and reports their start and end. */
+import type { Clock, Timer } from '../../platform/world/index.ts'
+
+/** Shorter write delays are normal and not reported as a stall. */
+const STALL_MS = 1_000
+
+export interface Stalls {
+  /** Records that a write is waiting or would be rejected. */
+  waits(): void
+  /** Records that writes completed or are no longer blocked. */
+  moved(): void
+  close(): void
+}
+
+/** Calls `tell` with a stall's monotonic start time, and with undefined when it clears. */
+export function createStalls(clock: Clock, tell: (sinceMs: number | undefined) => void): Stalls {
+  let sinceMs: number | undefined
+  let isTold = false
+  let timer: Timer | undefined
+
+  // One shared timer, because a timer per write would slow writes down.
+  const look = (): void => {
+    timer = undefined
+    if (sinceMs === undefined || isTold) return
+    const restMs = sinceMs + STALL_MS - clock.monotonicMs()
+    isTold = restMs <= 0
+    if (isTold) tell(sinceMs)
+    else timer = clock.setTimer(restMs, look)
+  }
+
+  return {
+    waits() {
+      if (sinceMs !== undefined) return
+      sinceMs = clock.monotonicMs()
+      timer ??= clock.setTimer(STALL_MS, look)
+    },
+    moved() {
+      sinceMs = undefined
+      if (isTold) tell(undefined)
+      isTold = false
+    },
+    close: () => timer?.cancel(),
+  }
+}

@@ -1,0 +1,73 @@
+/**
+ * Validates a peer's message before it changes anything. No replica sends what is rejected here, so the peer is damaged
+ * or hostile. Once stored, such a message would break an invariant at each start, and spread by anti-entropy.
+ */
+import type { CausalMessage, Cell, Change, Dot, Vector } from '../../protocol/wire/index.ts'
+import { MAX_CELL_BYTES } from './cells.ts'
+import { includes } from './vectors.ts'
+
+/** The largest sequence number, timestamp or TTL. It leaves room to add to them below 2^53, the limit of the encoding. */
+export const MAX_NUMBER: number = 2 ** 48 - 1
+
+const KEY_TOO_LONG = 'the key of a cell is too long'
+const SEQUENCE_TOO_LARGE = 'a sequence number is too large'
+const TIME_TOO_LARGE = 'a timestamp or TTL is too large'
+
+/** Returns why the message is invalid, or undefined. `lastOwn` is the latest write of this replica's actor. */
+export function whyInvalid(message: CausalMessage, lastOwn: Dot): string | undefined {
+  switch (message.type) {
+    case 'ask':
+    case 'have':
+      return whyInvalidVector(message.vector)
+    case 'changes':
+      return firstReason(message.changes, whyInvalidChange)
+    case 'cells': {
+      const { vector, cells } = message
+      // This replica numbers its next write from the merged vector, so a peer could push it past the limit.
+      if (includes(vector, { run: lastOwn.run, number: lastOwn.number + 1 }))
+        return 'the version vector has writes that this replica never made'
+      return whyInvalidVector(vector) ?? firstReason(cells, (cell) => whyInvalidCell(cell, vector))
+    }
+    // The numbers in these messages are only compared or echoed.
+    case 'what':
+    case 'more':
+      return undefined
+    default:
+      return message satisfies never
+  }
+}
+
+function firstReason<T>(items: Iterable<T>, check: (item: T) => string | undefined): string | undefined {
+  for (const item of items) {
+    const reason = check(item)
+    if (reason !== undefined) return reason
+  }
+  return undefined
+}
+
+function whyInvalidVector(vector: Vector): string | undefined {
+  return firstReason(vector.values(), (number) => (number > MAX_NUMBER ? SEQUENCE_TOO_LARGE : undefined))
+}
+
+/** The dots that a change refers to need no check: it is applied only once the replica has them. */
+function whyInvalidChange({ dot, cell, effect }: Change): string | undefined {
+  if (cell.length > MAX_CELL_BYTES) return KEY_TOO_LONG
+  if (dot.number > MAX_NUMBER) return SEQUENCE_TOO_LARGE
+  return effect.type === 'remove' ? undefined : whyInvalidTimes(effect)
+}
+
+function whyInvalidCell({ key, held }: Cell, vector: Vector): string | undefined {
+  if (key.length > MAX_CELL_BYTES) return KEY_TOO_LONG
+  return firstReason(held, (value) => {
+    // A write that replaces an uncovered dot would be a gap in this replica's own log.
+    const isCovered =
+      includes(vector, value.dot) && value.shares.every(({ run, upTo }) => includes(vector, { run, number: upTo }))
+    return isCovered ? whyInvalidTimes(value) : 'the version vector does not cover a value'
+  })
+}
+
+type Times = { readonly timeMs?: number; readonly endsMs?: number }
+
+function whyInvalidTimes({ timeMs = 0, endsMs = 0 }: Times): string | undefined {
+  return timeMs > MAX_NUMBER || endsMs > MAX_NUMBER ? TIME_TOO_LARGE : undefined
+}

@@ -1,0 +1,150 @@
+/**
+ * Watches on a CRDT replica. Events carry each changed entry's current values, so a slow watcher may skip intermediate
+ * values but always gets the latest.
+ *
+ * Guarantees: (1) a watcher caught up to a version vector has the same state as a replica with that vector; (2) it can
+ * resume from that vector on any replica, and is reset if the replica lacks some of those writes or its log lacks later
+ * ones; (3) for a blocked watcher at most `MAX_DIRTY` keys are buffered, and beyond that only its log position.
+ * Never: calls a watcher before `open` has returned.
+ */
+import type { LogIndex, Result } from '../../platform/base/index.ts'
+import { err, failure, ok } from '../../platform/base/index.ts'
+import type { Cell, Vector } from '../../protocol/wire/index.ts'
+import type { Draft } from './draft.ts'
+import type { CopyState, Mark } from './state.ts'
+import { covers } from './vectors.ts'
+import { createWatchedPrefixes } from './watched-prefixes.ts'
+import type { Watcher } from './watch-steps.ts'
+import { createWatchSteps, isIdle } from './watch-steps.ts'
+import type { Watching, WatchSink, WatchSpec } from './watch-types.ts'
+
+const MAX_WATCHERS = 10_000
+/** Limit on watchers notified synchronously per log entry. The rest catch up from the log in later turns. */
+const MAX_TOLD_PER_ENTRY = 1_000
+const MAX_DIRTY = 256
+/** How long a resumed watch waits for writes that it saw on another replica, before it is reset. */
+const PATIENCE_MS = 1_000
+/** Idle watchers get a progress notification each time the log grows by this fraction of `keepEntries`. */
+const PROGRESS_PART = 1 / 8
+
+export interface Watches {
+  /** Opens a watch. Failure: too-many-requests. */
+  open(spec: WatchSpec, sink: WatchSink): Result<Watching>
+  /** Notifies watchers of a stored log entry. */
+  stored(draft: Pick<Draft, 'cells' | 'vector'>, index: LogIndex): void
+  /** Resumes watches once the state is readable again. `isOther`: a full-state merge replaced it, so all are reset. */
+  replaced(isOther: boolean): void
+  close(): void
+}
+
+/** The state is unreadable while `isReplacing` returns true; `replaced` must be called afterwards. */
+export function createWatches(state: CopyState, isReplacing: () => boolean): Watches {
+  const { options, environment } = state
+  const { world, engine } = environment
+  const all = new Set<Watcher>()
+  const waiting = new Set<Watcher>()
+  const prefixes = createWatchedPrefixes<Watcher>()
+  const progressEvery = Math.max(1, Math.floor(options.keepEntries * PROGRESS_PART))
+  /** The last log entry dispatched to watchers. */
+  let now: Mark = { index: engine.appliedIndex(options.group), vector: state.vector }
+  const steps = createWatchSteps({ state, isReplacing, now: () => now })
+
+  const goOn = (watcher: Watcher, after: Vector): void => {
+    if (!covers(now.vector, after)) {
+      watcher.isWaiting = true
+      waiting.add(watcher)
+      watcher.timer ??= world.clock.setTimer(PATIENCE_MS, () => restart(watcher))
+      return
+    }
+    stopWaiting(watcher)
+    if (!covers(after, state.floor.vector)) return steps.restart(watcher)
+    const start = state.marks.findLast(({ vector }) => covers(after, vector)) ?? state.floor
+    watcher.gap = { index: start.index, vector: after }
+    return steps.wake(watcher)
+  }
+  const stopWaiting = (watcher: Watcher): void => {
+    waiting.delete(watcher)
+    watcher.isWaiting = false
+    watcher.timer?.cancel()
+  }
+  const restart = (watcher: Watcher): void => {
+    stopWaiting(watcher)
+    if (!state.isClosed) steps.restart(watcher)
+  }
+
+  /** Sends or buffers changes for a watcher. Returns false if it must catch up from the log instead. */
+  const hear = (watcher: Watcher, cells: readonly Cell[], isCrowded: boolean): boolean => {
+    if (watcher.isWaiting || watcher.gap !== undefined) return true
+    if (isIdle(watcher)) {
+      if (!isCrowded) steps.tell(watcher, cells)
+      return !isCrowded
+    }
+    steps.note(watcher, cells)
+    return watcher.dirty.size <= MAX_DIRTY
+  }
+
+  return {
+    open(spec, sink) {
+      if (all.size >= MAX_WATCHERS)
+        return err(failure('too-many-requests', `this copy has ${MAX_WATCHERS} watches, and takes no more`))
+      const watcher: Watcher = {
+        spec,
+        sink,
+        dirty: new Map(),
+        scan: undefined,
+        gap: undefined,
+        timer: undefined,
+        isWaiting: false,
+        isReading: false,
+        isBlocked: false,
+        isClosed: false,
+        owes: 'vector',
+      }
+      all.add(watcher)
+      prefixes.add(watcher, spec.prefixes)
+      if (spec.after !== undefined) goOn(watcher, spec.after)
+      else if (spec.withExisting) steps.restart(watcher)
+      else steps.wake(watcher)
+      return ok({
+        resume() {
+          watcher.isBlocked = false
+          steps.wake(watcher)
+        },
+        close() {
+          watcher.isClosed = true
+          stopWaiting(watcher)
+          if (all.delete(watcher)) prefixes.remove(watcher, spec.prefixes)
+        },
+      })
+    },
+    stored(draft, index) {
+      const before = now
+      now = { index, vector: draft.vector }
+      if (all.size === 0) return
+      for (const watcher of waiting) if (watcher.spec.after !== undefined) goOn(watcher, watcher.spec.after)
+      const changed = prefixes.match(draft.cells)
+      let told = 0
+      for (const [watcher, cells] of changed) {
+        if (hear(watcher, cells, ++told > MAX_TOLD_PER_ENTRY)) continue
+        watcher.gap = before
+        steps.wake(watcher)
+      }
+      if (index % progressEvery !== 0) return
+      for (const watcher of all) if (isIdle(watcher) && !changed.has(watcher)) steps.tell(watcher, [])
+    },
+    replaced(isOther) {
+      if (isOther) now = { index: engine.appliedIndex(options.group), vector: state.vector }
+      for (const watcher of all) if (isOther) restart(watcher)
+      steps.goOn()
+    },
+    close() {
+      const why = failure('stopping', 'this copy is closing')
+      for (const watcher of all) {
+        watcher.timer?.cancel()
+        watcher.isClosed = true
+        watcher.sink.end(why)
+      }
+      all.clear()
+    },
+  }
+}

@@ -1,0 +1,188 @@
+/**
+ * A CRDT replica's write path: changes go to the WAL and, once durable, to the engine. Waiting changes share the next
+ * log entry (group commit). One entry is in flight at a time, because what a change overwrites depends on the preceding
+ * changes.
+ */
+import type { LogIndex, Result } from '../../platform/base/index.ts'
+import { err, failure, logIndex, ok, term } from '../../platform/base/index.ts'
+import type { EngineWriter } from '../../storage/engine/index.ts'
+import type { Change, Held } from '../../protocol/wire/index.ts'
+import { encodeChanges, encodeHeld, encodeVector } from '../../protocol/wire/index.ts'
+import type { Draft } from './draft.ts'
+import { createDraft } from './draft.ts'
+import { followEnds, isOrdered, writeTime } from './ends.ts'
+import { createStalls } from './stalls.ts'
+import type { CopyState } from './state.ts'
+import { readCell, recordKey } from './state.ts'
+
+/** A CRDT replica's log has no elections, so all entries have the same term. */
+export const TERM: ReturnType<typeof term> = term(1)
+/** Target size of a batched log entry. */
+const ENTRY_BYTES = 1_048_576
+const MAX_WAITING_BYTES = 33_554_432
+const MAX_WAITING = 16_384
+
+/** Limit on log marks. Beyond it, every second one is dropped. */
+const MAX_MARKS = 512
+
+export type LocalWrite = {
+  readonly sizeBytes: number
+  /** Applies the write to the draft and returns the changes to log. */
+  readonly make: (draft: Draft) => readonly Change[]
+  readonly done: (result: Result<void>) => void
+}
+
+export interface Writes {
+  /**
+   * Queues a write. Failures: too-many-requests, disk-full, stopping; outcome-unknown if the replica closes mid-write.
+   */
+  add(job: LocalWrite): void
+  /** Stops starting writes, and calls back once none is in flight or the replica has closed. */
+  pause(idle: () => void): void
+  resume(): void
+  onLogFull(isFull: boolean): void
+  onEnginePressure(isUnderPressure: boolean): void
+  close(): void
+}
+
+export type Stored = {
+  readonly draft: Draft
+  readonly index: LogIndex
+  /** Whether some of the changes originated on this replica. */
+  readonly hasOwn: boolean
+}
+
+/** Calls `stored` after each log entry is durable and applied. */
+export function createWrites(state: CopyState, stored: (entry: Stored) => void): Writes {
+  const { options, environment } = state
+  const { world, log, engine } = environment
+  let waiting: LocalWrite[] = []
+  let waitingBytes = 0
+  let writing: readonly LocalWrite[] = []
+  let isBusy = false
+  let isScheduled = false
+  let isPaused = false
+  let isLogFull = false
+  let whenIdle: (() => void) | undefined
+  const stalls = createStalls(world.clock, (sinceMs) => environment.onStall?.(sinceMs))
+
+  const schedule = (): void => {
+    if (waiting.length > 0) stalls.waits()
+    if (isScheduled) return
+    isScheduled = true
+    world.endOfTurn(() => {
+      isScheduled = false
+      write()
+    })
+  }
+
+  const take = (): readonly LocalWrite[] => {
+    let sizeBytes = 0
+    let count = 0
+    while (count < waiting.length && sizeBytes < ENTRY_BYTES) sizeBytes += waiting[count++]?.sizeBytes ?? 0
+    waitingBytes -= sizeBytes
+    const jobs = waiting.slice(0, count)
+    waiting = waiting.slice(count)
+    return jobs
+  }
+
+  const write = (): void => {
+    if (isBusy || isPaused || state.isClosed || engine.underPressure || waiting.length === 0) return
+    writing = take()
+    const draft = createDraft((cell) => readCell(engine, options, cell), state.vector)
+    const changes = writing.flatMap((job) => job.make(draft))
+    if (changes.length === 0) return finish()
+    isBusy = true
+    const index = logIndex(state.lastIndex + 1)
+    state.lastIndex = index
+    const data = encodeChanges(changes)
+    const entry = { index, term: TERM, type: 'normal', data } as const
+    return log.append([{ group: options.group, entries: [entry] }], () => {
+      isBusy = false
+      if (state.isClosed) return
+      store(state, draft, index, data.length)
+      finish()
+      stored({ draft, index, hasOwn: changes.some(({ dot }) => dot.run === state.run) })
+    })
+  }
+
+  const finish = (): void => {
+    const jobs = writing
+    writing = []
+    if (!isLogFull) stalls.moved()
+    for (const { done } of jobs) done(ok())
+    if (waiting.length > 0) schedule()
+    if (!isBusy) tellIdle()
+  }
+
+  const tellIdle = (): void => {
+    const idle = whenIdle
+    whenIdle = undefined
+    idle?.()
+  }
+
+  const refusal = (sizeBytes: number): Result<never> | undefined => {
+    if (state.isClosed) return err(failure('stopping', 'this copy is closing'))
+    if (isLogFull) return err(failure('disk-full', 'the disk of this server is full'))
+    if (waiting.length < MAX_WAITING && waitingBytes + sizeBytes <= MAX_WAITING_BYTES) return undefined
+    return err(failure('too-many-requests', `${waiting.length} writes wait for the disk of this server`))
+  }
+
+  return {
+    add(job) {
+      const refused = refusal(job.sizeBytes)
+      if (refused !== undefined) return job.done(refused)
+      waiting.push(job)
+      waitingBytes += job.sizeBytes
+      return schedule()
+    },
+    pause(idle) {
+      isPaused = true
+      if (isBusy) whenIdle = idle
+      else idle()
+    },
+    resume() {
+      isPaused = false
+      schedule()
+    },
+    onLogFull(isFull) {
+      isLogFull = isFull
+      if (isFull) stalls.waits()
+      else if (!isBusy && waiting.length === 0) stalls.moved()
+    },
+    onEnginePressure: (isUnderPressure) => (isUnderPressure ? undefined : schedule()),
+    close() {
+      const [begun, unsent] = [writing, waiting]
+      writing = []
+      waiting = []
+      stalls.close()
+      for (const { done } of begun) done(err(failure('outcome-unknown', 'this copy closed while it wrote to its disk')))
+      for (const { done } of unsent) done(err(failure('stopping', 'this copy is closing')))
+      tellIdle()
+    },
+  }
+}
+
+/** Applies a draft to the engine once its changes are durable in the log at `index`. */
+export function store(state: CopyState, draft: Draft, index: LogIndex, sizeBytes: number): void {
+  const { options, environment } = state
+  environment.engine.applyBatch(options.group, index, (writer) => {
+    let hasEnds = false
+    for (const cell of draft.cells.values()) {
+      putCell(writer, recordKey(options, 'cell', cell.key), cell.held)
+      hasEnds = followEnds(state, writer, cell) || hasEnds
+    }
+    if (hasEnds) writeTime(state, writer, isOrdered(state))
+    writer.put(recordKey(options, 'vector'), encodeVector(draft.vector))
+  })
+  state.vector = draft.vector
+  state.writtenBytes += sizeBytes
+  const { marks, vector, writtenBytes } = state
+  marks.push({ index, vector, writtenBytes, atMs: environment.world.clock.monotonicMs() })
+  if (marks.length > MAX_MARKS) state.marks = marks.filter((_, place) => place % 2 === 1)
+}
+
+function putCell(writer: EngineWriter, key: Uint8Array, held: readonly Held[]): void {
+  if (held.length === 0) writer.remove(key)
+  else writer.put(key, encodeHeld(held))
+}

@@ -1,0 +1,117 @@
+/** Decodes a command's body into the operation that the store, or the replica itself, carries out. */
+import type { Result, Term } from '../../../platform/base/index.ts'
+import { err, failure, ok } from '../../../platform/base/index.ts'
+import type { MvccOperation } from '../../../storage/mvcc/index.ts'
+import type { AlarmRequest } from '../../../protocol/etcd/index.ts'
+import type {
+  AuthChange,
+  Command,
+  CutEntry,
+  FollowEntry,
+  PartBounds,
+  RestoreEntry,
+  SpaceChange,
+} from '../../../protocol/wire/index.ts'
+import {
+  ALARM_TYPE,
+  decodeAlarmRequest,
+  decodeCompactionRequest,
+  decodeDeleteRangeRequest,
+  decodeDoRequest,
+  decodeLeaseGrantRequest,
+  decodeLeaseRevokeRequest,
+  decodePutRequest,
+  decodeTxnRequest,
+} from '../../../protocol/etcd/index.ts'
+import {
+  decodeAuthChange,
+  decodeClockNote,
+  decodeCutEntry,
+  decodeFollowEntry,
+  decodeLeaseCheckpoints,
+  decodeLeaseExpiry,
+  decodePartBounds,
+  decodeRestoreEntry,
+  decodeSpaceChange,
+} from '../../../protocol/wire/index.ts'
+
+export type Operation =
+  | MvccOperation
+  | { readonly type: 'alarm'; readonly request: AlarmRequest }
+  | { readonly type: 'space'; readonly request: SpaceChange }
+  | { readonly type: 'auth'; readonly request: AuthChange }
+  | { readonly type: 'bounds'; readonly request: PartBounds }
+  | { readonly type: 'cut'; readonly request: CutEntry }
+  | { readonly type: 'restore'; readonly request: RestoreEntry }
+  | { readonly type: 'follow'; readonly request: FollowEntry; readonly timeMs: number }
+
+export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>): Result<Operation> {
+  switch (command.kind) {
+    case 'put':
+      return as('put', decodePutRequest(command.body))
+    case 'deleteRange':
+      return as('deleteRange', decodeDeleteRangeRequest(command.body))
+    case 'txn':
+      return as('txn', decodeTxnRequest(command.body))
+    case 'do': {
+      const request = decodeDoRequest(command.body)
+      return request.ok ? ok({ type: 'do', request: request.value, timeMs: command.timeMs ?? 0 }) : request
+    }
+    case 'clock': {
+      const request = decodeClockNote(command.body)
+      return request.ok ? ok({ type: 'clock', request: request.value, timeMs: command.timeMs ?? 0 }) : request
+    }
+    case 'compact':
+      return as('compact', decodeCompactionRequest(command.body))
+    case 'alarm':
+      return alarmOf(decodeAlarmRequest(command.body))
+    case 'leaseGrant':
+      return as('leaseGrant', decodeLeaseGrantRequest(command.body))
+    case 'leaseRevoke':
+      return as('leaseRevoke', decodeLeaseRevokeRequest(command.body))
+    case 'leaseExpiry':
+      return as('leaseExpiry', decodeLeaseExpiry(command.body))
+    case 'leaseCheckpoints':
+      return as('leaseCheckpoints', decodeLeaseCheckpoints(command.body))
+    case 'space':
+      return as('space', decodeSpaceChange(command.body))
+    case 'auth':
+      return as('auth', decodeAuthChange(command.body))
+    case 'bounds':
+      return as('bounds', decodePartBounds(command.body))
+    case 'cut':
+      return as('cut', decodeCutEntry(command.body))
+    case 'restore':
+      return as('restore', decodeRestoreEntry(command.body))
+    case 'follow': {
+      const request = decodeFollowEntry(command.body)
+      return request.ok ? ok({ type: 'follow', request: request.value, timeMs: command.timeMs ?? 0 }) : request
+    }
+    case 'member':
+      return err(failure('protocol-error', 'a membership change is nothing that the store does'))
+    default:
+      return command.kind satisfies never
+  }
+}
+
+/**
+ * Returns the term of an operation that only the leader of that term may propose, or undefined for operations of
+ * clients.
+ */
+export function termOf(operation: Operation): Term | undefined {
+  return 'term' in operation.request ? operation.request.term : undefined
+}
+
+type RequestOf<Type extends Operation['type']> = Extract<Operation, { type: Type }>['request']
+
+function as<Type extends Operation['type']>(type: Type, request: Result<RequestOf<Type>>): Result<Operation> {
+  return request.ok ? ok({ type, request: request.value } as Operation) : request
+}
+
+/** Checks the type, because the record of an alarm has only one byte for it. */
+function alarmOf(request: Result<AlarmRequest>): Result<Operation> {
+  if (!request.ok) return request
+  const { alarm } = request.value
+  if (alarm >= ALARM_TYPE.none && alarm <= ALARM_TYPE.corrupt) return as('alarm', request)
+  return err(failure('invalid-request', `there is no alarm of type ${alarm}`))
+}

@@ -1,0 +1,52 @@
+/**
+ * One server's replica of one Raft group: joins raft, log, engine and mvcc into a store that clients read and write.
+ * Start with `state.ts` (a replica's state) and `turn.ts` (one iteration of its loop).
+ *
+ * Guarantees: (1) a write is acknowledged only once it is durable on a quorum and applied here; (2) a proposal takes
+ * effect at most once, however often it is sent; (3) a rejected request had no effect, and any other failure reports an
+ * unknown outcome; (4) a linearizable read sees every write acknowledged before it began; (5) every queue is bounded.
+ * Never: opens a connection, knows a client protocol, or reads a clock for a decision that must be equal on all
+ * replicas. Source: Raft dissertation (Ongaro 2014), chapters 3 to 6; etcd's raft `Ready` loop.
+ */
+export type { Membership, MemberView } from './members/members.ts'
+export { createMembers, memberMessage } from './members/members.ts'
+export { isMisplacedWrite, loadBounds, misplacedRead, refusalOfHeir } from './spaces/bounds.ts'
+export { openCatalogue } from './spaces/catalogue.ts'
+export { type CutStep, nextCutSteps } from './spaces/cut-steps.ts'
+export { holdsOldVersions, loadCuts } from './spaces/cuts.ts'
+export { versionsFrom } from '../../storage/mvcc/index.ts'
+export { bytesOf, chooseCut, chooseLoadCut } from './spaces/cut-choice.ts'
+export { MAX_CUTS } from './spaces/new-heirs.ts'
+export { recordToRestore } from './spaces/restoring.ts'
+export { catalogueRecordIn, settingsIn, settingsOf } from './snapshots/settings.ts'
+export { isOpenPart, keysOfPart, partsInCuts, spaceNameOf } from './spaces/lives.ts'
+export { refusalOfLeaseUse, refusalOfRead, refusalOfRoot, refusalOfValues } from './users/access.ts'
+export type { Auth } from './users/auth.ts'
+export { NO_USER_NAMED, unknownRole, unknownUser } from './users/auth-changes.ts'
+export type { Backup } from './snapshots/backup.ts'
+export { openBackup } from './snapshots/backup.ts'
+export type { EtcdSummary } from './snapshots/from-etcd.ts'
+export { backupOfEtcd } from './snapshots/from-etcd.ts'
+export { openEtcdSnapshot } from './snapshots/to-etcd.ts'
+export { isRemovalRefused } from './members/member-rules.ts'
+export { openReplica } from './replica.ts'
+export { clusterLevelIn, createRestored, restoredInterval } from './snapshots/restore.ts'
+export type { UserOrRole } from './snapshots/user-records.ts'
+export { numberedUserIn, userOrRoleOf } from './snapshots/user-records.ts'
+export type { Clocks } from './time.ts'
+export { medianOf } from './time.ts'
+export type {
+  Answer,
+  GroupLevels,
+  Replica,
+  ReplicaEnvironment,
+  ReplicaOptions,
+  ReplicaStats,
+  ReplicaStatus,
+  ReplicaObserver,
+  SnapshotStats,
+  Transport,
+} from './types.ts'
+export type { WritesTold } from './upkeep/writability.ts'
+// Re-exported mvcc types that a server passes between the store and its callers.
+export type { HashKind, JobEnds, KeysHash, ReadRequest, WatchSink, WatchStream } from '../../storage/mvcc/index.ts'

@@ -1,0 +1,161 @@
+/**
+ * The lessor tracks lease expiry, in the leader's memory only. A new leader restarts every lease from its last
+ * checkpoint or its full TTL, plus an election timeout, because its predecessor may have just renewed it.
+ *
+ * Guarantees: (1) no lease expires before the time its last renewal gave it; (2) an expired lease is never renewed in
+ * the same term, because its revocation may be in flight; (3) due leases are returned in bounded batches. Never:
+ * changes the store; reads a clock; runs on a follower. Source: etcd 3.4 `lease/lessor.go`.
+ */
+import type { Lease, LeaseChange } from '../../../storage/mvcc/index.ts'
+import type { LeaseCheckpoint } from '../../../protocol/wire/index.ts'
+import { createDeadlines } from '../upkeep/deadlines.ts'
+
+/** How often a long lease's remaining TTL is checkpointed, as with etcd's `--experimental-enable-lease-checkpoint`. */
+export const CHECKPOINT_INTERVAL_MS = 300_000
+
+const MS_PER_SECOND = 1_000
+
+type Entry = {
+  readonly ttl: number
+  /** Remaining TTL in seconds that may have been checkpointed; 0 if none. */
+  remaining: number
+  expiryMs: number
+  /** When the lease was last renewed, or granted. */
+  renewedMs: number
+  /**
+   * The lease's earliest deadline in the expiry queue. Renewals do not touch the queue: a renewed lease is requeued
+   * when the old deadline fires.
+   */
+  scheduledMs: number
+}
+
+/**
+ * `wait`: the lease has expired and is about to be revoked. `clear`: renewed, but its checkpoint must be cleared before
+ * acknowledging, or a new leader would expire it early.
+ */
+export type Renewal = 'renewed' | 'unknown' | 'wait' | 'clear'
+
+export interface Lessor {
+  size(): number
+  /** Adds a stored lease. A lease that is known already stays as it is. */
+  add(lease: Lease, nowMs: number): void
+  /** Updates expiry tracking after the store changes a lease. */
+  onChange(change: LeaseChange, nowMs: number): void
+  renew(id: bigint, nowMs: number): Renewal
+  /** Undefined if there is no such lease. */
+  find(id: bigint): { readonly ttl: number; readonly expiryMs: number } | undefined
+  /** The earliest time at which a lease may have expired, or needs a checkpoint. */
+  nextExpiry(): number
+  nextCheckpoint(): number
+  /**
+   * Returns an expired lease for the caller to revoke, once unless `retry` is called. Undefined if there is none or
+   * `budget.looks` (one per lease examined) is used up.
+   */
+  takeExpired(nowMs: number, budget: { looks: number }): bigint | undefined
+  /** Offers the lease to `takeExpired` again after this time, because its revocation may have failed. */
+  retry(id: bigint, atMs: number): void
+  /**
+   * Returns up to `most` long, recently unrenewed leases to checkpoint. Leases that are kept alive need no log entries.
+   */
+  takeCheckpoints(
+    nowMs: number,
+    most: number,
+    mayNot: (id: bigint) => boolean,
+    looks: number,
+  ): readonly LeaseCheckpoint[]
+}
+
+/** Make one for each term in which this server leads, after it has applied all entries of earlier terms. */
+export function createLessor(extendMs: number): Lessor {
+  const entries = new Map<bigint, Entry>()
+  const expiries = createDeadlines()
+  const checkpoints = createDeadlines()
+
+  const schedule = (id: bigint, entry: Entry): void => {
+    if (entry.expiryMs >= entry.scheduledMs) return
+    entry.scheduledMs = entry.expiryMs
+    expiries.add(entry.expiryMs, id)
+  }
+
+  const begin = (lease: Lease, nowMs: number, moreMs: number): void => {
+    const { id, ttl, remaining } = lease
+    const leftMs = (remaining > 0 ? remaining : ttl) * MS_PER_SECOND
+    const expiryMs = nowMs + leftMs + moreMs
+    const entry: Entry = { ttl, remaining, expiryMs, renewedMs: nowMs, scheduledMs: Number.POSITIVE_INFINITY }
+    entries.set(id, entry)
+    schedule(id, entry)
+    if (ttl * MS_PER_SECOND > CHECKPOINT_INTERVAL_MS) checkpoints.add(nowMs + CHECKPOINT_INTERVAL_MS, id)
+  }
+
+  return {
+    size: () => entries.size,
+    add(lease, nowMs) {
+      if (!entries.has(lease.id)) begin(lease, nowMs, extendMs)
+    },
+    onChange(change, nowMs) {
+      switch (change.type) {
+        case 'granted':
+          return begin(change.lease, nowMs, 0)
+        case 'checkpointed': {
+          const entry = entries.get(change.id)
+          if (entry !== undefined) entry.remaining = change.remaining
+          return
+        }
+        case 'revoked':
+          // The revoked lease's queued deadlines are skipped when they fire.
+          entries.delete(change.id)
+          return
+        default:
+          change satisfies never
+      }
+    },
+    renew(id, nowMs) {
+      const entry = entries.get(id)
+      if (entry === undefined) return 'unknown'
+      if (entry.expiryMs <= nowMs) return 'wait'
+      entry.expiryMs = nowMs + entry.ttl * MS_PER_SECOND
+      entry.renewedMs = nowMs
+      schedule(id, entry)
+      return entry.remaining > 0 ? 'clear' : 'renewed'
+    },
+    find: (id) => entries.get(id),
+    nextExpiry: () => expiries.next(),
+    nextCheckpoint: () => checkpoints.next(),
+    takeExpired(nowMs, budget) {
+      while (expiries.next() <= nowMs && budget.looks > 0) {
+        budget.looks--
+        const atMs = expiries.next()
+        const id = expiries.take()
+        const entry = entries.get(id)
+        if (entry === undefined || entry.scheduledMs !== atMs) continue
+        entry.scheduledMs = Number.POSITIVE_INFINITY
+        if (entry.expiryMs <= nowMs) return id
+        schedule(id, entry)
+      }
+      return undefined
+    },
+    retry(id, atMs) {
+      const entry = entries.get(id)
+      if (entry === undefined) return
+      entry.scheduledMs = atMs
+      expiries.add(atMs, id)
+    },
+    takeCheckpoints(nowMs, most, mayNot, looks) {
+      const taken: LeaseCheckpoint[] = []
+      for (let left = looks; left > 0 && taken.length < most && checkpoints.next() <= nowMs; left--) {
+        const id = checkpoints.take()
+        const entry = entries.get(id)
+        if (entry === undefined || entry.expiryMs <= nowMs) continue
+        const isIdle = nowMs - entry.renewedMs >= CHECKPOINT_INTERVAL_MS
+        const remaining = Math.ceil((entry.expiryMs - nowMs) / MS_PER_SECOND)
+        if (isIdle && remaining < entry.ttl && !mayNot(id)) {
+          // Assume that the checkpoint is logged: a proposal may commit even if it appears to fail.
+          entry.remaining = remaining
+          taken.push({ id, remaining })
+        }
+        checkpoints.add(nowMs + CHECKPOINT_INTERVAL_MS, id)
+      }
+      return taken
+    },
+  }
+}

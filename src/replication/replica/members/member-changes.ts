@@ -1,0 +1,213 @@
+/**
+ * Membership changes on the leader. A change shares one log entry with its Raft configuration, so the member list and
+ * the voters never differ. The leader validates it against exactly the state it will be applied to, so no other change
+ * may be pending. The leader also promotes joining members that have caught up and removes replaced ones once drained.
+ *
+ * A removal may take effect long after validation, so it relies only on stable facts: the server accepts no new
+ * replicas, and the catalogue lists none on it. A replica leaves the catalogue only after its group has removed it, so
+ * no group loses a voter this way, whichever servers are reachable.
+ */
+import type { Failure, MemberId, Result } from '../../../platform/base/index.ts'
+import { err, failure, KNOWN_LEVEL } from '../../../platform/base/index.ts'
+import type { Proposed, Raft, RaftInput, RaftStatus } from '../../../raft/index.ts'
+import { membersOf } from '../../../raft/index.ts'
+import type { Command, SpaceChange, SpaceCopy } from '../../../protocol/wire/index.ts'
+import {
+  decodeCommand,
+  decodeMemberChange,
+  decodeSpaceChange,
+  encodeMemberChange,
+} from '../../../protocol/wire/index.ts'
+import type { Applier } from '../applying/applier.ts'
+import type { Health } from './member-rules.ts'
+import { nextMemberStep, planChange } from './member-rules.ts'
+import type { ReplicaEnvironment } from '../types.ts'
+import type { WaitingRequests } from '../proposals/waiting.ts'
+
+/** Interval for checking whether a joining member has caught up, as a fraction of the election timeout. */
+const JOIN_CHECK_PART = 1 / 4
+/** A waiting command is forgotten if it is not proposed again for this many election timeouts. */
+const FORGET_TIMEOUTS = 10
+/** Election timeouts for which raising the feature level waits for members that have not connected yet. */
+const HEAR_TIMEOUTS = 5
+
+export type MemberChangesContext = {
+  readonly self: MemberId
+  readonly electionTimeoutMs: number
+  readonly raft: Pick<Raft, 'status'>
+  readonly applier: Pick<Applier, 'members' | 'catalogue' | 'isKnown' | 'appliedIndex' | 'appliedTerm'>
+  readonly nowMs: () => number
+  readonly levelOf: Health['levelOf']
+  /** Whether the member has reported its feature level since this server started. */
+  readonly hasSaid: (member: MemberId) => boolean
+  /** Whether the group's members are replicas of a space rather than servers of the cluster. */
+  readonly isOfCopies: boolean
+  readonly mayHaveFiles: NonNullable<ReplicaEnvironment['mayHaveFiles']>
+  readonly step: (input: RaftInput) => Result<Proposed | undefined>
+  /** Proposes a change of this server's own. `done` is called once its outcome is known, whatever it is. */
+  readonly proposeOwn: (change: Uint8Array, deadlineMs: number, done: () => void) => void
+}
+
+/** The leader's membership logic. `nextDeadline` is the next check for a joining member to promote. */
+export interface MemberChanges extends WaitingRequests {
+  /** After `config-change-refused`, or a failure about the leader, the same command can be proposed again later. */
+  propose(command: Uint8Array): Result<Proposed | undefined>
+  onLeadership(isLeader: boolean, nowMs: number): void
+  /** Rejects a catalogue change that places a new replica on a departing server. The sender must choose again. */
+  refuseCopies(command: Uint8Array): Failure | undefined
+  /** Records the log index at which this leader appended a catalogue change. */
+  catalogueChanges(index: number): void
+}
+
+const copiesIn = (change: SpaceChange): readonly SpaceCopy[] => {
+  if (change.type === 'createWide') return change.parts.flatMap(({ copies }) => copies)
+  return 'copies' in change ? change.copies : []
+}
+
+export function createMemberChanges(context: MemberChangesContext): MemberChanges {
+  const { applier, electionTimeoutMs, nowMs: now, raft, self, step } = context
+  let leadsSinceMs: number | undefined
+  let joinCheckedMs = Number.NEGATIVE_INFINITY
+  let isChanging = false
+  /** Log index of this leader's last catalogue change. */
+  let lastCatalogueIndex = 0
+
+  /** When each membership command that is waiting on other members was first requested. */
+  const waiting = new Map<string, number>()
+
+  /** A member that was not heard since `sinceMs` does not count as healthy. */
+  const healthOf = (status: RaftStatus, sinceMs = now() - electionTimeoutMs): Health => {
+    const progress = new Map(status.progress.map((peer) => [peer.id, peer]))
+    return {
+      self,
+      config: status.config,
+      durableIndex: status.persisted,
+      progressOf: (id) => progress.get(id),
+      levelOf: (id) => (id === self ? KNOWN_LEVEL : context.levelOf(id)),
+      isOfCopies: context.isOfCopies,
+      isHeld: hasCopies,
+      isActive: (id) => id === self || (progress.get(id)?.heardMs ?? Number.NEGATIVE_INFINITY) > sinceMs,
+    }
+  }
+
+  const isSettled = ({ configIndex, commit, config }: RaftStatus): boolean =>
+    configIndex <= commit && configIndex <= applier.appliedIndex && config.votersOutgoing.length === 0
+
+  const firstAskedMs = ({ server, incarnation, sequence }: Command): number => {
+    const nowMs = now()
+    for (const [old, atMs] of waiting) if (nowMs - atMs > FORGET_TIMEOUTS * electionTimeoutMs) waiting.delete(old)
+    const key = `${server}/${incarnation}/${sequence}`
+    const askedMs = waiting.get(key) ?? nowMs
+    waiting.set(key, askedMs)
+    return askedMs
+  }
+
+  /** Whether waiting may help: every member supports `level` or has not reported yet, as just after cluster start. */
+  const mayBeHeard = ({ config }: RaftStatus, level: number): boolean =>
+    membersOf(config).every((id) => id === self || (context.levelOf(id) ?? 0) >= level || !context.hasSaid(id))
+
+  /** Whether all entries in this leader's log that may place replicas are applied. */
+  const knowsCatalogue = (): boolean =>
+    applier.appliedTerm === raft.status().term && applier.appliedIndex >= lastCatalogueIndex
+
+  const hasCopies = (server: MemberId): boolean =>
+    !context.isOfCopies &&
+    (applier.catalogue.spaces.some(({ copies }) => copies.some((copy) => copy.server === server)) ||
+      context.mayHaveFiles(server))
+
+  const notYet = (why: string): Result<never> => err(failure('config-change-refused', why))
+
+  const nextJoinCheck = (): number => {
+    if (leadsSinceMs === undefined || isChanging) return Number.POSITIVE_INFINITY
+    for (const { joining, leaves } of applier.members.records.values()) {
+      if (joining || leaves) return joinCheckedMs + electionTimeoutMs * JOIN_CHECK_PART
+    }
+    return Number.POSITIVE_INFINITY
+  }
+
+  return {
+    propose(bytes) {
+      const status = raft.status()
+      if (leadsSinceMs === undefined || status.role !== 'leader')
+        return err(failure('not-leader', 'this server does not lead'))
+      if (!isSettled(status)) return notYet('another membership change is under way')
+      const command = decodeCommand(bytes)
+      if (!command.ok) return command
+      // An earlier attempt of the same command has been applied. The command goes into the log without a configuration,
+      // so that its caller gets the first attempt's result.
+      if (applier.isKnown(command.value)) return step({ type: 'propose', data: [bytes] })
+      const change = decodeMemberChange(command.value.body)
+      if (!change.ok) return change
+      // One of three servers may have just died; removing another would then lose the quorum, permanently if the dead
+      // one lost its disk. So a removal waits, up to an election timeout, for fresh responses from the remaining
+      // members.
+      const askedMs = change.value.type === 'remove' ? firstAskedMs(command.value) : undefined
+      // Check a departing server for replicas only after applying every change that may have placed some there.
+      if (
+        !context.isOfCopies &&
+        (change.value.type === 'remove' || change.value.type === 'promote') &&
+        !knowsCatalogue()
+      )
+        return notYet('this leader has yet to apply what is in its log')
+      const plan = planChange(change.value, applier.members, healthOf(status, askedMs))
+      if (plan.ok && change.value.type === 'remove' && hasCopies(change.value.id))
+        return notYet('copies of spaces on this member have to move first')
+      if (plan.ok) return step({ type: 'changeConfig', change: plan.value, context: bytes })
+      const { code } = plan.error
+      const mayPass = code === 'unhealthy-cluster' || code === 'learner-not-ready' || code === 'not-enough-started'
+      // A new leader has not heard from all live members yet and would count them as down.
+      if (mayPass && now() - leadsSinceMs < electionTimeoutMs) return notYet('this leader has only begun to lead')
+      if (code === 'unhealthy-cluster' && askedMs !== undefined && now() - askedMs < electionTimeoutMs)
+        return notYet('the staying members have not answered since the removal was asked for')
+      if (
+        change.value.type === 'raise' &&
+        mayBeHeard(status, change.value.level) &&
+        now() - firstAskedMs(command.value) < HEAR_TIMEOUTS * electionTimeoutMs
+      )
+        return notYet('not every member has connected and said what it knows')
+      return plan
+    },
+    refuseCopies(command) {
+      if (context.isOfCopies) return undefined
+      const decoded = decodeCommand(command)
+      const change = decoded.ok ? decodeSpaceChange(decoded.value.body) : decoded
+      if (!change.ok) return undefined
+      // Exclude outgoing voters of a joint configuration: they stop being members when it completes.
+      const { voters, learners, learnersNext } = raft.status().config
+      const staying = new Set([...voters, ...learners, ...learnersNext])
+      const listed = new Set(applier.catalogue.spaces.flatMap(({ copies }) => copies.map(({ id }) => id)))
+      const gone = copiesIn(change.value).find(({ id, server }) => !listed.has(id) && !staying.has(server))
+      if (gone === undefined) return undefined
+      return failure('member-not-found', `member ${gone.server.toString(16)} was to get a copy, and has just left`)
+    },
+    catalogueChanges(index) {
+      lastCatalogueIndex = index
+    },
+    onLeadership(isLeader, nowMs) {
+      leadsSinceMs = isLeader ? (leadsSinceMs ?? nowMs) : undefined
+    },
+    nextDeadline: nextJoinCheck,
+    expire(nowMs) {
+      if (nowMs < nextJoinCheck()) return
+      joinCheckedMs = nowMs
+      const status = raft.status()
+      if (!isSettled(status) || !knowsCatalogue()) return
+      const next = nextMemberStep(applier.members, healthOf(status))
+      if (next === undefined) return
+      if (next.type === 'takeVote') {
+        step({ type: 'changeConfig', change: next.change })
+        return
+      }
+      isChanging = true
+      context.proposeOwn(encodeMemberChange(next.change), nowMs + electionTimeoutMs, () => {
+        isChanging = false
+      })
+    },
+    // No requests are queued here: membership commands wait with the other proposals.
+    needLeader: () => 0,
+    failWithoutLeader: () => undefined,
+    failAll: () => undefined,
+    hasPaused: () => false,
+    resume: () => undefined,
+  }
+}

@@ -1,0 +1,321 @@
+/**
+ * Pure rules for which membership changes a leader accepts and the configuration each produces. They match etcd 3.4's
+ * strict reconfiguration check, with two differences that protect the quorum: a new member is `joining` (non-voting)
+ * until it has caught up, and a replacement takes over its predecessor's vote atomically through joint consensus.
+ *
+ * The replaced member leaves in the same step if it holds no replicas or objects. Otherwise it stays as a non-voter
+ * until they have moved, because only their groups know whether they can spare them.
+ */
+import type { Failure, MemberId, Result } from '../../../platform/base/index.ts'
+import { equalBytes, err, failure, LEVELS, needsUpgrade, ok } from '../../../platform/base/index.ts'
+import type { Config, ConfigChange, PeerProgress } from '../../../raft/index.ts'
+import { membersOf } from '../../../raft/index.ts'
+import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts'
+
+/** Limits on permanent learners (as in etcd 3.4), concurrently joining members, and total members. */
+export const MAX_LEARNERS = 1
+export const MAX_JOINING = 4
+export const MAX_MEMBERS = 32
+/** Fraction of the leader's durable log that a learner needs for promotion: etcd's `readyPercent`. */
+const READY_PART = 0.9
+
+export type KnownMembers = {
+  readonly records: ReadonlyMap<MemberId, MemberRecord>
+  /** Ids of removed members, which are never used again. */
+  readonly removed: ReadonlySet<MemberId>
+}
+
+/** What the leader knows about the group's members at this moment. */
+export type Health = {
+  readonly self: MemberId
+  readonly config: Config
+  /** The leader's last durable log index. */
+  readonly durableIndex: number
+  /** Whether the member answered within an election timeout, or is the leader itself. */
+  readonly isActive: (id: MemberId) => boolean
+  readonly progressOf: (id: MemberId) => PeerProgress | undefined
+  /** The highest feature level that the member supports; undefined if this leader has not heard from it. */
+  readonly levelOf: (id: MemberId) => number | undefined
+  /** Whether the members are replicas of a space rather than servers of the cluster. */
+  readonly isOfCopies: boolean
+  /** Whether the server may hold replicas of spaces or blobs. It must stay a member while it does. */
+  readonly isHeld: (server: MemberId) => boolean
+}
+
+const hex = (id: MemberId): string => id.toString(16)
+const majorityOf = (count: number): number => Math.floor(count / 2) + 1
+const without = (ids: readonly MemberId[], id: MemberId | undefined): readonly MemberId[] =>
+  ids.filter((one) => one !== id)
+
+/** Returns the configuration that the change makes. The failures are the codes about members in platform/base/failure.ts. */
+export function planChange(change: MemberChange, known: KnownMembers, health: Health): Result<ConfigChange> {
+  const { voters, learners } = health.config
+  const same: ConfigChange = { voters, learners }
+  if (change.type === 'bootstrap')
+    return err(failure('protocol-error', 'a cluster that has begun cannot be begun again'))
+  if (change.type === 'add') {
+    const refused = refuseAdd(change, known, health)
+    return refused ?? ok({ voters, learners: [...learners, change.id] })
+  }
+  if (change.type === 'raise') {
+    return refuseRaise(change.level, known, health) ?? ok({ ...same, level: change.level })
+  }
+  const { id } = change
+  const record = known.records.get(id)
+  // The replica is removed before it was added. Record its id as removed: a delayed proposal to add it may still
+  // arrive.
+  if (change.type === 'remove' && record === undefined && health.isOfCopies && !known.removed.has(id)) return ok(same)
+  if (record === undefined || !isMember(health.config, id))
+    return err(failure('member-not-found', `there is no member ${hex(id)}`))
+  switch (change.type) {
+    case 'remove':
+      return (
+        refuseFirst(id, known, health.config) ??
+        refuseRemove(id, known, health) ??
+        ok({ voters: without(voters, id), learners: without(learners, id) })
+      )
+    case 'update':
+      return refuseUrls(change.peerUrls, id, known, health.config) ?? ok(same)
+    case 'promote':
+      return promote(id, record, known, health)
+    case 'publish':
+      if (record.instance !== undefined && !equalBytes(record.instance, change.instance))
+        return err(failure('wrong-instance', `member ${hex(id)} has another instance id than before`))
+      return refuseUrls(change.peerUrls, id, known, health.config) ?? ok(same)
+    default:
+      return change satisfies never
+  }
+}
+
+/** A step that the leader takes on its own for a joining or leaving member. */
+export type MemberStep =
+  | { readonly type: 'propose'; readonly change: Extract<MemberChange, { type: 'promote' | 'remove' }> }
+  /** Changes only the Raft voters, not the member list. */
+  | { readonly type: 'takeVote'; readonly change: ConfigChange }
+
+/** Returns the next automatic step: promoting a caught-up member, or removing a drained, replaced one. */
+export function nextMemberStep(known: KnownMembers, health: Health): MemberStep | undefined {
+  for (const [id, record] of known.records) {
+    if (record.leaves && !health.isHeld(id)) return { type: 'propose', change: { type: 'remove', id } }
+    if (!record.joining) continue
+    if (promote(id, record, known, health).ok) return { type: 'propose', change: { type: 'promote', id } }
+    const change = takeVote(id, record, health)
+    if (change !== undefined) return { type: 'takeVote', change }
+  }
+  return undefined
+}
+
+/** Whether this member's replacement already has its vote, so that it leaves once drained. */
+export function isLeaving(id: MemberId, { records }: Pick<KnownMembers, 'records'>, config: Config): boolean {
+  if (records.get(id)?.leaves === true) return true
+  for (const [heir, { replaces }] of records) if (replaces === id && config.voters.includes(heir)) return true
+  return false
+}
+
+/** Whether the quorum rules forbid removing this member. A follower can evaluate this too, from its own view. */
+export function isRemovalRefused(
+  id: MemberId,
+  members: readonly { readonly id: MemberId; readonly name: string }[],
+  health: Pick<Health, 'config' | 'isActive'>,
+): boolean {
+  const records = new Map(members.map((member) => [member.id, member]))
+  return refuseRemove(id, { records }, { ...health, isOfCopies: false }) !== undefined
+}
+
+function refuseAdd(
+  change: Extract<MemberChange, { type: 'add' }>,
+  known: KnownMembers,
+  health: Health,
+): Result<never> | undefined {
+  const { id, isLearner, replaces, peerUrls } = change
+  const { records, removed } = known
+  if (records.has(id) || removed.has(id))
+    return err(failure('member-exists', `member ${hex(id)} is there, or has been`))
+  // A server may take over the address of the member that it replaces.
+  const taken = refuseUrls(peerUrls, replaces ?? id, known, health.config)
+  if (taken !== undefined) return taken
+  const all = [...records.values()]
+  const joining = all.filter((record) => record.joining).length
+  const learners = health.config.learners.filter(
+    (one) => !records.get(one)?.joining && !isLeaving(one, known, health.config),
+  )
+  if (isLearner && learners.length >= MAX_LEARNERS)
+    return err(failure('too-many-learners', `the cluster has ${MAX_LEARNERS} learner, which is the limit`))
+  if ((!isLearner && joining >= MAX_JOINING) || records.size >= MAX_MEMBERS)
+    return err(
+      failure('too-many-learners', `at most ${MAX_JOINING} members may join at a time, and ${MAX_MEMBERS} be in all`),
+    )
+  if (isLearner) return undefined
+  if (replaces !== undefined) {
+    if (!isMember(health.config, replaces))
+      return err(failure('member-not-found', `there is no member ${hex(replaces)}`))
+    if (isLeaving(replaces, known, health.config))
+      return err(
+        failure('member-exists', `${hex(replaces)} has been replaced already, and leaves once its copies have moved`),
+      )
+    if (all.some((record) => record.replaces === replaces))
+      return err(failure('member-exists', `another member is about to take the place of ${hex(replaces)}`))
+    return refuseHeir(replaces, known, health.config)
+  }
+  return refuseGrowth(known, health)
+}
+
+/** A pending replacement cannot itself be replaced, or the original member would keep its vote for ever. */
+function refuseHeir(heir: MemberId, known: KnownMembers, config: Config): Result<never> | undefined {
+  const first = known.records.get(heir)?.replaces
+  if (first === undefined) return undefined
+  if (config.voters.includes(heir)) return refuseFirst(heir, known, config)
+  const text = `member ${hex(heir)} has not taken the place of ${hex(first)} yet: remove ${hex(heir)}, then replace ${hex(first)}`
+  return err({
+    ...failure('member-exists', text),
+    hint: `skein member remove ${hex(heir)}, then skein member replace ${hex(first)}`,
+  })
+}
+
+/**
+ * Below feature level `leaves`, only the replacement's record marks a member as leaving, so the replacement must stay
+ * until that member is gone.
+ */
+function refuseFirst(heir: MemberId, { records }: KnownMembers, config: Config): Result<never> | undefined {
+  const first = records.get(heir)?.replaces
+  if (first === undefined || !config.voters.includes(heir) || !isMember(config, first)) return undefined
+  const text = `${hex(first)} has to leave first, whose vote ${hex(heir)} has; after \`skein upgrade finish\` that is not necessary`
+  return err(failure('config-change-refused', text))
+}
+
+/**
+ * Applies the rules of etcd's IsReadyToAddVotingMember and isConnectedFullySince. A joining member counts as a future
+ * voter.
+ */
+function refuseGrowth({ records }: KnownMembers, { config, isActive, isOfCopies }: Health): Result<never> | undefined {
+  const voting = [...records].filter(([id, record]) => record.joining || config.voters.includes(id))
+  const started = voting.filter(([id, { name }]) => name !== '' || (isOfCopies && config.voters.includes(id))).length
+  const isAlone = started === 1 && voting.length === 1
+  if (!isAlone && started < majorityOf(voting.length + 1))
+    return err(failure('not-enough-started', `${started} of ${voting.length} members have started`))
+  const silent = config.voters.filter((id) => !isActive(id))
+  // The cluster replaces unreachable replicas automatically, so adding is allowed. Promotion still needs a quorum.
+  if (silent.length === 0 || isOfCopies) return undefined
+  return err(failure('unhealthy-cluster', `${silent.map(hex).join(', ')} does not answer: replace it rather than add`))
+}
+
+/**
+ * Applies the rule of etcd's IsReadyToRemoveVotingMember. In addition, a majority of the remaining voters must be
+ * healthy.
+ */
+function refuseRemove(
+  id: MemberId,
+  { records }: { readonly records: ReadonlyMap<MemberId, Pick<MemberRecord, 'name'>> },
+  health: Pick<Health, 'config' | 'isActive' | 'isOfCopies'>,
+): Result<never> | undefined {
+  const { config, isActive } = health
+  if (!config.voters.includes(id)) return undefined
+  const staying = without(config.voters, id)
+  // Replicas have no names to show that they started, but a voting replica has: it had to catch up.
+  const started = health.isOfCopies ? staying.length : staying.filter((one) => records.get(one)?.name !== '').length
+  if (staying.length === 0) return err(failure('not-enough-started', 'the last voter cannot be removed'))
+  if (started < majorityOf(staying.length))
+    return err(failure('not-enough-started', `${started} of the ${staying.length} voters that stay have started`))
+  const active = staying.filter(isActive).length
+  if (active >= majorityOf(staying.length)) return undefined
+  return err(
+    failure(
+      'unhealthy-cluster',
+      `only ${active} of the ${staying.length} voters that stay answer: that is no majority`,
+    ),
+  )
+}
+
+/**
+ * Every member must support the new feature level, even learners and members that are down: otherwise a server could no
+ * longer read its own log.
+ */
+function refuseRaise(level: number, known: KnownMembers, { config, levelOf }: Health): Result<never> | undefined {
+  const behind = membersOf(config).filter((id) => (levelOf(id) ?? -1) < level)
+  if (behind.length === 0) return undefined
+  const servers = behind.map((id) => ({
+    name: known.records.get(id)?.name || hex(id),
+    level: levelOf(id),
+    leavesAs: isLeaving(id, known, config) ? hex(id) : undefined,
+  }))
+  return err(needsUpgrade(level, servers))
+}
+
+/** Rejects peer URLs that another member uses, unless that member is leaving. */
+function refuseUrls(
+  urls: readonly string[],
+  id: MemberId,
+  known: KnownMembers,
+  config: Config,
+): Result<never> | undefined {
+  for (const [other, { peerUrls }] of known.records) {
+    const taken = other === id ? undefined : urls.find((url) => peerUrls.includes(url))
+    if (taken !== undefined && !isLeaving(other, known, config))
+      return err(failure('peer-url-exists', `${taken} is the address of member ${hex(other)}`))
+  }
+  return undefined
+}
+
+/** Promotes a member to voter. A member that it replaces leaves, or becomes a non-voter if it still has replicas. */
+function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health: Health): Result<ConfigChange> {
+  const { config } = health
+  const { replaces } = record
+  if (isLeaving(id, known, config)) {
+    const text = `another member has the vote of ${hex(id)}, which leaves once its copies have moved`
+    return err(failure('config-change-refused', text))
+  }
+  const votes = config.voters.includes(id)
+  if (votes && !record.joining) return err(failure('not-a-learner', `member ${hex(id)} votes already`))
+  const refusal = votes ? undefined : refuseVote(id, record, health)
+  if (refusal !== undefined) return err(refusal)
+  const next = afterPromotion(id, record, config)
+  if (replaces === undefined || !isMember(config, replaces) || !health.isHeld(replaces)) return ok(next)
+  if (isOnlyVoter(replaces, config))
+    return err(failure('config-change-refused', `${hex(replaces)} votes alone until its copies have moved`))
+  if (knowsLeaves(config)) return ok({ ...next, learners: [...next.learners, replaces] })
+  if (votes) return err(failure('not-a-learner', `member ${hex(id)} votes already`))
+  return err(failure('config-change-refused', `${hex(id)} is about to get the vote of ${hex(replaces)}`))
+}
+
+/**
+ * Below feature level `leaves`, no record can mark a member as leaving. So only the vote moves, and the replacement
+ * stays `joining` until the old member has left.
+ */
+function takeVote(id: MemberId, record: MemberRecord, health: Health): ConfigChange | undefined {
+  const { config } = health
+  const { replaces } = record
+  if (replaces === undefined || config.voters.includes(id) || !isMember(config, replaces)) return undefined
+  if (knowsLeaves(config) || isOnlyVoter(replaces, config) || refuseVote(id, record, health) !== undefined)
+    return undefined
+  const { voters, learners } = afterPromotion(id, record, config)
+  return { voters, learners: [...learners, replaces] }
+}
+
+const knowsLeaves = ({ level = 0 }: Config): boolean => level >= LEVELS.leaves
+
+/** A sole voter gives up its vote last: moving it earlier would make the cluster depend on two servers for no gain. */
+const isOnlyVoter = (id: MemberId, { voters }: Config): boolean => voters.length === 1 && voters[0] === id
+
+function afterPromotion(id: MemberId, { replaces }: MemberRecord, { voters, learners }: Config): ConfigChange {
+  return {
+    voters: voters.includes(id) ? voters : [...without(voters, replaces), id],
+    learners: without(without(learners, id), replaces),
+  }
+}
+
+/** Why the member cannot be promoted yet, or undefined if it can. */
+function refuseVote(id: MemberId, record: MemberRecord, health: Health): Failure | undefined {
+  const { config, durableIndex, isActive, progressOf } = health
+  const progress = progressOf(id)
+  const match = progress?.match ?? 0
+  if (progress?.state !== 'replicate' || !isActive(id) || match < durableIndex * READY_PART)
+    return failure('learner-not-ready', `member ${hex(id)} has ${match} of the leader's ${durableIndex} entries`)
+  const { voters } = afterPromotion(id, record, config)
+  const active = voters.filter(isActive).length
+  if (active >= majorityOf(voters.length)) return undefined
+  return failure('not-enough-started', `${active} of the ${voters.length} voters would answer`)
+}
+
+function isMember({ voters, learners, learnersNext }: Config, id: MemberId): boolean {
+  return voters.includes(id) || learners.includes(id) || learnersNext.includes(id)
+}

@@ -1,0 +1,244 @@
+/**
+ * The membership as applied here: names, addresses and roles of the members, and the ids of removed ones, which are
+ * never used again. It is replicated state, stored in the engine beside the keys and part of snapshots. A member has a
+ * record as long as the configuration contains it, even if it is being removed.
+ */
+import type { MemberId, SpaceId, Writable } from '../../../platform/base/index.ts'
+import { invariant, memberId } from '../../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
+import type { Config } from '../../../raft/index.ts'
+import { membersOf } from '../../../raft/index.ts'
+import type { Member } from '../../../protocol/etcd/index.ts'
+import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts'
+import { decodeMemberRecord, encodeMemberRecord } from '../../../protocol/wire/index.ts'
+import { encodeMemberAddResponse, encodeMemberListResponse } from '../../../protocol/etcd/index.ts'
+import type { KnownMembers } from './member-rules.ts'
+import { isLeaving } from './member-rules.ts'
+import { readU64, recordEnd, recordKey, u64 } from '../records.ts'
+
+/** A member is `leaving` while a joint configuration still contains it and the next one does not. */
+export type MemberRole = 'voter' | 'learner' | 'joining' | 'leaving'
+
+export type MemberView = MemberRecord & {
+  readonly id: MemberId
+  readonly role: MemberRole
+  /** Another member has its vote. It leaves once it has no copies of spaces and no files. */
+  readonly leaves: boolean
+}
+
+/** Each change makes a new object. */
+export type Membership = {
+  readonly members: readonly MemberView[]
+  readonly removed: ReadonlySet<MemberId>
+  /** The highest level of functions that the cluster uses: see platform/base/levels.ts. */
+  readonly level: number
+}
+
+export interface Members extends KnownMembers {
+  readonly membership: Membership
+  /**
+   * Applies an entry with a configuration, and returns the answer. `change` is undefined if only the
+   * configuration changes.
+   */
+  apply(change: MemberChange | undefined, config: Config, writer: EngineWriter): Uint8Array
+  /** Loads everything from the engine, at the start and after a snapshot has replaced the state. */
+  load(reader: EngineReader, config: Config): void
+}
+
+const NOTHING = new Uint8Array(0)
+const PRESENT = new Uint8Array([1])
+const NO_RECORD: MemberRecord = {
+  name: '',
+  peerUrls: [],
+  clientUrls: [],
+  instance: undefined,
+  joining: false,
+  replaces: undefined,
+  leaves: false,
+}
+
+export function createMembers(space: SpaceId): Members {
+  let records = new Map<MemberId, MemberRecord>()
+  let removed = new Set<MemberId>()
+
+  const settle = (config: Config): void => {
+    members.records = records
+    members.removed = removed
+    members.membership = {
+      members: [...records]
+        .map(([id, record]): MemberView =>
+          Object.assign({}, record, {
+            id,
+            role: roleOf(id, record, config),
+            leaves: isLeaving(id, { records }, config),
+          }),
+        )
+        .sort(byAddress),
+      removed,
+      level: config.level ?? 0,
+    }
+  }
+
+  const members: Writable<Members> = {
+    records,
+    removed,
+    membership: { members: [], removed, level: 0 },
+    apply(change, config, writer) {
+      const next = new Map(records)
+      if (change !== undefined) merge(next, change, config)
+      const present = new Set(membersOf(config))
+      const gone = new Set(removed)
+      for (const id of next.keys()) {
+        if (present.has(id)) continue
+        next.delete(id)
+        gone.add(id)
+        writer.remove(recordKey(space, 'member', u64(id)))
+        writer.put(recordKey(space, 'memberRemoved', u64(id)), PRESENT)
+      }
+      if (change?.type === 'remove' && !present.has(change.id) && !gone.has(change.id)) {
+        // A copy of a space that is removed before it was ever added: see member-rules.ts.
+        gone.add(change.id)
+        writer.put(recordKey(space, 'memberRemoved', u64(change.id)), PRESENT)
+      }
+      for (const [id, record] of next) {
+        if (records.get(id) !== record) writer.put(recordKey(space, 'member', u64(id)), encodeMemberRecord(record))
+      }
+      records = next
+      removed = gone
+      settle(config)
+      return change === undefined ? NOTHING : answerTo(change, members.membership)
+    },
+    load(reader, config) {
+      records = new Map()
+      removed = new Set()
+      for (const { id, value } of scan(reader, space, 'member')) {
+        const record = decodeMemberRecord(value)
+        invariant(record.ok, 'member-record', () => (record.ok ? '' : record.error.message))
+        records.set(id, record.value)
+      }
+      for (const { id } of scan(reader, space, 'memberRemoved')) removed.add(id)
+      settle(config)
+    },
+  }
+  return members
+}
+
+/** The records of a new cluster's members, in the order of their keys. */
+export function firstMembers(
+  space: SpaceId,
+  members: readonly { readonly id: MemberId; readonly name: string }[],
+): readonly { readonly key: Uint8Array; readonly value: Uint8Array }[] {
+  return [...members]
+    .sort((a, b) => (a.id < b.id ? -1 : 1))
+    .map(({ id, name }) => ({
+      key: recordKey(space, 'member', u64(id)),
+      value: encodeMemberRecord({ ...NO_RECORD, name }),
+    }))
+}
+
+/** Applies the change to the member's record. The configuration decides whether the member exists. */
+function merge(records: Map<MemberId, MemberRecord>, change: MemberChange, config: Config): void {
+  switch (change.type) {
+    case 'bootstrap':
+      for (const { id, name } of change.members) records.set(id, { ...NO_RECORD, name })
+      return
+    case 'add': {
+      const { id, peerUrls, isLearner, replaces } = change
+      records.set(id, { ...NO_RECORD, peerUrls, joining: !isLearner, replaces })
+      return
+    }
+    case 'remove':
+    case 'raise':
+      return
+    case 'update':
+    case 'promote':
+    case 'publish': {
+      // A change that reached the log twice may be applied after its member was removed.
+      const before = records.get(change.id)
+      if (before === undefined) return
+      records.set(change.id, changed(before, change))
+      if (change.type === 'promote') noteLeaving(records, before.replaces, config)
+      return
+    }
+    default:
+      change satisfies never
+  }
+}
+
+/** A member whose vote another one has taken stays as a learner if it still has copies. */
+function noteLeaving(
+  records: Map<MemberId, MemberRecord>,
+  replaced: MemberId | undefined,
+  { learners, learnersNext }: Config,
+): void {
+  const record = replaced === undefined ? undefined : records.get(replaced)
+  if (replaced === undefined || record === undefined) return
+  if (learners.includes(replaced) || learnersNext.includes(replaced)) records.set(replaced, { ...record, leaves: true })
+}
+
+function changed(
+  before: MemberRecord,
+  change: Extract<MemberChange, { type: 'update' | 'promote' | 'publish' }>,
+): MemberRecord {
+  switch (change.type) {
+    case 'update':
+      return { ...before, peerUrls: change.peerUrls }
+    case 'promote':
+      return { ...before, joining: false, replaces: undefined }
+    case 'publish': {
+      const { name, clientUrls, instance } = change
+      const peerUrls = change.peerUrls.length > 0 ? change.peerUrls : before.peerUrls
+      return { ...before, name, clientUrls, instance, peerUrls }
+    }
+    default:
+      return change satisfies never
+  }
+}
+
+function roleOf(id: MemberId, { joining }: MemberRecord, { voters, learners, learnersNext }: Config): MemberRole {
+  if (voters.includes(id)) return 'voter'
+  if (!learners.includes(id) && !learnersNext.includes(id)) return 'leaving'
+  return joining ? 'joining' : 'learner'
+}
+
+/** Sorts by the first peer URL, like the lists of etcd. */
+function byAddress(a: MemberView, b: MemberView): number {
+  const [one, other] = [a.peerUrls[0] ?? '', b.peerUrls[0] ?? '']
+  if (one !== other) return one < other ? -1 : 1
+  return a.id < b.id ? -1 : 1
+}
+
+/** Converts a member to the form that etcd's clients know. */
+export function memberMessage(view: MemberView): Member {
+  const { id, name, peerUrls, clientUrls, role, replaces, instance, leaves } = view
+  return {
+    id,
+    name,
+    peerUrls,
+    clientUrls,
+    isLearner: role === 'learner',
+    ...(role === 'joining' && { joining: true }),
+    ...(replaces !== undefined && { replaces }),
+    ...(instance === undefined && { unstarted: true }),
+    ...(leaves && { leaves }),
+  }
+}
+
+/** Encodes the same answer as etcd, without the header. It is equal on all replicas. */
+function answerTo(change: MemberChange, { members }: Membership): Uint8Array {
+  const staying = members.filter(({ role }) => role !== 'leaving').map(memberMessage)
+  if (change.type !== 'add') return encodeMemberListResponse({ members: staying })
+  const member = staying.find(({ id }) => id === change.id)
+  return encodeMemberAddResponse({ ...(member !== undefined && { member }), members: staying })
+}
+
+function* scan(
+  reader: EngineReader,
+  space: SpaceId,
+  kind: 'member' | 'memberRemoved',
+): Generator<{ readonly id: MemberId; readonly value: Uint8Array }> {
+  const prefix = recordKey(space, kind, NOTHING)
+  const cursor = reader.scan(prefix, recordEnd(space, kind))
+  while (cursor.next()) yield { id: memberId(readU64(cursor.key, prefix.length)), value: cursor.value }
+  cursor.close()
+}

@@ -1,0 +1,126 @@
+/** Handles messages from the other replicas of the group, and answers questions about them while this server leads. */
+import type { MemberId } from '../../platform/base/index.ts'
+import type { RaftStatus } from '../../raft/index.ts'
+import type { PeerFrame } from '../../protocol/wire/index.ts'
+import { refusalOfForwarded } from './requests.ts'
+import { receiveSnapshot, senderDown, senderUp } from './snapshots/snapshot-receiver.ts'
+import { neededForSnapshots, onSnapshotAck, onSnapshotProgress, receiverDown } from './snapshots/snapshot-sender.ts'
+import type { ReplicaState } from './state.ts'
+import { step } from './state.ts'
+
+/** After a member has passed on a request, its clients are assumed to wait for answers for this long. */
+const CLIENTS_WAIT_MS = 1_000
+
+/**
+ * A member has passed on a request of its clients, and they wait until that member learns what is committed. So for a
+ * while entries and commit notices are sent to it at once, and do not wait for later ones.
+ */
+export function onClientsWait(replica: ReplicaState, from: MemberId): void {
+  const untilMs = replica.world.clock.monotonicMs() + CLIENTS_WAIT_MS
+  replica.commitNotices.hurry(from, untilMs)
+  step(replica, { type: 'clientsWait', at: from, untilMs })
+}
+
+export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame): void {
+  if (replica.isClosed) return undefined
+  switch (frame.type) {
+    case 'proposal':
+      onClientsWait(replica, from)
+      replica.routing.onProposal(from, frame, refusalOfForwarded(replica))
+      return replica.schedule()
+    case 'proposalRefused':
+      replica.routing.onRefusal(frame)
+      return replica.schedule()
+    case 'snapshotStart':
+    case 'snapshotChunk':
+    case 'snapshotEnd':
+      return receiveSnapshot(replica.snapshotReceiver, from, frame)
+    case 'snapshotProgress':
+      return onSnapshotProgress(replica.snapshotSender, from, frame)
+    case 'snapshotAck':
+      return onSnapshotAck(replica.snapshotSender, from, frame)
+    case 'leaseAsks':
+      onClientsWait(replica, from)
+      return replica.leases.onAsks(from, frame)
+    case 'leaseAnswers':
+      replica.leases.onAnswers(frame)
+      return replica.schedule()
+    case 'hashRequest':
+    case 'hashReply':
+      return replica.consistency.onFrame(from, frame)
+    case 'raft':
+    case 'spaces':
+    case 'causal':
+    case 'version':
+    case 'clock':
+    case 'pastKnown':
+    case 'pastEvents':
+    case 'stopping':
+      // The server handles these itself, because they do not belong to one group.
+      return undefined
+    default:
+      return frame satisfies never
+  }
+}
+
+export function onPeerUp(replica: ReplicaState, peer: MemberId, lane: 'control' | 'bulk'): void {
+  if (lane !== 'control') return
+  senderUp(replica.snapshotReceiver, peer)
+  if (peer !== replica.leader) return
+  // Requests that the leader had not read from the last connection are lost, and only this server knows about them.
+  replica.proposals.rewind()
+  replica.leases.rewind()
+  replica.schedule()
+}
+
+export function onPeerDown(replica: ReplicaState, peer: MemberId, lane: 'control' | 'bulk'): void {
+  receiverDown(replica.snapshotSender, peer, lane)
+  if (lane === 'bulk') return senderDown(replica.snapshotReceiver, peer)
+  step(replica, { type: 'unreachable', to: peer })
+  const stepMs = replica.options.leaderLostStepMs
+  if (peer === replica.leader && stepMs !== undefined) step(replica, { type: 'leaderLost', stepMs })
+  return undefined
+}
+
+type Peer = RaftStatus['progress'][number]
+
+/**
+ * Tells whether a member can be reached. Each check of the quorum clears `recentActive` until the member answers the
+ * next heartbeat. The time at which it was last heard bridges that gap.
+ */
+function isReachable({ world, options }: ReplicaState, { recentActive, heardMs }: Peer): boolean {
+  return recentActive || world.clock.monotonicMs() - heardMs < options.raft.electionTimeoutMs
+}
+
+/**
+ * Returns the reachable voter with the most entries, so that little is lost if it leads. Members in `excluded` are left
+ * out.
+ */
+export function successor(replica: ReplicaState, excluded: ReadonlySet<MemberId>): MemberId | undefined {
+  const { progress, config } = replica.raft.status()
+  const able = progress.filter(
+    (peer) =>
+      peer.id !== replica.options.self &&
+      !excluded.has(peer.id) &&
+      config.voters.includes(peer.id) &&
+      isReachable(replica, peer),
+  )
+  return able.reduce<Peer | undefined>((best, peer) => (best && best.match >= peer.match ? best : peer), undefined)?.id
+}
+
+/**
+ * Returns the index up to which the log may be cut without hindering followers that are catching up. Otherwise a
+ * follower that has just received a snapshot could find that the log begins after it, and would need one snapshot after
+ * the other for ever.
+ */
+export function neededByFollowers(replica: ReplicaState, { progress }: RaftStatus): number {
+  if (replica.role !== 'leader') return Number.POSITIVE_INFINITY
+  let needed = neededForSnapshots(replica.snapshotSender)
+  for (const peer of progress) {
+    if (peer.id === replica.options.self || peer.state === 'snapshot' || !isReachable(replica, peer)) continue
+    // A follower in state `probe` may have received everything before `next` by snapshot. In the other states, entries
+    // after `match` may have to be sent again.
+    needed = Math.min(needed, peer.state === 'probe' ? peer.next - 1 : peer.match)
+  }
+  return needed
+}

@@ -1,0 +1,33 @@
+/**
+ * Checks a command from another member before it enters the log. All replicas have to apply what is in the log, so
+ * without this check a faulty member could end every server of the group with one entry.
+ */
+import type { Failure, MemberId, SpaceId } from '../../../platform/base/index.ts'
+import { failure } from '../../../platform/base/index.ts'
+import type { PeerFrame } from '../../../protocol/wire/index.ts'
+import { decodeCommand, decodeMemberChange } from '../../../protocol/wire/index.ts'
+import { operationOf, termOf } from '../applying/operations.ts'
+
+/** Says what is wrong with a proposal, or returns undefined if its sender may propose it. */
+export function checkCommand(
+  frame: Extract<PeerFrame, { type: 'proposal' }>,
+  from: MemberId,
+  space: SpaceId,
+): Failure | undefined {
+  const decoded = decodeCommand(frame.command)
+  if (!decoded.ok) return decoded.error
+  const command = decoded.value
+  if (command.server !== from || command.incarnation !== frame.incarnation || command.sequence !== frame.sequence)
+    return failure('protocol-error', 'the proposal is not of the member that sent it')
+  if (command.space !== space) return failure('protocol-error', `the proposal is for space ${command.space}`)
+  if (command.kind === 'member') {
+    const change = decodeMemberChange(command.body)
+    return change.ok ? undefined : change.error
+  }
+  const operation = operationOf(command)
+  if (!operation.ok) return operation.error
+  const isOfBeginning = operation.value.type === 'auth' && operation.value.request.type === 'begin'
+  return termOf(operation.value) === undefined && !isOfBeginning
+    ? undefined
+    : failure('protocol-error', 'only a leader says this, and only to itself')
+}

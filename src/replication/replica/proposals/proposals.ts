@@ -1,0 +1,227 @@
+/**
+ * Proposals of this server that wait for their answer. Each has a sequence number, by which this server recognises its
+ * entry when it applies it, whichever server led when it was appended. Until then the proposal is sent again whenever
+ * the leader changes or the connection to it was lost. Even if it enters the log several times, it is applied once
+ * (window.ts).
+ *
+ * Promises: (1) every proposal is answered exactly once; (2) a refusal is passed on only if no other attempt can still
+ * take effect, otherwise the proposal is tried again until its deadline; (3) sequences in use span less than
+ * WINDOW_SIZE; (4) a member that refuses is asked again only after a pause, so that two servers that disagree about the
+ * leader do not keep each other busy.
+ */
+import type { Failure, Result } from '../../../platform/base/index.ts'
+import { err, failure } from '../../../platform/base/index.ts'
+import { WINDOW_SIZE } from './window.ts'
+import type { Answer } from '../types.ts'
+import type { WaitingRequests } from './waiting.ts'
+
+export type NewProposal = {
+  readonly sequence: number
+  readonly command: Uint8Array
+  readonly deadlineMs: number
+  readonly done: (result: Result<Answer>) => void
+}
+
+export type Pending = NewProposal & {
+  /** How many attempts are not certain to have been refused. While there is one, the proposal may take effect. */
+  open: number
+  /** True until it is handed to the present leader. */
+  waiting: boolean
+  /** The last refusal, which its caller gets if the deadline ends before any attempt succeeds. */
+  refusal: Failure | undefined
+}
+
+export interface Proposals extends WaitingRequests {
+  size(): number
+  /** How many proposals have failed since the start. Those that the store itself refused do not count. */
+  failed(): number
+  /**
+   * Every sequence below this one has been answered. Do not call this between `nextSequence` and `add`: the result
+   * would be wrong.
+   */
+  completedBelow(): number
+  /** Says why there is no room for another proposal of this size, or returns undefined if there is. */
+  admit(sizeBytes: number): Failure | undefined
+  nextSequence(): number
+  add(proposal: NewProposal): void
+  /** Returns the proposals that the current leader has not received yet, oldest first. Paused ones are left out. */
+  waiting(): readonly Pending[]
+  /** Notes that the present leader has received the proposal. */
+  handed(entry: Pending): void
+  /** Notes that the proposal could not be sent. It is tried again after the pause. */
+  pause(entry: Pending): void
+  /** Sends all proposals again, because another server leads, or the leader may have lost them. */
+  rewind(): void
+  /** Answers the proposal with this sequence, whose entry was applied. */
+  complete(sequence: number, result: Result<Answer>): void
+  /**
+   * Notes that one attempt will have no effect. If the refusal is `lasting`, another attempt would be refused as well.
+   */
+  refused(sequence: number, error: Failure, lasting: boolean): void
+  sequences(): readonly number[]
+}
+
+export function createProposals(
+  limits: { readonly maxPending: number; readonly maxBytes: number },
+  space = 'default',
+): Proposals {
+  const pending = new Map<number, Pending>()
+  let next = 1
+  /** Every sequence below this one has been answered. */
+  let lowest = 1
+  let sizeBytes = 0
+  let failed = 0
+  let unsent: Pending[] = []
+  let paused: Pending[] = []
+  /** A lower bound, because the proposal with this deadline may have been answered since. */
+  let nextDeadline = Number.POSITIVE_INFINITY
+
+  const remove = (entry: Pending): void => {
+    pending.delete(entry.sequence)
+    sizeBytes -= entry.command.length
+  }
+
+  const oldest = (): number => {
+    while (lowest < next && !pending.has(lowest)) lowest++
+    return lowest
+  }
+
+  return {
+    size: () => pending.size,
+    needLeader: () => pending.size,
+    failed: () => failed,
+    completedBelow: () => oldest(),
+    admit(commandBytes) {
+      if (pending.size >= limits.maxPending || next - oldest() >= WINDOW_SIZE - 1) {
+        return failure(
+          'too-many-requests',
+          `${pending.size} writes of this server wait for agreement, the limit is ${limits.maxPending}`,
+        )
+      }
+      if (pending.size > 0 && sizeBytes + commandBytes > limits.maxBytes) {
+        return failure(
+          'too-many-requests',
+          `${sizeBytes} bytes of writes wait for agreement, the limit is ${limits.maxBytes}`,
+        )
+      }
+      return undefined
+    },
+    nextSequence() {
+      return next++
+    },
+    add({ sequence, command, deadlineMs, done }) {
+      const entry: Pending = { sequence, command, deadlineMs, done, open: 0, waiting: true, refusal: undefined }
+      pending.set(sequence, entry)
+      sizeBytes += command.length
+      if (deadlineMs < nextDeadline) nextDeadline = deadlineMs
+      unsent.push(entry)
+    },
+    waiting() {
+      if (unsent.length === 0) return unsent
+      const found = unsent.filter((entry) => entry.waiting && pending.has(entry.sequence))
+      unsent = []
+      return found
+    },
+    handed(entry) {
+      entry.open++
+      entry.waiting = false
+    },
+    pause(entry) {
+      if (pending.has(entry.sequence)) paused.push(entry)
+    },
+    resume() {
+      if (paused.length === 0) return
+      unsent = [...paused, ...unsent].sort((a, b) => a.sequence - b.sequence)
+      paused = []
+    },
+    hasPaused: () => paused.length > 0,
+    rewind() {
+      for (const entry of pending.values()) entry.waiting = true
+      unsent = [...pending.values()]
+      paused = []
+    },
+    complete(sequence, result) {
+      const entry = pending.get(sequence)
+      if (entry === undefined) return
+      remove(entry)
+      entry.done(result)
+    },
+    refused(sequence, error, lasting) {
+      const entry = pending.get(sequence)
+      if (entry === undefined || entry.open === 0) return
+      entry.open--
+      entry.refusal = error
+      if (lasting && entry.open === 0) {
+        remove(entry)
+        failed++
+        entry.done(err(error))
+      } else if (!entry.waiting) {
+        entry.waiting = true
+        paused.push(entry)
+      }
+    },
+    sequences: () => [...pending.keys()],
+    nextDeadline: () => (pending.size === 0 ? Number.POSITIVE_INFINITY : nextDeadline),
+    expire(nowMs) {
+      if (nowMs < nextDeadline) return
+      nextDeadline = Number.POSITIVE_INFINITY
+      const late: Pending[] = []
+      for (const entry of pending.values()) {
+        if (entry.deadlineMs <= nowMs) late.push(entry)
+        else if (entry.deadlineMs < nextDeadline) nextDeadline = entry.deadlineMs
+      }
+      for (const entry of late) remove(entry)
+      failed += late.length
+      for (const entry of late) entry.done(err(expired(entry, space)))
+    },
+    failWithoutLeader(error) {
+      // A proposal that was sent to a leader may still take effect, so it waits for its deadline.
+      const all = [...pending.values()].filter((entry) => entry.open === 0)
+      for (const entry of all) remove(entry)
+      failed += all.length
+      for (const entry of all) entry.done(err(error))
+    },
+    failAll(error) {
+      const all = [...pending.values()]
+      failed += all.length
+      pending.clear()
+      unsent = []
+      paused = []
+      sizeBytes = 0
+      for (const entry of all) {
+        entry.done(
+          err(
+            entry.open === 0
+              ? error
+              : failure('outcome-unknown', `${error.message}; the write had been sent to a leader and may take effect`),
+          ),
+        )
+      }
+    },
+  }
+}
+
+/** A proposal that no leader has taken certainly has no effect. Any other may still take effect. */
+function expired(entry: Pending, space: string): Failure {
+  if (entry.open === 0) {
+    if (entry.refusal?.code === 'config-change-refused') return entry.refusal
+    return failure('no-leader', `no leader of the space ${space} took the write before the deadline; it has no effect`)
+  }
+  const late = `the space ${space} did not commit the write before the deadline`
+  return failure('timed-out', `${late}; whether it takes effect is unknown`)
+}
+
+const KEEPS_WAITING: ReadonlySet<Failure['code']> = new Set([
+  'not-leader',
+  'no-leader',
+  'transfer-in-progress',
+  'config-change-refused',
+])
+
+/**
+ * Tells whether the proposal should be tried again after this refusal, because another leader, or the same one a little
+ * later, may accept it.
+ */
+export function keepsWaiting(error: Failure): boolean {
+  return KEEPS_WAITING.has(error.code)
+}

@@ -1,0 +1,110 @@
+/**
+ * The record of one client session: its last results, by their numbers. Each request of the session rewrites the
+ * record, so for speed it is never decoded as a whole: results are found and inserted among the bytes.
+ *
+ * The format is big-endian: last use (u64), then for each result its sequence (u64), revision (u64), print (u32),
+ * length (u32, or NOT_KEPT or APART) and body.
+ */
+import type { LogIndex } from '../../../platform/base/index.ts'
+import { invariant, readU32, readU53, writeU32, writeU53 } from '../../../platform/base/index.ts'
+import { RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
+
+/** `body` is undefined if it was too large to keep, and 'apart' if it has a record of its own. */
+export type Remembered = {
+  readonly sequence: number
+  /** The checksum of the request: see `printOf` in sessions.ts. */
+  readonly print: number
+  readonly revision: number
+  readonly body: Uint8Array | 'apart' | undefined
+}
+
+/** These lengths stand for a body that is not in this record. */
+const NOT_KEPT = 0xffffffff
+const APART = 0xfffffffe
+
+const FIRST_AT = 8
+/** The size of a result without its body. */
+const HEAD_BYTES = 24
+const LENGTH_AT = 20
+
+export function lastUseOf(record: Uint8Array): number {
+  return readU53(record, 0)
+}
+
+/** Returns the position after the result at `at`. */
+function endOf(record: Uint8Array, at: number): number {
+  invariant(at + HEAD_BYTES <= record.length, 'session-record', 'a session record ends in the middle')
+  const length = readU32(record, at + LENGTH_AT)
+  const end = at + HEAD_BYTES + (length < APART ? length : 0)
+  invariant(end <= record.length, 'session-record', 'a session record ends in the middle')
+  return end
+}
+
+function resultAt(record: Uint8Array, at: number): Remembered {
+  const length = readU32(record, at + LENGTH_AT)
+  const begin = at + HEAD_BYTES
+  return {
+    sequence: readU53(record, at),
+    revision: readU53(record, at + 8),
+    print: readU32(record, at + 16),
+    body: length < APART ? record.subarray(begin, begin + length) : length === APART ? 'apart' : undefined,
+  }
+}
+
+/**
+ * Returns the result of this request. If the record is full and the request is older than all results in it, the oldest
+ * result is returned, which tells the caller that this one has been forgotten.
+ */
+export function findResult(record: Uint8Array, sequence: number): Remembered | undefined {
+  let count = 0
+  for (let at = FIRST_AT; at < record.length; at = endOf(record, at)) {
+    if (readU53(record, at) === sequence) return resultAt(record, at)
+    count++
+  }
+  const isOlder = count >= RESULTS_PER_SESSION && sequence < readU53(record, FIRST_AT)
+  return isOlder ? resultAt(record, FIRST_AT) : undefined
+}
+
+export function allResults(record: Uint8Array): readonly Remembered[] {
+  const results: Remembered[] = []
+  for (let at = FIRST_AT; at < record.length; at = endOf(record, at)) results.push(resultAt(record, at))
+  return results
+}
+
+/** Returns the record with one more result, last used at `lastUse`, and the result that had to make room for it. */
+export function withResult(
+  record: Uint8Array | undefined,
+  lastUse: LogIndex,
+  result: Remembered,
+): { readonly record: Uint8Array; readonly dropped: Remembered | undefined } {
+  const { sequence, revision, print, body } = result
+  const before = record ?? new Uint8Array(FIRST_AT)
+  let count = 1
+  let place = FIRST_AT
+  for (let at = FIRST_AT; at < before.length; count++) {
+    const end = endOf(before, at)
+    if (readU53(before, at) < sequence) place = end
+    at = end
+  }
+  const isFull = count > RESULTS_PER_SESSION
+  // If the new result is older than all others, it is the one to drop.
+  if (isFull && place === FIRST_AT) {
+    const same = before.slice()
+    writeU53(same, 0, lastUse)
+    return { record: same, dropped: result }
+  }
+  const from = isFull ? endOf(before, FIRST_AT) : FIRST_AT
+  const isHere = body !== undefined && body !== 'apart'
+  const added = HEAD_BYTES + (isHere ? body.length : 0)
+  const after = new Uint8Array(FIRST_AT + before.length - from + added)
+  writeU53(after, 0, lastUse)
+  after.set(before.subarray(from, place), FIRST_AT)
+  const at = FIRST_AT + place - from
+  writeU53(after, at, sequence)
+  writeU53(after, at + 8, revision)
+  writeU32(after, at + 16, print)
+  writeU32(after, at + LENGTH_AT, isHere ? body.length : body === 'apart' ? APART : NOT_KEPT)
+  if (isHere) after.set(body, at + HEAD_BYTES)
+  after.set(before.subarray(place), at + added)
+  return { record: after, dropped: isFull ? resultAt(before, FIRST_AT) : undefined }
+}

@@ -1,0 +1,103 @@
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { logIndex, utf8 } from '../../../platform/base/index.ts'
+import type { SpaceId } from '../../../platform/base/index.ts'
+import { RESULTS_PER_SESSION, sessionIdAfter } from '../../../protocol/wire/index.ts'
+import { createSortedEngine } from '../../../../test/support/sorted-engine.ts'
+import { earlierResult, MAX_RESULT_BYTES, MAX_SESSIONS, printOf, remember } from './sessions.ts'
+
+const SPACE = 1 as SpaceId
+
+function createTable(): {
+  apply(id: string, sequence: number, body?: Uint8Array, print?: number): string
+  readonly applied: number
+} {
+  const engine = createSortedEngine()
+  let index = 0
+  return {
+    get applied() {
+      return index
+    },
+    /**
+     * Does the same as the applier with a request. Returns `new` if it took effect, or the answer of the earlier
+     * attempt.
+     */
+    apply(id, sequence, body = utf8(`${id}#${sequence}`), print = sequence) {
+      index++
+      const session = { id: utf8(id), sequence }
+      const earlier = earlierResult(engine, SPACE, session, print)
+      if (earlier !== undefined) return earlier.ok ? `again at ${earlier.value.revision}` : earlier.error.code
+      const applied = { body, revision: index }
+      remember(engine, engine.writer, SPACE, { session, print, index: logIndex(index), applied })
+      return 'new'
+    },
+  }
+}
+
+describe('sessions', () => {
+  test('a request that comes again gets the first answer, whatever came between', () => {
+    const table = createTable()
+    assert.equal(table.apply('a', 2), 'new')
+    assert.equal(table.apply('a', 1), 'new')
+    assert.equal(table.apply('b', 1), 'new')
+    assert.equal(table.apply('a', 1), 'again at 2')
+    assert.equal(table.apply('a', 2), 'again at 1')
+  })
+
+  test('another request under a number that is taken is refused, whoever came first', () => {
+    const table = createTable()
+    assert.equal(table.apply('a', 1, undefined, 7), 'new')
+    assert.equal(table.apply('a', 1, undefined, 8), 'session-stale')
+    assert.equal(table.apply('a', 1, undefined, 7), 'again at 1')
+  })
+
+  test('requests are told apart by their kind and bytes, but for what servers add', () => {
+    const [one, two] = [utf8('one'), utf8('two')]
+    assert.equal(printOf({ kind: 'put', body: one }), printOf({ kind: 'put', body: utf8('one') }))
+    assert.notEqual(printOf({ kind: 'put', body: one }), printOf({ kind: 'put', body: two }))
+    assert.notEqual(printOf({ kind: 'put', body: one }), printOf({ kind: 'txn', body: one }))
+    // Each server draws another id for the same request, so the checksum must not depend on it.
+    for (const kind of ['leaseGrant', 'member'] as const)
+      assert.equal(printOf({ kind, body: one }), printOf({ kind, body: two }))
+  })
+
+  test('within a window of open requests every order of arrival is new once; what fell out of it is refused', () => {
+    const table = createTable()
+    // The numbers arrive from the highest to the lowest of the window. A client never uses a wider range at once.
+    for (let sequence = RESULTS_PER_SESSION; sequence >= 1; sequence--) assert.equal(table.apply('a', sequence), 'new')
+    for (let sequence = 1; sequence <= RESULTS_PER_SESSION; sequence++)
+      assert.match(table.apply('a', sequence), /^again/)
+    assert.equal(table.apply('a', RESULTS_PER_SESSION + 1), 'new')
+    assert.equal(table.apply('a', 1), 'session-stale')
+    assert.match(table.apply('a', 2), /^again/)
+  })
+
+  test('an answer that is too large is remembered as a fact', () => {
+    const table = createTable()
+    assert.equal(table.apply('a', 1, new Uint8Array(MAX_RESULT_BYTES + 1)), 'new')
+    assert.equal(table.apply('a', 1), 'session-stale')
+  })
+
+  test('a session that may have been forgotten is refused, and one opened since is new', () => {
+    const table = createTable()
+    const old = sessionIdAfter(table.applied, 1n, utf8('old'))
+    const idle = sessionIdAfter(table.applied, 1n, utf8('idle'))
+    assert.equal(table.apply(old, 1), 'new')
+    // There are so many other sessions that the first one is forgotten.
+    for (let i = 0; i < MAX_SESSIONS; i++) table.apply(sessionIdAfter(table.applied, 1n, utf8(`n${i}`)), 1)
+    // The repeated request must not take effect a second time.
+    assert.equal(table.apply(old, 1), 'session-stale')
+    // This session was never used. The cluster cannot know that, so it refuses the request, and the client opens
+    // another session.
+    assert.equal(table.apply(idle, 1), 'session-stale')
+    const fresh = sessionIdAfter(table.applied, 1n, utf8('fresh'))
+    assert.equal(table.apply(fresh, 1), 'new')
+    assert.match(table.apply(fresh, 1), /^again/)
+  })
+
+  test('without forgetting, an unknown session is new however old its id', () => {
+    const table = createTable()
+    for (let i = 0; i < 100; i++) table.apply(`x${i}`, 1)
+    assert.equal(table.apply(sessionIdAfter(0, 1n, utf8('late')), 1), 'new')
+  })
+})

@@ -1,0 +1,174 @@
+/**
+ * Remembers which proposals have been applied. This is replicated state, so that a proposal that entered the log twice
+ * takes effect once. For each server it holds the newest incarnation and a bitmap of applied sequences. Each command
+ * tells below which sequence its server has received all answers (`completedBelow`). The bitmap begins there, which
+ * limits its size.
+ * Source: Raft dissertation, section 6.3 (implementing linearizable semantics), for each server instead of each client.
+ */
+import { invariant } from '../../../platform/base/index.ts'
+
+/** One server's proposals under way must span fewer sequences than this, which limits the bitmap to 8 KiB. */
+export const WINDOW_SIZE = 65_536
+
+type ServerWindow = {
+  incarnation: bigint
+  completedBelow: number
+  /** The sequence after the highest applied one. */
+  end: number
+  /** The bit `sequence % WINDOW_SIZE` stands for a sequence in [completedBelow, end). */
+  bits: Uint8Array
+}
+
+export type Origin = {
+  readonly server: bigint
+  readonly incarnation: bigint
+  readonly sequence: number
+  readonly completedBelow: number
+}
+
+export interface Windows {
+  /** Tells whether the command has not been applied yet and belongs to its server's current run. */
+  isNew(origin: Origin): boolean
+  /**
+   * Records the command. Returns false if it was applied before or belongs to an earlier run of its server, and must
+   * be skipped.
+   */
+  admit(origin: Origin): boolean
+  /** Whether `admit` would record the command if it were applied now. */
+  isOpen(origin: Origin): boolean
+  /** Tells whether this proposal of the server's current run has been applied. */
+  applied(server: bigint, incarnation: bigint, sequence: number): boolean
+  /**
+   * Returns the encoded windows that have changed since the last call. They must be stored in the same batch as the
+   * commands' effects.
+   */
+  takeChanged(): { readonly server: bigint; readonly bytes: Uint8Array }[]
+  load(server: bigint, bytes: Uint8Array): void
+}
+
+const HEADER_BYTES = 24
+
+export function createWindows(): Windows {
+  const windows = new Map<bigint, ServerWindow>()
+  const changed = new Set<bigint>()
+  /** One view for all encodings, because making a view for each would cost more than the encoding itself. */
+  const head = new DataView(new ArrayBuffer(HEADER_BYTES))
+
+  const has = (window: ServerWindow, sequence: number): boolean => {
+    if (sequence < window.completedBelow) return true
+    if (sequence >= window.end) return false
+    const bit = sequence % WINDOW_SIZE
+    return ((window.bits[bit >> 3] as number) & (1 << (bit & 7))) !== 0
+  }
+
+  const raise = (window: ServerWindow, completedBelow: number): void => {
+    if (completedBelow <= window.completedBelow) return
+    const until = Math.min(completedBelow, window.end)
+    for (let sequence = window.completedBelow; sequence < until; sequence++) {
+      const bit = sequence % WINDOW_SIZE
+      window.bits[bit >> 3] = (window.bits[bit >> 3] as number) & ~(1 << (bit & 7))
+    }
+    window.completedBelow = completedBelow
+    if (window.end < completedBelow) window.end = completedBelow
+  }
+
+  const fresh = (incarnation: bigint): ServerWindow => ({
+    incarnation,
+    completedBelow: 0,
+    end: 0,
+    bits: new Uint8Array(WINDOW_SIZE / 8),
+  })
+
+  return {
+    isNew(origin) {
+      const window = windows.get(origin.server)
+      if (window === undefined || origin.incarnation > window.incarnation) return true
+      return origin.incarnation === window.incarnation && !has(window, origin.sequence)
+    },
+    admit(origin) {
+      let window = windows.get(origin.server)
+      if (window === undefined || origin.incarnation > window.incarnation) {
+        window = fresh(origin.incarnation)
+        windows.set(origin.server, window)
+      } else if (origin.incarnation < window.incarnation) return false
+      changed.add(origin.server)
+      raise(window, origin.completedBelow)
+      if (has(window, origin.sequence)) return false
+      invariant(
+        origin.sequence < window.completedBelow + WINDOW_SIZE,
+        'proposal-window',
+        () =>
+          `sequence ${origin.sequence} of server ${origin.server} is ${origin.sequence - (window?.completedBelow ?? 0)} above its lowest open one`,
+      )
+      const bit = origin.sequence % WINDOW_SIZE
+      window.bits[bit >> 3] = (window.bits[bit >> 3] as number) | (1 << (bit & 7))
+      if (origin.sequence >= window.end) window.end = origin.sequence + 1
+      return true
+    },
+    isOpen({ server, incarnation, sequence }) {
+      const window = windows.get(server)
+      if (window === undefined || incarnation > window.incarnation) return true
+      return incarnation === window.incarnation && !has(window, sequence)
+    },
+    applied(server, incarnation, sequence) {
+      const window = windows.get(server)
+      return window !== undefined && window.incarnation === incarnation && has(window, sequence)
+    },
+    takeChanged() {
+      const encoded = [...changed].map((server) => ({
+        server,
+        bytes: encode(head, windows.get(server) as ServerWindow),
+      }))
+      changed.clear()
+      return encoded
+    },
+    load(server, bytes) {
+      windows.set(server, decode(bytes))
+    },
+  }
+}
+
+/**
+ * The format is: incarnation (u64), completedBelow (f64), end (f64), then the bits of [completedBelow, end), packed
+ * from bit 0.
+ */
+function encode(head: DataView<ArrayBuffer>, window: ServerWindow): Uint8Array {
+  const count = window.end - window.completedBelow
+  const bytes = new Uint8Array(HEADER_BYTES + Math.ceil(count / 8))
+  head.setBigUint64(0, window.incarnation, true)
+  head.setFloat64(8, window.completedBelow, true)
+  head.setFloat64(16, window.end, true)
+  bytes.set(new Uint8Array(head.buffer))
+  for (let i = 0; i < count; i++) {
+    const bit = (window.completedBelow + i) % WINDOW_SIZE
+    if (((window.bits[bit >> 3] as number) & (1 << (bit & 7))) !== 0) {
+      bytes[HEADER_BYTES + (i >> 3)] = (bytes[HEADER_BYTES + (i >> 3)] as number) | (1 << (i & 7))
+    }
+  }
+  return bytes
+}
+
+function decode(bytes: Uint8Array): ServerWindow {
+  invariant(bytes.length >= HEADER_BYTES, 'proposal-window-record', `record of ${bytes.length} bytes`)
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  const completedBelow = view.getFloat64(8, true)
+  const end = view.getFloat64(16, true)
+  const count = end - completedBelow
+  invariant(
+    count >= 0 && count <= WINDOW_SIZE && bytes.length === HEADER_BYTES + Math.ceil(count / 8),
+    'proposal-window-record',
+    `record of ${bytes.length} bytes for ${count} sequences`,
+  )
+  const window: ServerWindow = {
+    incarnation: view.getBigUint64(0, true),
+    completedBelow,
+    end,
+    bits: new Uint8Array(WINDOW_SIZE / 8),
+  }
+  for (let i = 0; i < count; i++) {
+    if (((bytes[HEADER_BYTES + (i >> 3)] as number) & (1 << (i & 7))) === 0) continue
+    const bit = (completedBelow + i) % WINDOW_SIZE
+    window.bits[bit >> 3] = (window.bits[bit >> 3] as number) | (1 << (bit & 7))
+  }
+  return window
+}

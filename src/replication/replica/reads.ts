@@ -1,0 +1,203 @@
+/**
+ * Linearizable reads (Raft section 8; dissertation 6.4). All reads of a turn share one ReadIndex request. Once the core
+ * confirms an index, they wait until the state has applied it. If the core refuses a request, its reads are asked for
+ * again under a new context. If a request gets no answer, it is repeated under the same context: its message may only
+ * be slow, and if the leader is far away, its answer may always come after the next repetition.
+ *
+ * Promises: (1) every read is answered exactly once, at the latest at its deadline; (2) a read is never released by a
+ * context that is older than the read; (3) at most `maxReads` reads wait, and at most two contexts are outstanding; (4)
+ * reads are released in portions, so that thousands of them that become due together make no long turn.
+ */
+import type { LogIndex, Result } from '../../platform/base/index.ts'
+import { err, failure, ok } from '../../platform/base/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
+import type { WaitingRequests } from './proposals/waiting.ts'
+
+type Waiting = { readonly deadlineMs: number; readonly done: (result: Result<void>) => void }
+/** `askedMs` is undefined if the question is to be repeated. */
+type Asked = { readonly askedMs: number | undefined; readonly reads: Waiting[] }
+
+/** More rounds at once would save no time, because the next one starts as soon as one comes back. */
+const MAX_CONTEXTS = 2
+
+export interface Reads extends WaitingRequests {
+  size(): number
+  /** How many reads have failed since the start, for the metrics. */
+  failed(): number
+  /** Adds a read. With `index` it is confirmed already, for that index. */
+  add(read: Waiting, index?: LogIndex): Failure | undefined
+  /** Whether reads wait for a context and another round may start, or an answer is late. */
+  wantsContext(): boolean
+  /** Whether reads wait for a context while no round is under way, so that no answer would start the next turn. */
+  isStranded(): boolean
+  /** Returns the context to ask for: one whose answer is late, or a new one for all reads that have none yet. */
+  ask(nowMs: number): number
+  /** Lets reads of this context be answered once `index` is applied here, because the core has confirmed it. */
+  confirmed(context: number, index: LogIndex): void
+  refused(context: number): void
+  /** Notes that `index` is applied, so that its reads can be answered. */
+  applied(index: LogIndex): void
+  /**
+   * Refuses the reads that are confirmed for an index after `last`. A server with a full disk will not get that far.
+   */
+  refuseAfter(last: LogIndex, error: Failure): void
+  /** Answers up to `most` reads that are due. Returns whether there are more. */
+  release(most: number): boolean
+}
+
+const OK: Result<void> = ok()
+
+/** If a context has no answer after `retryAfterMs`, it is asked for again. The first answer counts. */
+export function createReads(maxReads: number, retryAfterMs: number, space = 'default'): Reads {
+  let fresh: Waiting[] = []
+  const asked = new Map<number, Asked>()
+  let confirmedReads: { index: LogIndex; reads: Waiting[] }[] = []
+  let due: Waiting[] = []
+  let size = 0
+  let failed = 0
+  let nextContext = 1
+  /** Whether a question may have to be repeated. */
+  let mayBeLate = false
+  let appliedIndex = 0
+  /**
+   * No waiting read has an earlier deadline than this. It may be too early, because the read that set it may have been
+   * answered since. `expire` then corrects it.
+   */
+  let nextDeadline = Number.POSITIVE_INFINITY
+
+  const answer = (reads: readonly Waiting[], result: Result<void>): void => {
+    size -= reads.length
+    if (!result.ok) failed += reads.length
+    for (const read of reads) read.done(result)
+  }
+
+  const again = (context: number): void => {
+    const group = asked.get(context)
+    if (group === undefined) return
+    asked.delete(context)
+    fresh = group.reads.concat(fresh)
+  }
+
+  const lateContext = (): number | undefined => {
+    if (mayBeLate) for (const [context, { askedMs }] of asked) if (askedMs === undefined) return context
+    mayBeLate = false
+    return undefined
+  }
+
+  const takeUnconfirmed = (): readonly Waiting[] => {
+    const all = [...fresh, ...[...asked.values()].flatMap((group) => group.reads)]
+    fresh = []
+    asked.clear()
+    return all
+  }
+
+  const confirm = (reads: Waiting[], index: LogIndex): void => {
+    const last = confirmedReads.at(-1)
+    if (index <= appliedIndex) for (const read of reads) due.push(read)
+    else if (last?.index === index) for (const read of reads) last.reads.push(read)
+    else confirmedReads.push({ index, reads })
+  }
+
+  return {
+    size: () => size,
+    needLeader: () => size,
+    hasPaused: () => false,
+    resume: () => undefined,
+    failed: () => failed,
+    add(read, index) {
+      if (size >= maxReads)
+        return failure('too-many-requests', `${size} reads wait at this server, the limit is ${maxReads}`)
+      size++
+      if (read.deadlineMs < nextDeadline) nextDeadline = read.deadlineMs
+      if (index === undefined) fresh.push(read)
+      else confirm([read], index)
+      return undefined
+    },
+    wantsContext: () => (fresh.length > 0 && asked.size < MAX_CONTEXTS) || lateContext() !== undefined,
+    isStranded: () => fresh.length > 0 && asked.size === 0,
+    ask(nowMs) {
+      const late = lateContext()
+      if (late !== undefined) {
+        asked.set(late, { askedMs: nowMs, reads: asked.get(late)?.reads ?? [] })
+        return late
+      }
+      const context = nextContext++
+      asked.set(context, { askedMs: nowMs, reads: fresh })
+      fresh = []
+      return context
+    },
+    confirmed(context, index) {
+      const group = asked.get(context)
+      if (group === undefined) return
+      asked.delete(context)
+      confirm(group.reads, index)
+    },
+    refused: again,
+    applied(index) {
+      appliedIndex = index
+      if (confirmedReads.length === 0) return
+      const ready = confirmedReads.filter((group) => group.index <= index)
+      if (ready.length === 0) return
+      confirmedReads = confirmedReads.filter((group) => group.index > index)
+      for (const { reads } of ready) for (const read of reads) due.push(read)
+    },
+    refuseAfter(last, error) {
+      const beyond = confirmedReads.filter((group) => group.index > last)
+      if (beyond.length === 0) return
+      confirmedReads = confirmedReads.filter((group) => group.index <= last)
+      for (const group of beyond) answer(group.reads, err(error))
+    },
+    release(most) {
+      if (due.length === 0) return false
+      const now = due.length <= most ? due : due.slice(0, most)
+      due = due.length <= most ? [] : due.slice(most)
+      answer(now, OK)
+      return due.length > 0
+    },
+    nextDeadline() {
+      let next = size === 0 ? Number.POSITIVE_INFINITY : nextDeadline
+      for (const { askedMs } of asked.values()) if (askedMs !== undefined) next = Math.min(next, askedMs + retryAfterMs)
+      return next
+    },
+    expire(nowMs) {
+      for (const [context, { askedMs, reads }] of asked) {
+        if (askedMs === undefined || nowMs - askedMs < retryAfterMs) continue
+        asked.set(context, { askedMs: undefined, reads })
+        mayBeLate = true
+      }
+      if (nowMs < nextDeadline) return
+      nextDeadline = Number.POSITIVE_INFINITY
+      const split = (reads: readonly Waiting[], late: Waiting[]): Waiting[] =>
+        reads.filter((read) => {
+          if (read.deadlineMs > nowMs) nextDeadline = Math.min(nextDeadline, read.deadlineMs)
+          else late.push(read)
+          return read.deadlineMs > nowMs
+        })
+      const unconfirmed: Waiting[] = []
+      const unapplied: Waiting[] = []
+      fresh = split(fresh, unconfirmed)
+      for (const [context, { askedMs, reads }] of asked)
+        asked.set(context, { askedMs, reads: split(reads, unconfirmed) })
+      confirmedReads = confirmedReads
+        .map(({ index, reads }) => ({ index, reads: split(reads, unapplied) }))
+        .filter(({ reads }) => reads.length > 0)
+      answer(unconfirmed, err(failure('no-leader', notConfirmed(space))))
+      answer(unapplied, err(failure('timed-out', NOT_APPLIED)))
+    },
+    failWithoutLeader(error) {
+      // Confirmed reads wait only for this server to apply what it has.
+      answer(takeUnconfirmed(), err(error))
+    },
+    failAll(error) {
+      const all = [...due, ...takeUnconfirmed(), ...confirmedReads.flatMap((group) => group.reads)]
+      due = []
+      confirmedReads = []
+      answer(all, err(error))
+    },
+  }
+}
+
+const notConfirmed = (space: string): string =>
+  `the space ${space} has no leader that a quorum confirmed before the read's deadline`
+const NOT_APPLIED =
+  'the read is confirmed, but this server had not caught up with it before the deadline: ask another server'

@@ -1,0 +1,124 @@
+/**
+ * Carries out what the consensus core asks for. Each Ready says what must be durable before what may be sent, and this
+ * file keeps that order: messages leave at once, those in `messagesAfterPersist` only after the disk has confirmed.
+ */
+import type { LogIndex, Term, Writable } from '../../platform/base/index.ts'
+import type { LogWrite } from '../../storage/wal/index.ts'
+import type { RaftMessage, Ready } from '../../raft/index.ts'
+import { encodeConfig } from '../../raft/index.ts'
+import { answerLost } from './applying/apply-command.ts'
+import { swapped, takeSnapshot } from './snapshots/snapshot-receiver.ts'
+import { sendSnapshot, stopSending } from './snapshots/snapshot-sender.ts'
+import type { ReplicaState } from './state.ts'
+import { step } from './state.ts'
+
+export function carryOut(replica: ReplicaState, ready: Ready): void {
+  const { reads, applier } = replica
+  replica.environment.observer?.ready(ready, replica.raft.standing())
+  followLevel(replica)
+  if (ready.change !== undefined) onLeadership(replica, ready.change)
+  for (const message of ready.messages) {
+    if (message.type === 'commit') replica.commitNotices.add(message)
+    else send(replica, message)
+  }
+  for (const context of ready.readsRefused) reads.refused(context)
+  for (const read of ready.reads) reads.confirmed(read.context, read.index)
+  // An answer makes room for the next context, so another turn may be needed. A refusal plans no turn, because the same
+  // question would be refused again at once.
+  if (ready.reads.length > 0 && reads.isStranded()) replica.schedule()
+  for (const wanted of ready.entriesWanted) readEntries(replica, wanted)
+  if (ready.snapshot === undefined) persist(replica, ready)
+  else swapInSnapshot(replica, ready.snapshot, () => persist(replica, ready))
+  if (ready.committed !== undefined) applier.allow(ready.committed.to)
+}
+
+/**
+ * Tells the server which level the newest configuration has, so that it ends connections to members that do not know
+ * this level. This must come before any message of a Ready is sent: a member that receives an entry of an unknown level
+ * could no longer read its own log.
+ */
+export function followLevel(replica: ReplicaState): void {
+  const { level = 0 } = replica.raft.standing().config
+  if (level === replica.level) return
+  replica.level = level
+  replica.environment.levels?.inForce(level)
+}
+
+/**
+ * The engine must store the state before the log is cut: if the log began after an index that the engine lacks, the
+ * server could not be recovered.
+ */
+function swapInSnapshot(replica: ReplicaState, meta: NonNullable<Ready['snapshot']>, done: () => void): void {
+  const { applier, proposals, snapshotReceiver } = replica
+  applier.restore(takeSnapshot(snapshotReceiver, meta.index), meta, () => {
+    swapped(snapshotReceiver)
+    for (const sequence of proposals.sequences()) {
+      if (applier.wasApplied(sequence)) proposals.complete(sequence, answerLost())
+    }
+    done()
+  })
+}
+
+function persist(replica: ReplicaState, ready: Ready): void {
+  if (replica.isClosed) return
+  const { snapshot, entries, hardState } = ready
+  const isEmpty = snapshot === undefined && entries.length === 0 && hardState === undefined
+  // If the report below were made for an empty Ready, it would tell the core that earlier writes are durable, although
+  // they are still under way.
+  if (isEmpty && ready.messagesAfterPersist.length === 0) return
+  const write: Writable<LogWrite> = { group: replica.options.group }
+  if (snapshot !== undefined) {
+    write.base = { index: snapshot.index, term: snapshot.term, config: encodeConfig(snapshot.config) }
+  }
+  if (entries.length > 0) write.entries = entries
+  if (hardState !== undefined) write.hardState = hardState
+  const last = entries.at(-1) ?? snapshot
+  replica.logWrites.begin()
+  // An empty write completes after the batches of earlier Readies. Messages of this Ready may need those to be durable.
+  replica.environment.log.append(isEmpty ? [] : [write], () => {
+    if (replica.isClosed) return
+    replica.logWrites.end()
+    replica.environment.observer?.persisted(ready.number)
+    for (const message of ready.messagesAfterPersist) send(replica, message)
+    const term = last?.term ?? (0 as Term)
+    const index = last?.index ?? (0 as LogIndex)
+    step(replica, { type: 'persisted', ready: ready.number, term, index })
+  })
+}
+
+export function send(replica: ReplicaState, message: RaftMessage): void {
+  if (message.type === 'append') replica.commitNotices.onAppend(message)
+  if (message.type === 'snapshot') sendSnapshot(replica.snapshotSender, message)
+  else replica.environment.transport.sendRaft(message.to, message)
+}
+
+/** Reads entries that a follower needs and that the core no longer has in memory. */
+function readEntries(replica: ReplicaState, wanted: Ready['entriesWanted'][number]): void {
+  const { logReads, world, options } = replica
+  const { from, through, to, maxBytes } = wanted
+  logReads.begin()
+  replica.environment.log.read(options.group, from, through, maxBytes, (result) => {
+    logReads.end()
+    if (replica.isClosed) return
+    if (!result.ok && result.error.code !== 'compacted') {
+      world.diagnostics.log('error', 'log-read-failed', { group: options.group, from, message: result.error.message })
+    }
+    step(replica, { type: 'entriesRead', to, from, entries: result.ok ? result.value : undefined })
+  })
+}
+
+function onLeadership(replica: ReplicaState, change: NonNullable<Ready['change']>): void {
+  const nowMs = replica.world.clock.monotonicMs()
+  if (change.leader !== replica.leader || change.term !== replica.term) replica.proposals.rewind()
+  if (replica.leader !== undefined && change.leader === undefined) replica.leaderlessSinceMs = nowMs
+  if (change.role !== 'leader' || change.term !== replica.term) replica.writability.ended(change.ledUntilMs ?? nowMs)
+  replica.role = change.role
+  replica.leader = change.leader
+  replica.term = change.term
+  replica.leases.onLeadership()
+  replica.transfers.leaderIs(replica.options.self, change.leader)
+  replica.memberChanges.onLeadership(change.role === 'leader', nowMs)
+  if (change.role !== 'leader') stopSending(replica.snapshotSender, 'leadership lost')
+  replica.environment.onChange(change)
+  replica.schedule()
+}

@@ -1,0 +1,220 @@
+/**
+ * Makes the engine's durable state and the recovered log agree when a replica starts.
+ *
+ * - The engine may be behind the log, because it is written to disk less often. The entries between are applied again.
+ * - The engine may be ahead of the log in one case: a received snapshot replaced the state, and the server crashed
+ *   before the log was reset to it. The log is then reset at this start.
+ * - If the engine is behind the beginning of the log, it has lost data, and the server refuses to start.
+ */
+import type { LogIndex, Result, Term } from '../../platform/base/index.ts'
+import { err, failure, invariant, logIndex, ok, term as makeTerm } from '../../platform/base/index.ts'
+import type { LogWrite, RecoveredGroup } from '../../storage/wal/index.ts'
+import type { Config, Entry, RaftStart } from '../../raft/index.ts'
+import { decodeConfig, encodeConfig, encodeConfigEntry } from '../../raft/index.ts'
+import type { Command } from '../../protocol/wire/index.ts'
+import {
+  encodeAuthChange,
+  encodeCommand,
+  encodeCutEntry,
+  encodeMemberChange,
+  encodePartBounds,
+  encodeRestoreEntry,
+} from '../../protocol/wire/index.ts'
+import { readPosition } from './records.ts'
+import type { ReplicaEnvironment, ReplicaOptions } from './types.ts'
+
+export function recover(
+  options: ReplicaOptions,
+  environment: ReplicaEnvironment,
+  done: (result: Result<RaftStart>) => void,
+): void {
+  const { log, engine, recovered } = environment
+  const applied = engine.appliedIndex(options.group)
+  if (recovered === undefined) {
+    if (applied > 0) {
+      done(
+        err(
+          failure(
+            'log-damaged',
+            `the engine has applied up to index ${applied}, but the log knows nothing of group ${options.group}: the log's files are missing`,
+          ),
+        ),
+      )
+      return
+    }
+    begin(options, log.append.bind(log), done)
+    return
+  }
+  if (applied < recovered.base.index) {
+    done(
+      err(
+        failure(
+          'engine-damaged',
+          `the engine has applied up to index ${applied}, but the log of group ${options.group} begins after ${recovered.base.index}: the engine has lost data`,
+        ),
+      ),
+    )
+    return
+  }
+  const base = decodeConfig(recovered.base.config)
+  if (!base.ok) {
+    done(err(base.error))
+    return
+  }
+  const position = readPosition(engine, options.space)
+  if (position !== undefined && termAt(recovered, applied) !== position.term) {
+    if (!position.restored) {
+      done(
+        err(
+          failure(
+            'log-damaged',
+            `the engine has applied index ${applied} of term ${position.term}, which the log of group ${options.group} (up to ${recovered.lastIndex}) does not hold: the log has lost what it acknowledged`,
+          ),
+        ),
+      )
+      return
+    }
+    const base = { index: applied, term: position.term, config: encodeConfig(position.config) }
+    log.append([{ group: options.group, base, hardState: raised(recovered, applied, position.term) }], () =>
+      done(
+        ok({
+          hardState: raised(recovered, applied, position.term),
+          snapshot: { index: applied, term: position.term, config: position.config },
+          configEntries: [],
+          termRuns: [],
+          lastIndex: applied,
+          applied,
+        }),
+      ),
+    )
+    return
+  }
+  done(
+    ok({
+      hardState: raised(recovered, applied, makeTerm(0)),
+      snapshot: { index: recovered.base.index, term: recovered.base.term, config: base.value },
+      configEntries: recovered.configEntries,
+      termRuns: recovered.termRuns,
+      lastIndex: recovered.lastIndex,
+      applied,
+    }),
+  )
+}
+
+type Append = (writes: readonly LogWrite[], done: () => void) => void
+
+const NOBODY: Config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+/** The term of the entry that begins a group. */
+const FIRST_TERM = makeTerm(1)
+
+/**
+ * Begins a new group. Its first entries are durable before this server takes part in anything. All servers that begin
+ * the group write the same first entries, which are committed from the start, so that later members receive them with
+ * the log. A server that joins an existing group begins with an empty log, and takes no part in elections until it has
+ * an entry that names it as a member.
+ */
+function begin(options: ReplicaOptions, append: Append, done: (result: Result<RaftStart>) => void): void {
+  const zero = logIndex(0)
+  const entries =
+    options.bootstrap === undefined
+      ? []
+      : [firstEntry(options), ...rootEntries(options), ...reserveEntries(options), ...boundsEntries(options)]
+  const isJoining = entries.length === 0
+  const lastIndex = logIndex(entries.length)
+  const hardState = { term: isJoining ? makeTerm(0) : FIRST_TERM, vote: undefined, commit: lastIndex }
+  const base = { index: zero, term: makeTerm(0), config: encodeConfig(NOBODY) }
+  append([{ group: options.group, base, ...(!isJoining && { entries }), hardState }], () =>
+    done(
+      ok({
+        hardState,
+        snapshot: { index: zero, term: makeTerm(0), config: NOBODY },
+        configEntries: entries.slice(0, 1),
+        termRuns: isJoining ? [] : [{ term: FIRST_TERM, firstIndex: logIndex(1) }],
+        lastIndex,
+        applied: zero,
+      }),
+    ),
+  )
+}
+
+/** All servers that are given the same members make the same bytes, so that their logs are equal from the start. */
+function firstEntry({ space, bootstrap = [] }: ReplicaOptions): Entry {
+  const members = inOrder(bootstrap)
+  const voters = members.map(({ id }) => id)
+  const command = encodeCommand({
+    ...originOf(bootstrap, 0),
+    kind: 'member',
+    space,
+    body: encodeMemberChange({ type: 'bootstrap', members: members.map(({ id, name }) => ({ id, name })) }),
+  })
+  return {
+    index: logIndex(1),
+    term: FIRST_TERM,
+    type: 'config',
+    data: encodeConfigEntry({ ...NOBODY, voters }, command),
+  }
+}
+
+/** If `default` has authentication when a space is created, the space has it from its beginning. */
+function rootEntries({ space, bootstrap = [], rootPasswordHash }: ReplicaOptions): readonly Entry[] {
+  if (rootPasswordHash === undefined) return []
+  const body = encodeAuthChange({ type: 'begin', passwordHash: rootPasswordHash })
+  const data = encodeCommand({ ...originOf(bootstrap, 1), kind: 'auth', space, body })
+  return [{ index: logIndex(2), term: FIRST_TERM, type: 'normal', data }]
+}
+
+/** A space that is created for a restore is never open to clients before it. */
+function reserveEntries({ space, bootstrap = [], rootPasswordHash, isReserved }: ReplicaOptions): readonly Entry[] {
+  if (isReserved !== true) return []
+  const place = rootPasswordHash === undefined ? 1 : 2
+  const body = encodeRestoreEntry({ type: 'reserve' })
+  const data = encodeCommand({ ...originOf(bootstrap, place), kind: 'restore', space, body })
+  return [{ index: logIndex(place + 1), term: FIRST_TERM, type: 'normal', data }]
+}
+
+/** A part of a wide space knows its keys before it answers anybody. It has no users of its own. */
+function boundsEntries({ space, bootstrap = [], bounds, isHeir = false }: ReplicaOptions): readonly Entry[] {
+  if (bounds === undefined) return []
+  const entry = (place: number, kind: 'bounds' | 'cut', body: Uint8Array): Entry => {
+    const data = encodeCommand({ ...originOf(bootstrap, place), kind, space, body })
+    return { index: logIndex(place + 1), term: FIRST_TERM, type: 'normal', data }
+  }
+  const own = entry(1, 'bounds', encodePartBounds(bounds))
+  return isHeir ? [own, entry(2, 'cut', encodeCutEntry({ type: 'receive' }))] : [own]
+}
+
+type Founders = NonNullable<ReplicaOptions['bootstrap']>
+
+function inOrder(founders: Founders): Founders {
+  return [...founders].sort((a, b) => (a.id < b.id ? -1 : 1))
+}
+
+function originOf(founders: Founders, sequence: number): Omit<Command, 'kind' | 'space' | 'body'> {
+  const [first] = inOrder(founders)
+  invariant(first !== undefined, 'group-begins-with-somebody')
+  // Runs of servers are numbered from 1, so 0 cannot belong to any of them.
+  return { server: first.id, incarnation: 0n, sequence, completedBelow: 0, session: undefined }
+}
+
+/**
+ * Applied entries are committed, so the term and the commit index must be at least theirs. A vote counts only in the
+ * term in which it was given.
+ */
+function raised(recovered: RecoveredGroup, applied: LogIndex, atLeast: Term): RaftStart['hardState'] {
+  const { term, vote, commit, promiseMs } = recovered.hardState
+  return {
+    term: term >= atLeast ? term : atLeast,
+    vote: term >= atLeast ? vote : undefined,
+    commit: commit >= applied ? commit : applied,
+    ...(promiseMs !== undefined && { promiseMs }),
+  }
+}
+
+/** Returns the term of the entry at `index`, or undefined if the recovered log does not contain it. */
+function termAt(recovered: RecoveredGroup, index: LogIndex): Term | undefined {
+  if (index === recovered.base.index) return recovered.base.term
+  if (index < recovered.base.index || index > recovered.lastIndex) return undefined
+  let found: Term | undefined
+  for (const run of recovered.termRuns) if (run.firstIndex <= index) found = run.term
+  return found
+}

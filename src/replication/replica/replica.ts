@@ -1,0 +1,450 @@
+/**
+ * Opens a replica: recovers it, makes its parts, and returns the interface that the server uses. `turn.ts` shows how
+ * the parts work together.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import { err, invariant, ok } from '../../platform/base/index.ts'
+import { jobEndsIn, countWorkers, queueFigures } from '../../storage/mvcc/index.ts'
+import type { RaftOptions, RaftStart } from '../../raft/index.ts'
+import { createRaft } from '../../raft/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { Applier } from './applying/applier.ts'
+import { createApplier } from './applying/applier.ts'
+import { createCommitNotices } from './proposals/commit-notices.ts'
+import type { Consistency } from './upkeep/consistency.ts'
+import { createConsistency } from './upkeep/consistency.ts'
+import { createDiskStalls } from './upkeep/disk-stalls.ts'
+import type { LeaseKeeper } from './leases/lease-keeper.ts'
+import { isClosedTo, refusalOfClients } from './follow.ts'
+import { createLeaseKeeper } from './leases/lease-keeper.ts'
+import type { MemberChanges } from './members/member-changes.ts'
+import { createMemberChanges } from './members/member-changes.ts'
+import { neededByFollowers, onClientsWait, onFrame, onPeerDown, onPeerUp, successor } from './peers.ts'
+import { createProposalRouting } from './proposals/proposal-routing.ts'
+import { createProposals } from './proposals/proposals.ts'
+import { createReads } from './reads.ts'
+import { followLevel, send } from './ready.ts'
+import { recover } from './recovery.ts'
+import { confirmLeadership, confirmRead, propose, readRefusal, STOPPING, transferLeadership } from './requests.ts'
+import { closeReceiver, createSnapshotReceiver, openSnapshots } from './snapshots/snapshot-receiver.ts'
+import { closeSender, createSnapshotSender, goOnSending } from './snapshots/snapshot-sender.ts'
+import type { ReplicaState } from './state.ts'
+import { step } from './state.ts'
+import type { TimeNotes } from './upkeep/time-notes.ts'
+import { createTimeNotes } from './upkeep/time-notes.ts'
+import { createWritability, type Writability } from './upkeep/writability.ts'
+import { hashScope } from './spaces/cuts.ts'
+import { isRestoring, restoreRefusal } from './spaces/restoring.ts'
+import { createTransfers } from './members/transfers.ts'
+import type { Clocks } from './time.ts'
+import { runTurn } from './turn.ts'
+import type {
+  Replica,
+  ReplicaEnvironment,
+  ReplicaOptions,
+  ReplicaStats,
+  ReplicaStatus,
+  SnapshotStats,
+} from './types.ts'
+import { withSharedShape } from './proposals/waiting.ts'
+
+/** How long the leader waits for the outcome of an entry about leases or the time before it proposes it again. */
+const LEASE_PROPOSAL_MS = 10_000
+
+/**
+ * How long requests wait for a leader, in election timeouts, before they are refused. An election that can succeed is
+ * over by then.
+ */
+const LEADER_GRACE = 3
+
+const NO_CLOCKS: Clocks = { voters: 1, known: [] }
+
+/** Opens the group's replica. It is recovered, or begun with the configuration in `bootstrap`. */
+export function openReplica(
+  world: World,
+  options: ReplicaOptions,
+  environment: ReplicaEnvironment,
+  done: (result: Result<Replica>) => void,
+): void {
+  recover(options, environment, (recovered) => {
+    if (!recovered.ok) return done(err(recovered.error))
+    const begin = (): void => done(ok(startReplica(world, options, environment, recovered.value)))
+    if (environment.beforeStart === undefined) begin()
+    else environment.beforeStart(begin)
+  })
+}
+
+function startReplica(
+  world: World,
+  options: ReplicaOptions,
+  environment: ReplicaEnvironment,
+  start: RaftStart,
+): Replica {
+  const { group, self } = options
+  const state = createState(world, options, environment, start)
+  environment.observer?.started(self, start)
+  followLevel(state)
+  invariant(environment.engine.appliedIndex(group) >= start.snapshot.index, 'engine-covers-log-base', `group ${group}`)
+  state.schedule()
+  return faceOf(state)
+}
+
+function raftOptionsOf(
+  { random }: World,
+  { raft, self, spareCopyDelayMs: delayMs = 0 }: ReplicaOptions,
+  { distanceTo }: ReplicaEnvironment,
+): RaftOptions {
+  const spares = delayMs > 0 && distanceTo !== undefined ? { delayMs, distanceTo } : undefined
+  return { ...raft, id: self, spares, random: () => random.fraction() }
+}
+
+/** Each part is made after those that it needs. Callbacks between them run in later turns, when `state` exists. */
+function createState(
+  world: World,
+  options: ReplicaOptions,
+  environment: ReplicaEnvironment,
+  start: RaftStart,
+): ReplicaState {
+  const nowMs = (): number => world.clock.monotonicMs()
+  const { electionTimeoutMs } = options.raft
+  const { name, maxPendingProposals: maxPending, maxPendingBytes: maxBytes } = options
+  const raft = createRaft(raftOptionsOf(world, options, environment), start, nowMs())
+  const proposals = createProposals({ maxPending, maxBytes }, name)
+  const reads = createReads(options.maxPendingReads, electionTimeoutMs / 2, name)
+  const transfers = createTransfers()
+  const applier = openApplier(() => state, start, { world, options, environment, raft, proposals, reads })
+  reads.applied(applier.appliedIndex)
+  const leases = openLeases(() => state, applier, options, environment)
+  const memberChanges = openMemberChanges(() => state, { options, environment, raft, applier }, nowMs)
+  const run = (): void => runTurn(state)
+  const waiting = { leases, proposals, reads, transfers, memberChanges }
+  const state: ReplicaState = {
+    world,
+    options,
+    environment,
+    raft,
+    applier,
+    ...waiting,
+    waiting: Object.values(waiting).map(withSharedShape),
+    // Routing runs within a turn, whose end carries out what results from these steps. So it uses the core directly,
+    // and plans no further turn.
+    routing: createProposalRouting({
+      options,
+      transport: environment.transport,
+      proposals,
+      memberChanges,
+      step: (input) => raft.step(input, nowMs()),
+      takeTime: () => applier.time.take(nowMs(), environment.clocks?.() ?? NO_CLOCKS),
+    }),
+    commitNotices: createCommitNotices(world.clock, (notice) => send(state, notice)),
+    snapshotSender: createSnapshotSender(world, options, environment, {
+      onDone: (to, index, isDone) => step(state, { type: 'snapshotSent', to, index, ok: isDone }),
+      isWhole: () => applier.isWhole(),
+    }),
+    snapshotReceiver: createSnapshotReceiver(world, options, environment, (message) =>
+      step(state, { type: 'message', message }),
+    ),
+    consistency: openConsistency(() => state, { world, options, environment, raft, applier }),
+    timeNotes: openTimeNotes(() => state, { world, environment, applier }),
+    writability: openWritability(world, options, environment),
+    logWrites: createDiskStalls(world.clock, electionTimeoutMs),
+    logReads: createDiskStalls(world.clock, electionTimeoutMs),
+    role: 'follower',
+    leader: undefined,
+    term: start.hardState.term,
+    leaderlessSinceMs: nowMs(),
+    leaderGraceMs: electionTimeoutMs * LEADER_GRACE,
+    level: undefined,
+    isLogFull: false,
+    enginePressureSinceMs: undefined,
+    isScheduled: false,
+    schedule() {
+      if (state.isScheduled || state.isClosed) return
+      state.isScheduled = true
+      world.endOfTurn(run)
+    },
+    timer: undefined,
+    heldTimer: undefined,
+    resumeAtMs: undefined,
+    deadlinesCheckedMs: nowMs(),
+    authListeners: new Set(),
+    cutListeners: new Set(),
+    jobListeners: new Set(),
+    isClosed: false,
+  }
+  return state
+}
+
+type ApplierParts = Pick<ReplicaState, 'world' | 'options' | 'environment' | 'raft' | 'proposals' | 'reads'>
+
+/** Joins the applier to the parts that wait for what it applies. */
+function openApplier(replica: () => ReplicaState, start: RaftStart, parts: ApplierParts): Applier {
+  const { world, options, environment, raft, proposals, reads } = parts
+  const applier = createApplier(world, options, environment, start, {
+    tail: (from, through) => raft.tail(from, through),
+    onApplied(index) {
+      // `applied` never produces a Ready, so no turn is scheduled.
+      if (!replica().isClosed) raft.step({ type: 'applied', index }, world.clock.monotonicMs())
+      reads.applied(index)
+      environment.observer?.applied(index, environment.engine, applier.store)
+    },
+    onLease: (change) => replica().leases.onLease(change),
+    onAnswer: (sequence, result) => proposals.complete(sequence, result),
+    onWritten(changes) {
+      const ends = replica().role === 'leader' ? jobEndsIn(changes) : []
+      if (ends.length > 0) environment.onJobEnds?.(ends)
+    },
+    onJob() {
+      for (const heard of replica().jobListeners) heard()
+    },
+    wake: () => replica().schedule(),
+    onMembers: () => environment.onMembers(applier.members.membership),
+    onSpaces: () => environment.onSpaces?.(),
+    onAuth() {
+      for (const changed of Array.from(replica().authListeners)) changed()
+    },
+    onRestored: () => replica().leases.onLeadership(),
+    onCuts() {
+      for (const changed of Array.from(replica().cutListeners)) changed()
+    },
+  })
+  return applier
+}
+
+function openMemberChanges(
+  replica: () => ReplicaState,
+  { options, environment, raft, applier }: Pick<ReplicaState, 'options' | 'environment' | 'raft' | 'applier'>,
+  nowMs: () => number,
+): MemberChanges {
+  return createMemberChanges({
+    self: options.self,
+    electionTimeoutMs: options.raft.electionTimeoutMs,
+    raft,
+    applier,
+    nowMs,
+    levelOf: (member) => environment.levels?.of(member),
+    hasSaid: (member) => environment.levels?.hasSaid(member) === true,
+    isOfCopies: environment.levels === undefined,
+    mayHaveFiles: (server) => environment.mayHaveFiles?.(server) === true,
+    step: (input) => step(replica(), input),
+    proposeOwn: (bytes, deadlineMs, done) =>
+      propose(replica(), { kind: 'member', bytes, session: undefined, deadlineMs }, done),
+  })
+}
+
+function openConsistency(
+  replica: () => ReplicaState,
+  parts: Pick<ReplicaState, 'world' | 'options' | 'environment' | 'raft' | 'applier'>,
+): Consistency {
+  const { world, options, environment, raft, applier } = parts
+  return createConsistency(world, options, {
+    tasks: environment.tasks,
+    transport: environment.transport,
+    store: () => applier.store,
+    scope: () => hashScope(applier),
+    leads: () => replica().role === 'leader',
+    config: () => raft.status().config,
+    propose: (request) => propose(replica(), request, () => undefined),
+  })
+}
+
+function openWritability(
+  { clock }: World,
+  { raft }: ReplicaOptions,
+  { onWrites = () => undefined }: ReplicaEnvironment,
+): Writability {
+  return createWritability(clock, raft.heartbeatIntervalMs, onWrites)
+}
+
+function openTimeNotes(
+  replica: () => ReplicaState,
+  { world, environment, applier }: Pick<ReplicaState, 'world' | 'environment' | 'applier'>,
+): TimeNotes {
+  const nowMs = (): number => world.clock.monotonicMs()
+  return createTimeNotes({
+    clock: world.clock,
+    store: () => applier.store,
+    mayNote: () =>
+      !isRestoring(applier.restoreRecord) &&
+      environment.mayNoteTime?.() === true &&
+      applier.time.now(nowMs(), environment.clocks?.() ?? NO_CLOCKS) > 0,
+    propose: (bytes, done) =>
+      propose(replica(), { kind: 'clock', bytes, session: undefined, deadlineMs: nowMs() + LEASE_PROPOSAL_MS }, done),
+  })
+}
+
+function openLeases(
+  replica: () => ReplicaState,
+  applier: Applier,
+  options: ReplicaOptions,
+  { transport }: ReplicaEnvironment,
+): LeaseKeeper {
+  const nowMs = (): number => replica().world.clock.monotonicMs()
+  return createLeaseKeeper({
+    group: options.group,
+    incarnation: options.incarnation,
+    extendMs: options.raft.electionTimeoutMs,
+    retryAfterMs: options.raft.electionTimeoutMs / 2,
+    now: nowMs,
+    store: () => applier.store,
+    isHeld: () => isClosedTo(applier.follow) || isRestoring(applier.restoreRecord),
+    transport,
+    propose: (kind, bytes, done) =>
+      propose(replica(), { kind, bytes, session: undefined, deadlineMs: nowMs() + LEASE_PROPOSAL_MS }, done),
+    confirm: (deadlineMs, done) => confirmLeadership(replica(), deadlineMs, done),
+    wake: () => replica().schedule(),
+  })
+}
+
+function faceOf(replica: ReplicaState): Replica {
+  const { applier, environment, leases, options, snapshotSender, world } = replica
+  return {
+    group: options.group,
+    get store() {
+      return applier.store
+    },
+    get bounds() {
+      return applier.bounds
+    },
+    get cuts() {
+      return applier.cuts
+    },
+    onCuts(changed) {
+      replica.cutListeners.add(changed)
+      return () => void replica.cutListeners.delete(changed)
+    },
+    alarms: () => applier.alarms.list(),
+    refusalOfClients: () => refusalOfClients(applier.follow) ?? restoreRefusal(applier.restoreRecord),
+    following: () => applier.follow,
+    spaces: () => applier.catalogue.spaces,
+    drained: () => applier.catalogue.drained,
+    rootOf: (space) => applier.catalogue.rootOf(space),
+    isReserved: (space) => applier.catalogue.isReserved(space),
+    rightsIn: (space) => applier.catalogue.rightsIn(space),
+    get userNumbers() {
+      return applier.catalogue.userNumbers
+    },
+    get auth() {
+      return applier.auth
+    },
+    onAuth(changed) {
+      replica.authListeners.add(changed)
+      return () => void replica.authListeners.delete(changed)
+    },
+    onJobs(heard) {
+      replica.jobListeners.add(heard)
+      return () => void replica.jobListeners.delete(heard)
+    },
+    timeMs: () => timeOf(replica),
+    watches: applier.watches,
+    whenWhole: (callback) => applier.whenWhole(callback),
+    whenOldVersionsRemoved: (revision, callback) => applier.oldVersions.whenRemoved(revision, callback),
+    propose: (request, done) => propose(replica, request, done),
+    linearizable: (deadlineMs, done, trustsClocks) => confirmRead(replica, deadlineMs, done, trustsClocks),
+    askLease(ask, deadlineMs, done) {
+      const refusal = readRefusal(replica)
+      if (refusal !== undefined) return done(err(refusal))
+      leases.ask(ask, deadlineMs, done)
+      return replica.schedule()
+    },
+    hashKeys: (kind, revision, done) => replica.consistency.hashKeys(kind, revision, done),
+    transferLeadership: (to, deadlineMs, done) => transferLeadership(replica, to, deadlineMs, done),
+    campaign: () => void step(replica, { type: 'campaign' }),
+    successor: (excluded) => successor(replica, excluded),
+    onRaft(message) {
+      if (message.type === 'readIndex') onClientsWait(replica, message.from)
+      step(replica, { type: 'message', message })
+    },
+    onFrame: (from, frame) => onFrame(replica, from, frame),
+    onBulkDrain: (peer) => goOnSending(snapshotSender, peer),
+    onPeerUp: (peer, lane) => onPeerUp(replica, peer, lane),
+    onPeerDown: (peer, lane) => onPeerDown(replica, peer, lane),
+    onEngineDurable() {
+      if (replica.isClosed) return
+      const now = replica.raft.status()
+      const base = applier.compactionBase(now.firstIndex, neededByFollowers(replica, now))
+      if (base === undefined) return
+      environment.log.compact(options.group, base)
+      step(replica, { type: 'compacted', index: base.index })
+    },
+    onEnginePressure(isUnderPressure) {
+      replica.enginePressureSinceMs = isUnderPressure ? world.clock.monotonicMs() : undefined
+      if (!isUnderPressure) replica.schedule()
+    },
+    onLogFull(isFull) {
+      replica.isLogFull = isFull
+      replica.schedule()
+    },
+    status: () => statusOf(replica),
+    term: () => replica.term,
+    stats: () => statsOf(replica),
+    close: () => close(replica),
+  }
+}
+
+function timeOf({ applier, environment, world }: ReplicaState): number {
+  return applier.time.now(world.clock.monotonicMs(), environment.clocks?.() ?? NO_CLOCKS)
+}
+
+function statusOf({ raft, applier, role, leader, term, proposals, reads, leases }: ReplicaState): ReplicaStatus {
+  const { lastIndex, persisted, commit, config } = raft.standing()
+  return {
+    role,
+    leader,
+    term,
+    lastIndex,
+    config,
+    durableIndex: persisted,
+    commitIndex: commit,
+    appliedIndex: applier.appliedIndex,
+    revision: applier.store.revision,
+    membership: applier.members.membership,
+    pendingProposals: proposals.size(),
+    pendingReads: reads.size(),
+    pendingLeaseAsks: leases.needLeader(),
+  }
+}
+
+function statsOf(replica: ReplicaState): ReplicaStats {
+  const { applier, environment, options, proposals, reads, snapshotSender, snapshotReceiver } = replica
+  return {
+    ...applier.stats(),
+    failedProposals: proposals.failed(),
+    failedReads: reads.failed(),
+    keys: applier.store.keyCount,
+    leases: applier.store.leases.count,
+    alarms: applier.alarms.list().length,
+    snapshotsSent: snapshotStats(snapshotSender, snapshotSender.streams.size),
+    snapshotsReceived: snapshotStats(snapshotReceiver, openSnapshots(snapshotReceiver)),
+    watches: applier.watches.stats(),
+    queues() {
+      const nowMs = timeOf(replica)
+      const { engine } = environment
+      return {
+        nowMs,
+        figures: queueFigures(engine, options.space, applier.store, nowMs),
+        workersOf: (queue) => countWorkers(engine, options.space, applier.store, queue),
+      }
+    },
+  }
+}
+
+function snapshotStats({ done, failed }: Omit<SnapshotStats, 'open'>, open: number): SnapshotStats {
+  return { open, done, failed }
+}
+
+function close(replica: ReplicaState): void {
+  if (replica.isClosed) return
+  replica.isClosed = true
+  replica.timer?.handle.cancel()
+  replica.heldTimer?.handle.cancel()
+  // A write may have waited for a while, and then the outage began before the end of this server.
+  replica.writability.ended(replica.world.clock.monotonicMs())
+  replica.commitNotices.close()
+  replica.applier.close()
+  closeSender(replica.snapshotSender)
+  closeReceiver(replica.snapshotReceiver)
+  replica.consistency.close()
+  replica.timeNotes.close()
+  for (const requests of replica.waiting) requests.failAll(STOPPING)
+}

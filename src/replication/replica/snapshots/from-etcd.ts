@@ -1,0 +1,219 @@
+/**
+ * Makes a backup of Skein from a snapshot of etcd, so that everything that takes a backup also takes what etcd has
+ * saved: the same revisions, history, leases, users and roles. What belongs to the old cluster stays behind: members,
+ * alarms, and the position in its log.
+ *
+ * It reads the file twice, because the records by revision come before those by key, and the header before both.
+ */
+import type { Failure, Result } from '../../../platform/base/index.ts'
+import {
+  EMPTY,
+  failure,
+  KNOWN_LEVEL,
+  LEVELS,
+  SkeinError,
+  spaceId,
+  term,
+  text,
+  utf8,
+} from '../../../platform/base/index.ts'
+import type { Lease, PairSorter } from '../../../storage/mvcc/index.ts'
+import { createImport, importedCompaction, MAX_KEY_BYTES } from '../../../storage/mvcc/index.ts'
+import { decodeKeyValue } from '../../../protocol/etcd/index.ts'
+import type { BackupPair, BoltFile, EtcdBucket, Sums } from '../../../protocol/wire/index.ts'
+import {
+  createBackupEncoder,
+  decodeEtcdLease,
+  decodeEtcdUser,
+  decodeRevision,
+  decodeRoleRecord,
+  encodeAuthRecord,
+  encodeRoleRecord,
+  encodeUserRecord,
+  ETCD_BUCKETS,
+  etcdNumber,
+} from '../../../protocol/wire/index.ts'
+import { encodePosition, positionKey, recordKey } from '../records.ts'
+
+/** The space `default` and its group in every cluster. */
+const HOME = { group: 1, space: 1 } as const
+const SPACE = spaceId(HOME.space)
+const BLOCK_BYTES = 64 * 1024
+const BLOCK_PAIRS = 512
+/** The decoder of backups refuses larger blocks. */
+const MAX_PAIR_BYTES = 15 * 1024 * 1024
+/** The generator returns to its caller after this many pairs, so that a program can stop in between. */
+const PAIRS_PER_STEP = 2_000
+
+export type EtcdSummary = {
+  /** The first version of etcd that writes such a file, such as `3.5`. */
+  readonly version: string
+  readonly revision: number
+  readonly compactedRevision: number
+  readonly keys: number
+  readonly versions: number
+  readonly leases: number
+  readonly users: number
+}
+
+/** The version of etcd that has written the file, as far as the file says it. */
+export function etcdVersionOf(db: BoltFile): string {
+  const meta = pairsOf(db, 'meta')
+  const stored = meta.get('storageVersion')
+  if (stored !== undefined && stored.length > 0) return text(stored).replace(/^(\d+\.\d+)\..*$/, '$1')
+  return meta.has('term') ? '3.5' : '3.4 or older'
+}
+
+/**
+ * Returns the parts of the backup. An empty part means that there is more to do. Throws SkeinError with
+ * `backup-damaged`, `data-newer` if the file has buckets that this version does not know, and `invalid-request` if a
+ * key or value is too long for Skein.
+ */
+export function* backupOfEtcd(
+  db: BoltFile,
+  sorters: { readonly versions: PairSorter; readonly attached: PairSorter },
+  sums: Sums,
+): Generator<Uint8Array, EtcdSummary> {
+  refuseUnknown(db)
+  const meta = pairsOf(db, 'meta')
+  const finished = etcdNumber(meta.get('finishedCompactRev')) ?? -1
+  const compacted = Math.max(finished, etcdNumber(meta.get('scheduledCompactRev')) ?? -1)
+  const leases = leasesOf(db)
+  const store = createImport(SPACE, leases, sorters)
+
+  let revision = Math.max(1, compacted)
+  let versions = 0
+  let tooLong = 0
+  let firstLong = ''
+  const noted = (main: number): void => {
+    revision = Math.max(revision, main)
+  }
+  for (const change of changesOf(db, noted)) {
+    if (++versions % PAIRS_PER_STEP === 0) yield EMPTY
+    const isLong = !store.add(change) || (change.pair?.value.length ?? 0) > MAX_PAIR_BYTES
+    if (isLong && ++tooLong === 1) firstLong = JSON.stringify(text(change.key.subarray(0, 60)))
+  }
+  if (tooLong > 0) {
+    const what = `${tooLong} versions of keys are too long for Skein, first of ${firstLong}`
+    const most = `a key has at most ${MAX_KEY_BYTES} bytes, and a value ${MAX_PAIR_BYTES}`
+    throw refused('invalid-request', `${what}: ${most}`, 'Delete these keys in etcd, compact it, and save it again.')
+  }
+
+  const encoder = createBackupEncoder(sums)
+  const users = pairsOf(db, 'authUsers')
+  const position = { index: Math.max(1, etcdNumber(meta.get('consistent_index')) ?? 1), term: 1 }
+  const level = users.size > 0 ? LEVELS.auth : 0
+  yield encoder.header({
+    ...HOME,
+    ...position,
+    clusterId: 0n,
+    memberId: 0n,
+    revision,
+    compactedRevision: compacted,
+    level,
+  })
+
+  let keys = 0
+  const records = function* (): Generator<BackupPair> {
+    if (compacted >= 0) yield importedCompaction(SPACE, compacted, finished)
+    const config = {
+      voters: [],
+      votersOutgoing: [],
+      learners: [],
+      learnersNext: [],
+      autoLeave: false,
+      level: KNOWN_LEVEL,
+    }
+    yield { key: positionKey(SPACE), value: encodePosition({ restored: false, term: term(position.term), config }) }
+    yield* userRecords(db, users)
+    for (const change of changesOf(db)) yield store.indexed(change, change.pair === undefined)
+    keys = yield* store.rest()
+  }
+  let block: BackupPair[] = []
+  let sizeBytes = 0
+  for (const pair of records()) {
+    if (block.length > 0 && (sizeBytes + pair.value.length > BLOCK_BYTES || block.length >= BLOCK_PAIRS)) {
+      yield encoder.block(block)
+      block = []
+      sizeBytes = 0
+    }
+    block.push(pair)
+    sizeBytes += pair.key.length + pair.value.length
+  }
+  if (block.length > 0) yield encoder.block(block)
+  yield encoder.end()
+  const found = { revision, compactedRevision: compacted, keys, versions, leases: leases.size, users: users.size }
+  return { version: etcdVersionOf(db), ...found }
+}
+
+function refuseUnknown(db: BoltFile): void {
+  const unknown = db.buckets.filter((name) => !ETCD_BUCKETS.includes(name as EtcdBucket))
+  if (!db.buckets.includes('key')) throw damaged('it is a file of bbolt, but none of etcd')
+  if (unknown.length === 0) return
+  const what = `it was written by a newer etcd: this version of Skein does not know ${unknown.map((name) => JSON.stringify(name)).join(', ')}`
+  throw refused('data-newer', what, 'Use a newer version of Skein, or copy the keys with etcdctl make-mirror.')
+}
+
+type EtcdChange = Parameters<ReturnType<typeof createImport>['add']>[0]
+
+/**
+ * `etcdutl snapshot restore --bump-revision` leaves a revision without a change, so `onRevision` hears of more than
+ * what is returned.
+ */
+function* changesOf(db: BoltFile, onRevision?: (main: number) => void): Generator<EtcdChange> {
+  for (const { key, value } of db.pairs('key')) {
+    const at = decodeRevision(key)
+    if (at === undefined) throw damaged('a key in it is no revision')
+    onRevision?.(at.main)
+    if (value.length === 0) continue
+    const pair = read(decodeKeyValue(value), 'a pair')
+    if (!at.isDeletion && pair.modRevision !== at.main)
+      throw damaged(`revision ${at.main} has a pair of revision ${pair.modRevision}`)
+    yield { main: at.main, sub: at.sub, key: pair.key, pair: at.isDeletion ? undefined : pair }
+  }
+}
+
+function leasesOf(db: BoltFile): ReadonlyMap<bigint, Lease> {
+  const leases = new Map<bigint, Lease>()
+  for (const { value } of db.pairs('lease')) {
+    const lease = read(decodeEtcdLease(value), 'a lease')
+    leases.set(lease.id, lease)
+  }
+  return leases
+}
+
+function* userRecords(db: BoltFile, users: ReadonlyMap<string, Uint8Array>): Generator<BackupPair> {
+  const roles = pairsOf(db, 'authRoles')
+  if (users.size + roles.size === 0) return
+  const auth = pairsOf(db, 'auth')
+  const revision = etcdNumber(auth.get('authRevision')) ?? 1
+  const isEnabled = auth.get('authEnabled')?.[0] === 1
+  yield { key: recordKey(SPACE, 'auth', EMPTY), value: encodeAuthRecord({ isEnabled, revision }) }
+  for (const [name, value] of users) {
+    const { password, roles: had } = read(decodeEtcdUser(value), 'a user')
+    const user = { name, passwordHash: password, passwordRevision: revision, roles: Array.from(had).sort() }
+    yield { key: recordKey(SPACE, 'authUser', utf8(name)), value: encodeUserRecord(user) }
+  }
+  for (const [name, value] of roles) {
+    const role = read(decodeRoleRecord(value), 'a role')
+    yield { key: recordKey(SPACE, 'authRole', utf8(name)), value: encodeRoleRecord(role) }
+  }
+}
+
+/** The pairs of a bucket that is small. */
+function pairsOf(db: BoltFile, bucket: EtcdBucket): ReadonlyMap<string, Uint8Array> {
+  return new Map(Array.from(db.pairs(bucket), ({ key, value }) => [text(key), value.slice()]))
+}
+
+function read<T>(decoded: Result<T>, what: string): T {
+  if (decoded.ok) return decoded.value
+  throw damaged(`${what} in it cannot be read: ${decoded.error.message}`)
+}
+
+function damaged(why: string): SkeinError {
+  return new SkeinError(failure('backup-damaged', why))
+}
+
+function refused(code: Failure['code'], message: string, hint: string): SkeinError {
+  return new SkeinError({ ...failure(code, message), hint })
+}

@@ -1,0 +1,99 @@
+/**
+ * Turns the records of a backup into those of a new cluster's server, in the order of their keys. Keys, their history,
+ * leases, users and roles are kept. The position gets the new members. Records about the old members are dropped:
+ * applied proposals, sessions and alarms.
+ */
+import type { MemberId, SpaceId, Term } from '../../../platform/base/index.ts'
+import { compareBytes, equalBytes, KNOWN_LEVEL } from '../../../platform/base/index.ts'
+import { recompacted, replicaPrefix, spaceInterval } from '../../../storage/mvcc/index.ts'
+import type { Config } from '../../../raft/index.ts'
+import type { BackupPair } from '../../../protocol/wire/index.ts'
+import { firstFollow } from '../follow.ts'
+import { firstMembers } from '../members/members.ts'
+import { encodePosition, isOfUsers, levelInPosition, positionKey } from '../records.ts'
+import { laterRecord } from './later-records.ts'
+
+export type RestoredAs = {
+  readonly space: SpaceId
+  readonly term: Term
+  readonly config: Config
+  /** The members in `config`. */
+  readonly members: readonly { readonly id: MemberId; readonly name: string }[]
+  /**
+   * Compacts the store at this revision. It is higher than any revision in the backup, so that no revision number
+   * stands for two different states. If it is undefined, the revisions stay as they are.
+   */
+  readonly compactedAt: number | undefined
+  /** Whether the new cluster is to follow the etcd whose snapshot this is. */
+  readonly follows?: boolean
+}
+
+/** Returns the interval of the engine's keys that a restored space uses. */
+export function restoredInterval(space: SpaceId): { readonly start: Uint8Array; readonly end: Uint8Array } {
+  return spaceInterval(space)
+}
+
+/**
+ * Returns the level that a new cluster gets from this record of a backup. The backup itself names the lowest level that
+ * its content needs, and the record names that of its cluster. Undefined if the record does not say it.
+ */
+export function clusterLevelIn(space: SpaceId, { key, value }: BackupPair): number | undefined {
+  return equalBytes(key, positionKey(space)) ? Math.min(KNOWN_LEVEL, levelInPosition(value)) : undefined
+}
+
+export interface Restored {
+  /** Accepts the records of the backup in the order of their keys, and passes on those of the new server. */
+  take(pair: BackupPair): void
+  /** Must be called after the last record. */
+  finish(): void
+  /** Whether the records must be given to `takeLater` as well, again in their order, after `finish`. */
+  readonly hasLater: boolean
+  takeLater(pair: BackupPair): void
+}
+
+export function createRestored(as: RestoredAs, give: (pair: BackupPair) => void): Restored {
+  const { space, compactedAt } = as
+  const meta = recompacted(space, undefined, 0).key
+  const replica = replicaPrefix(space)
+  let hasMeta = false
+  let hasPosition = false
+  let hasLater = false
+
+  const giveMeta = (copied: Uint8Array | undefined): void => {
+    hasMeta = true
+    if (compactedAt !== undefined) give(recompacted(space, copied, compactedAt))
+    else if (copied !== undefined) give({ key: meta, value: copied })
+  }
+  const givePosition = (): void => {
+    hasPosition = true
+    const value = encodePosition({ restored: false, term: as.term, config: as.config })
+    give({ key: positionKey(space), value })
+    for (const pair of firstMembers(space, as.members)) give(pair)
+    if (as.follows === true) give(firstFollow(space))
+  }
+
+  const upTo = (key: Uint8Array): void => {
+    if (!hasMeta && compareBytes(key, meta) > 0) giveMeta(undefined)
+    if (!hasPosition && compareBytes(key, replica) > 0) givePosition()
+  }
+
+  return {
+    take(pair) {
+      if (!hasMeta && equalBytes(pair.key, meta)) return giveMeta(pair.value)
+      upTo(pair.key)
+      hasLater ||= laterRecord(space, pair) !== undefined
+      if (!equalBytes(pair.key.subarray(0, replica.length), replica) || isOfUsers(space, pair.key)) give(pair)
+    },
+    finish() {
+      if (!hasMeta) giveMeta(undefined)
+      if (!hasPosition) givePosition()
+    },
+    get hasLater() {
+      return hasLater
+    },
+    takeLater(pair) {
+      const later = laterRecord(space, pair)
+      if (later !== undefined) give(later)
+    },
+  }
+}

@@ -1,0 +1,20 @@
+/** The catalogue's settings for a space in backups: in the space's own, and in the catalogue that `default` holds. */
+import type { Result } from '../../../platform/base/index.ts'
+import { EMPTY } from '../../../platform/base/index.ts'
+import type { BackupPair, SpaceRecord, SpaceSettings } from '../../../protocol/wire/index.ts'
+import { decodeSpaceRecord, decodeSpaceSettings } from '../../../protocol/wire/index.ts'
+import { kindOfRecord } from '../records.ts'
+
+export function settingsOf({ part, wanted, leadZone = '' }: SpaceRecord): SpaceSettings {
+  return { start: part?.start ?? EMPTY, copies: wanted, leadZone }
+}
+
+/** Undefined for every other record. */
+export function settingsIn({ key, value }: BackupPair): Result<readonly SpaceSettings[]> | undefined {
+  return kindOfRecord(key) === 'settings' ? decodeSpaceSettings(value) : undefined
+}
+
+/** Undefined for every other record. */
+export function catalogueRecordIn({ key, value }: BackupPair): Result<SpaceRecord> | undefined {
+  return kindOfRecord(key) === 'space' ? decodeSpaceRecord(value) : undefined
+}

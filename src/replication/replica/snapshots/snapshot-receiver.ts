@@ -1,0 +1,256 @@
+/**
+ * Receives a snapshot and stores it beside the live state. Once it is complete, it is offered to the consensus core.
+ *
+ * Promises: (1) there is one stream at a time: a newer one replaces an older one, and none begins while a snapshot
+ * replaces the state; (2) a snapshot is offered only if every pair has arrived, in order, and belongs to this space;
+ * (3) while the engine has no room, the sender is told of no progress, and so sends no more than its window; (4) a
+ * snapshot is dropped if the core does not take it, or if it makes no progress for `snapshotTimeoutMs`.
+ */
+import type { Failure, LogIndex, MemberId } from '../../../platform/base/index.ts'
+import { compareBytes, failure, invariant } from '../../../platform/base/index.ts'
+import type { EngineRestore } from '../../../storage/engine/index.ts'
+import { spaceInterval } from '../../../storage/mvcc/index.ts'
+import type { RaftMessage, SnapshotMeta } from '../../../raft/index.ts'
+import { decodeConfig } from '../../../raft/index.ts'
+import type { PeerFrame, SnapshotPair } from '../../../protocol/wire/index.ts'
+import type { Timer, World } from '../../../platform/world/index.ts'
+import type { ReplicaEnvironment, ReplicaOptions } from '../types.ts'
+
+type Start = Extract<PeerFrame, { type: 'snapshotStart' }>
+type Chunk = Extract<PeerFrame, { type: 'snapshotChunk' }>
+type End = Extract<PeerFrame, { type: 'snapshotEnd' }>
+type SnapshotFrame = Start | Chunk | End
+
+type Incoming = {
+  readonly from: MemberId
+  readonly start: Start
+  readonly meta: SnapshotMeta
+  readonly restore: EngineRestore
+  nextSequence: number
+  /** How many chunks the sender knows to have arrived. */
+  told: number
+  pairs: number
+  lastKey: Uint8Array | undefined
+  timer: Timer
+}
+
+export type SnapshotReceiver = {
+  readonly world: World
+  readonly options: ReplicaOptions
+  readonly environment: ReplicaEnvironment
+  /** Offers a complete snapshot to the core. */
+  readonly offer: (message: RaftMessage) => void
+  incoming: Incoming | undefined
+  /** Complete snapshots that were offered to the core in this turn. */
+  staged: readonly Incoming[]
+  /** A snapshot that the core has accepted is replacing the state. */
+  isSwapping: boolean
+  /** How many snapshots were completed and dropped since the start. */
+  done: number
+  failed: number
+}
+
+export function createSnapshotReceiver(
+  world: World,
+  options: ReplicaOptions,
+  environment: ReplicaEnvironment,
+  offer: (message: RaftMessage) => void,
+): SnapshotReceiver {
+  return {
+    world,
+    options,
+    environment,
+    offer,
+    incoming: undefined,
+    staged: [],
+    isSwapping: false,
+    done: 0,
+    failed: 0,
+  }
+}
+
+export function receiveSnapshot(receiver: SnapshotReceiver, from: MemberId, frame: SnapshotFrame): void {
+  switch (frame.type) {
+    case 'snapshotStart':
+      return begin(receiver, from, frame)
+    case 'snapshotChunk':
+      return add(receiver, from, frame)
+    case 'snapshotEnd':
+      return end(receiver, from, frame)
+    default:
+      return frame satisfies never
+  }
+}
+
+/**
+ * Hands over a snapshot that the core has accepted. It replaces the state, and none begins until `swapped` is called.
+ */
+export function takeSnapshot(receiver: SnapshotReceiver, index: LogIndex): EngineRestore {
+  const taken = receiver.staged.find(({ meta }) => meta.index === index)
+  invariant(taken !== undefined, 'snapshot-staged', `index ${index}`)
+  receiver.staged = receiver.staged.filter((other) => other !== taken)
+  receiver.isSwapping = true
+  drop(receiver)
+  return taken.restore
+}
+
+export function swapped(receiver: SnapshotReceiver): void {
+  receiver.isSwapping = false
+  receiver.done++
+}
+
+/** Returns how many snapshots are being received or are replacing the state now. */
+export function openSnapshots({ incoming, isSwapping }: SnapshotReceiver): number {
+  return (incoming === undefined ? 0 : 1) + (isSwapping ? 1 : 0)
+}
+
+export function senderDown(receiver: SnapshotReceiver, peer: MemberId): void {
+  if (receiver.incoming?.from === peer) drop(receiver)
+}
+
+/**
+ * Repeats the last report of progress once the control connection is back. It may have been lost, and the sender would
+ * wait for it for ever.
+ */
+export function senderUp(receiver: SnapshotReceiver, peer: MemberId): void {
+  if (receiver.incoming?.from === peer) tell(receiver, receiver.incoming)
+}
+
+export function closeReceiver(receiver: SnapshotReceiver): void {
+  drop(receiver)
+  dropStaged(receiver)
+}
+
+function drop(receiver: SnapshotReceiver): void {
+  if (receiver.incoming === undefined) return
+  receiver.failed++
+  const { restore, timer } = receiver.incoming
+  receiver.incoming = undefined
+  timer.cancel()
+  restore.abort()
+}
+
+function dropStaged(receiver: SnapshotReceiver): void {
+  for (const { restore } of receiver.staged) restore.abort()
+  receiver.staged = []
+}
+
+function answer({ options, environment }: SnapshotReceiver, to: MemberId, stream: number, why?: Failure): void {
+  const frame = { type: 'snapshotAck', group: options.group, stream, accepted: why === undefined } as const
+  environment.transport.sendControl(to, why === undefined ? frame : { ...frame, failure: why })
+}
+
+function refuse(receiver: SnapshotReceiver, from: MemberId, stream: number, why: Failure): void {
+  const { incoming, world } = receiver
+  world.diagnostics.log('warn', 'snapshot-refused', { from, why: why.message })
+  if (incoming?.from === from && incoming.start.stream === stream) drop(receiver)
+  answer(receiver, from, stream, why)
+}
+
+function startTimer(receiver: SnapshotReceiver): Timer {
+  const { world, options } = receiver
+  return world.clock.setTimer(options.snapshotTimeoutMs, () => {
+    world.probe?.('snapshot-dropped')
+    world.diagnostics.log('warn', 'snapshot-dropped', { from: receiver.incoming?.from, why: 'it does not go on' })
+    drop(receiver)
+  })
+}
+
+function begin(receiver: SnapshotReceiver, from: MemberId, start: Start): void {
+  const { world, options, environment } = receiver
+  if (receiver.isSwapping) {
+    const why = failure('too-many-requests', 'another snapshot is being swapped in')
+    return refuse(receiver, from, start.stream, why)
+  }
+  const config = decodeConfig(start.config)
+  if (!config.ok) return refuse(receiver, from, start.stream, config.error)
+  drop(receiver)
+  const interval = spaceInterval(options.space)
+  const restore = environment.engine.openRestore(options.group, interval.start, interval.end)
+  if (restore.refusal !== undefined) {
+    restore.abort()
+    return refuse(receiver, from, start.stream, restore.refusal)
+  }
+  world.diagnostics.log('info', 'snapshot-begins', { from, index: start.index })
+  receiver.incoming = {
+    from,
+    start,
+    meta: { index: start.index, term: start.indexTerm, config: config.value },
+    restore,
+    nextSequence: 0,
+    told: 0,
+    pairs: 0,
+    lastKey: undefined,
+    timer: startTimer(receiver),
+  }
+  return undefined
+}
+
+function add(receiver: SnapshotReceiver, from: MemberId, frame: Chunk): void {
+  const stream = receiver.incoming
+  if (stream === undefined || stream.from !== from || stream.start.stream !== frame.stream) return
+  const problem =
+    frame.sequence === stream.nextSequence
+      ? problemOf(receiver, frame.pairs, stream.lastKey)
+      : `chunk ${frame.sequence} came where ${stream.nextSequence} was expected`
+  if (problem !== undefined) return refuse(receiver, from, frame.stream, failure('protocol-error', problem))
+  stream.timer.cancel()
+  stream.timer = startTimer(receiver)
+  stream.nextSequence++
+  stream.lastKey = frame.pairs.at(-1)?.key ?? stream.lastKey
+  let hasRoom = true
+  for (const pair of frame.pairs) hasRoom = stream.restore.add(pair.key, pair.value) && hasRoom
+  stream.pairs += frame.pairs.length
+  if (hasRoom) return progressed(receiver, stream)
+  // No report is sent until the engine has room, so the sender stops once its window is full. Reading goes on, because
+  // the connection also carries the streams of other groups.
+  return stream.restore.onDrain(() => {
+    if (receiver.incoming === stream) progressed(receiver, stream)
+  })
+}
+
+function progressed(receiver: SnapshotReceiver, stream: Incoming): void {
+  stream.told = stream.nextSequence
+  tell(receiver, stream)
+}
+
+function tell({ options, environment }: SnapshotReceiver, { from, start, told }: Incoming): void {
+  const progress = { group: options.group, stream: start.stream, received: told }
+  environment.transport.sendControl(from, { type: 'snapshotProgress', ...progress })
+}
+
+/** Wrong keys would break an invariant of the engine and end this server, so they are refused here. */
+function problemOf(
+  { options, environment }: SnapshotReceiver,
+  pairs: readonly SnapshotPair[],
+  last: Uint8Array | undefined,
+): string | undefined {
+  const interval = spaceInterval(options.space)
+  let before = last
+  for (const { key } of pairs) {
+    if (key.length === 0 || key.length > environment.engine.maxKeyBytes) return `a key of ${key.length} bytes`
+    if (before !== undefined && compareBytes(key, before) <= 0) return 'keys are not in order'
+    if (compareBytes(key, interval.start) < 0 || compareBytes(key, interval.end) >= 0) return 'a key of another space'
+    before = key
+  }
+  return undefined
+}
+
+function end(receiver: SnapshotReceiver, from: MemberId, frame: End): void {
+  const whole = receiver.incoming
+  if (whole === undefined || whole.from !== from || whole.start.stream !== frame.stream) return
+  if (frame.pairs !== whole.pairs) {
+    const why = failure('protocol-error', `${whole.pairs} pairs came of ${frame.pairs}`)
+    return refuse(receiver, from, frame.stream, why)
+  }
+  whole.timer.cancel()
+  receiver.incoming = undefined
+  receiver.world.probe?.('snapshot-received')
+  receiver.staged = [...receiver.staged, whole]
+  const { start, meta } = whole
+  receiver.offer({ type: 'snapshot', from: start.from, to: start.to, term: start.term, meta })
+  answer(receiver, from, frame.stream)
+  // The core accepts the snapshot by the end of this turn. If the log has overtaken it, the core never does, and it is
+  // dropped.
+  receiver.world.endOfTurn(() => dropStaged(receiver))
+}

@@ -1,0 +1,271 @@
+/**
+ * Sends the group's state to followers that need it. It is read from a snapshot of the engine and sent on the bulk
+ * connection.
+ *
+ * Promises: (1) there is one stream for each follower; (2) what is sent is one consistent state, with the index, term
+ * and configuration that belong to it; (3) at most WINDOW_CHUNKS chunks are under way, so a slow follower slows only
+ * its own stream; (4) every stream ends, and releases its snapshot of the engine: it is acknowledged, refused, replaced
+ * by a newer one, or the connection or the leadership is lost, or it makes no progress for `snapshotTimeoutMs`; (5) no
+ * turn makes chunks for longer than a slice.
+ */
+import type { LogIndex, MemberId } from '../../../platform/base/index.ts'
+import { equalBytes, invariant, workSlice } from '../../../platform/base/index.ts'
+import type { EngineCursor, EngineSnapshot } from '../../../storage/engine/index.ts'
+import { spaceInterval } from '../../../storage/mvcc/index.ts'
+import type { RaftMessage } from '../../../raft/index.ts'
+import { encodeConfig } from '../../../raft/index.ts'
+import type { PeerFrame, SnapshotPair } from '../../../protocol/wire/index.ts'
+import type { Timer, World } from '../../../platform/world/index.ts'
+import { decodePosition, encodePosition, positionKey } from '../records.ts'
+import type { ReplicaEnvironment, ReplicaOptions } from '../types.ts'
+
+const CHUNK_BYTES = 64 * 1024
+/** Most pairs in a chunk, because many small pairs take longer than a few large ones. */
+const CHUNK_PAIRS = 512
+/** How long one turn makes chunks, so that other work is not held up. */
+const SLICE = { maxMs: 4, maxSteps: 8 } as const
+/** Most chunks that are sent before the follower has confirmed that it has room for them: about 1 MiB. */
+const WINDOW_CHUNKS = 16
+/**
+ * If a stream cannot begin, the core hears of that after this pause. Otherwise it would ask for the next one at once,
+ * in a loop.
+ */
+const REFUSAL_DELAY_MS = 100
+
+type Stream = {
+  readonly to: MemberId
+  readonly id: number
+  readonly index: LogIndex
+  readonly snapshot: EngineSnapshot
+  readonly cursor: EngineCursor
+  nextSequence: number
+  /** How many chunks the follower has confirmed. */
+  received: number
+  pairs: number
+  /** A frame for which the connection had no room. It is sent first when there is room again. */
+  held: PeerFrame | undefined
+  /** Everything was sent. */
+  isSent: boolean
+  isPumping: boolean
+  timer: Timer
+}
+
+type SnapshotMessage = Extract<RaftMessage, { type: 'snapshot' }>
+type Progress = Extract<PeerFrame, { type: 'snapshotProgress' }>
+type Ack = Extract<PeerFrame, { type: 'snapshotAck' }>
+
+export type SnapshotSender = {
+  readonly world: World
+  readonly options: ReplicaOptions
+  readonly environment: ReplicaEnvironment
+  readonly handlers: {
+    readonly onDone: (to: MemberId, index: LogIndex, ok: boolean) => void
+    /** Tells whether no write is half done. Another server could not finish such a write. */
+    readonly isWhole: () => boolean
+  }
+  readonly streams: Map<MemberId, Stream>
+  nextId: number
+  done: number
+  failed: number
+  isClosed: boolean
+}
+
+export function createSnapshotSender(
+  world: World,
+  options: ReplicaOptions,
+  environment: ReplicaEnvironment,
+  handlers: SnapshotSender['handlers'],
+): SnapshotSender {
+  return {
+    world,
+    options,
+    environment,
+    handlers,
+    streams: new Map(),
+    nextId: 1,
+    done: 0,
+    failed: 0,
+    isClosed: false,
+  }
+}
+
+export function sendSnapshot(sender: SnapshotSender, message: SnapshotMessage): void {
+  const { streams, handlers, environment } = sender
+  if (sender.isClosed) return
+  // The core asks for another snapshot only if the outcome of the earlier one no longer matters.
+  const earlier = streams.get(message.to)
+  if (earlier !== undefined) end(sender, earlier, 'replaced by a newer one')
+  const opened = handlers.isWhole() ? environment.engine.openSnapshot() : undefined
+  if (opened?.ok !== true) return refuse(sender, message)
+  const stream = streamOf(sender, message, opened.value)
+  streams.set(message.to, stream)
+  pump(sender, stream)
+}
+
+export function onSnapshotProgress(sender: SnapshotSender, from: MemberId, frame: Progress): void {
+  const stream = sender.streams.get(from)
+  if (stream === undefined || stream.id !== frame.stream || frame.received > stream.nextSequence) return
+  if (frame.received <= stream.received) return
+  stream.received = frame.received
+  stream.timer.cancel()
+  stream.timer = startTimer(sender, () => stream)
+  if (!stream.isSent) pump(sender, stream)
+}
+
+export function onSnapshotAck(sender: SnapshotSender, from: MemberId, frame: Ack): void {
+  const stream = sender.streams.get(from)
+  if (stream === undefined || stream.id !== frame.stream) return
+  const isWhole = frame.accepted && stream.isSent
+  finish(sender, stream, isWhole ? '' : (frame.failure?.message ?? 'refused'))
+}
+
+/** Goes on once the bulk connection has room again. */
+export function goOnSending(sender: SnapshotSender, peer: MemberId): void {
+  const stream = sender.streams.get(peer)
+  if (stream !== undefined) pump(sender, stream)
+}
+
+export function receiverDown(sender: SnapshotSender, peer: MemberId, lane: 'control' | 'bulk'): void {
+  const stream = sender.streams.get(peer)
+  // The follower answers on the control connection. So if that is lost after everything was sent, the answer may be
+  // lost too.
+  if (stream !== undefined && (lane === 'bulk' || stream.isSent)) finish(sender, stream, `lost the ${lane} connection`)
+}
+
+/**
+ * Returns the index after which the log must keep its entries for followers that are receiving a snapshot. It is
+ * infinite if there are none.
+ */
+export function neededForSnapshots({ streams }: SnapshotSender): number {
+  let lowest = Number.POSITIVE_INFINITY
+  for (const { index } of streams.values()) lowest = Math.min(lowest, index)
+  return lowest
+}
+
+/** Ends all streams without a report to the core. */
+export function stopSending(sender: SnapshotSender, why: string): void {
+  for (const stream of sender.streams.values()) end(sender, stream, why)
+}
+
+export function closeSender(sender: SnapshotSender): void {
+  sender.isClosed = true
+  stopSending(sender, 'this server is shutting down')
+}
+
+function streamOf(sender: SnapshotSender, message: SnapshotMessage, snapshot: EngineSnapshot): Stream {
+  const { options } = sender
+  const { from, to, term, meta } = message
+  const index = snapshot.appliedIndex(options.group)
+  const bytes = snapshot.reader.get(positionKey(options.space))
+  invariant(bytes !== undefined && index >= meta.index, 'snapshot-covers-log', `index ${index}, wanted ${meta.index}`)
+  const position = decodePosition(bytes)
+  const interval = spaceInterval(options.space)
+  const id = sender.nextId++
+  const stream: Stream = {
+    to,
+    id,
+    index,
+    snapshot,
+    cursor: snapshot.reader.scan(interval.start, interval.end),
+    nextSequence: 0,
+    received: 0,
+    pairs: 0,
+    held: {
+      type: 'snapshotStart',
+      group: options.group,
+      stream: id,
+      from,
+      to,
+      term,
+      index,
+      indexTerm: position.term,
+      config: encodeConfig(position.config),
+    },
+    isSent: false,
+    isPumping: false,
+    timer: startTimer(sender, () => stream),
+  }
+  return stream
+}
+
+/** Releases everything that the stream holds. Returns false if it had ended before. */
+function end(sender: SnapshotSender, stream: Stream, why: string): boolean {
+  if (sender.streams.get(stream.to) !== stream) return false
+  sender.streams.delete(stream.to)
+  stream.timer.cancel()
+  stream.cursor.close()
+  stream.snapshot.close()
+  const isDone = why === ''
+  if (isDone) sender.done++
+  else sender.failed++
+  const { to, index, pairs } = stream
+  const level = isDone ? 'info' : 'warn'
+  sender.world.diagnostics.log(level, 'snapshot-sent', { to, index, pairs, success: isDone, why })
+  return true
+}
+
+/** `why` says why the stream failed, and is empty if it succeeded. */
+function finish(sender: SnapshotSender, stream: Stream, why: string): void {
+  if (end(sender, stream, why) && !sender.isClosed) sender.handlers.onDone(stream.to, stream.index, why === '')
+}
+
+function startTimer(sender: SnapshotSender, stream: () => Stream): Timer {
+  const { snapshotTimeoutMs } = sender.options
+  return sender.world.clock.setTimer(snapshotTimeoutMs, () =>
+    finish(sender, stream(), `no progress in ${snapshotTimeoutMs} ms`),
+  )
+}
+
+/** Sends more at the end of the turn. */
+function pump(sender: SnapshotSender, stream: Stream): void {
+  if (stream.isPumping) return
+  const { world, streams } = sender
+  stream.isPumping = true
+  world.endOfTurn(() => {
+    stream.isPumping = false
+    if (streams.get(stream.to) !== stream || stream.isSent) return
+    if (
+      !workSlice(
+        () => world.clock.monotonicMs(),
+        SLICE,
+        () => sendOne(sender, stream),
+      )
+    )
+      pump(sender, stream)
+  })
+}
+
+/**
+ * Sends one frame. Returns true if nothing more can be sent now, because the stream waits for an event or has ended.
+ */
+function sendOne(sender: SnapshotSender, stream: Stream): boolean {
+  if (stream.held === undefined && stream.nextSequence - stream.received >= WINDOW_CHUNKS) return true
+  const frame = stream.held ?? nextFrame(sender.options, stream)
+  const outcome = sender.environment.transport.sendBulk(stream.to, frame)
+  stream.held = outcome === 'full' ? frame : undefined
+  if (outcome === 'down') finish(sender, stream, 'no connection')
+  if (outcome === 'sent' && frame.type === 'snapshotEnd') stream.isSent = true
+  return outcome !== 'sent' || stream.isSent
+}
+
+function nextFrame({ group, space }: ReplicaOptions, stream: Stream): PeerFrame {
+  const pairs: SnapshotPair[] = []
+  let sizeBytes = 0
+  while (sizeBytes < CHUNK_BYTES && pairs.length < CHUNK_PAIRS && stream.cursor.next()) {
+    const { key } = stream.cursor
+    const value = equalBytes(key, positionKey(space))
+      ? encodePosition({ ...decodePosition(stream.cursor.value), restored: true })
+      : stream.cursor.value
+    pairs.push({ key, value })
+    sizeBytes += key.length + value.length
+  }
+  if (pairs.length === 0) return { type: 'snapshotEnd', group, stream: stream.id, pairs: stream.pairs }
+  stream.pairs += pairs.length
+  return { type: 'snapshotChunk', group, stream: stream.id, sequence: stream.nextSequence++, pairs }
+}
+
+function refuse(sender: SnapshotSender, { to, meta }: SnapshotMessage): void {
+  sender.world.clock.setTimer(REFUSAL_DELAY_MS, () => {
+    if (!sender.isClosed) sender.handlers.onDone(to, meta.index, false)
+  })
+}

@@ -1,0 +1,115 @@
+/**
+ * Makes a snapshot in etcd's own format, which `etcdctl snapshot status` and `restore` take, and from which an etcd
+ * starts. It has the keys with their history, leases, users and roles. What belongs to the cluster is left out: etcd
+ * makes new members when it restores.
+ *
+ * It reads an engine's snapshot twice, because the file begins with the number of its pages.
+ */
+import type { Result, SpaceId } from '../../../platform/base/index.ts'
+import { EMPTY, err, ok, utf8, writeU53 } from '../../../platform/base/index.ts'
+import type { Engine, EngineReader } from '../../../storage/engine/index.ts'
+import { exportedChanges, exportedLeases, revisionsOf } from '../../../storage/mvcc/index.ts'
+import type { BackupPair, EtcdBucket } from '../../../protocol/wire/index.ts'
+import {
+  decodeAuthRecord,
+  decodeUserRecord,
+  encodeEtcdUser,
+  encodeRevision,
+  ETCD_BUCKETS,
+  writeBolt,
+} from '../../../protocol/wire/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import { recordEnd, recordKey, type RecordKind } from '../records.ts'
+import type { Backup } from './backup.ts'
+
+/** The failure is `too-many-requests` if too many snapshots are open. */
+export function openEtcdSnapshot(world: World, engine: Engine, space: SpaceId): Result<Backup> {
+  const opened = engine.openSnapshot()
+  if (!opened.ok) return err(opened.error)
+  const snapshot = opened.value
+  const { reader } = snapshot
+  const pairs: Readonly<Record<EtcdBucket, () => Iterable<BackupPair>>> = {
+    alarm: () => [],
+    auth: () => authOf(reader, space),
+    authRoles: () => named(reader, space, 'authRole', (record) => record),
+    authUsers: () => named(reader, space, 'authUser', userOf),
+    cluster: () => [],
+    key: () => exportedChanges(reader, space),
+    lease: () => exportedLeases(reader, space),
+    members: () => [],
+    members_removed: () => [],
+    meta: () => metaOf(reader, space),
+  }
+  const parts = writeBolt(
+    world,
+    ETCD_BUCKETS.map((name) => ({ name, pairs: pairs[name] })),
+  )
+  let next = parts.next()
+  return ok({
+    next() {
+      if (next.done === true) return undefined
+      const bytes = next.value
+      next = parts.next()
+      return { bytes, isLast: next.done === true }
+    },
+    close() {
+      parts.return()
+      snapshot.close()
+    },
+  })
+}
+
+/** A position in etcd's log. Its restore begins a new log, and wants that there is one. */
+const FIRST_INDEX = 1
+
+function metaOf(reader: EngineReader, space: SpaceId): readonly BackupPair[] {
+  const position = { key: utf8('consistent_index'), value: number(FIRST_INDEX) }
+  const { compactedRevision: main } = revisionsOf(reader, space)
+  if (main < 0) return [position]
+  // Some old versions may still be there. etcd removes them with its next compaction. But if it had to finish this one,
+  // versions up to 3.4 would begin at a lower revision in case that no newer change is left.
+  const compacted = encodeRevision({ main, sub: 0, isDeletion: false })
+  return [
+    position,
+    { key: utf8('finishedCompactRev'), value: compacted },
+    { key: utf8('scheduledCompactRev'), value: compacted },
+  ]
+}
+
+function authOf(reader: EngineReader, space: SpaceId): readonly BackupPair[] {
+  const record = reader.get(recordKey(space, 'auth', EMPTY))
+  const auth = record === undefined ? undefined : decodeAuthRecord(record)
+  if (auth?.ok !== true) return []
+  return [
+    { key: utf8('authEnabled'), value: Uint8Array.of(auth.value.isEnabled ? 1 : 0) },
+    { key: utf8('authRevision'), value: number(auth.value.revision) },
+  ]
+}
+
+function userOf(record: Uint8Array): Uint8Array {
+  const user = decodeUserRecord(record)
+  if (!user.ok) return EMPTY
+  const { name, passwordHash: password, roles } = user.value
+  return encodeEtcdUser({ name, password, roles, ...(password === '' && { options: { noPassword: true } }) })
+}
+
+/** The records of one kind by their names. */
+function named(
+  reader: EngineReader,
+  space: SpaceId,
+  kind: RecordKind,
+  valueOf: (record: Uint8Array) => Uint8Array,
+): readonly BackupPair[] {
+  const start = recordKey(space, kind, EMPTY)
+  const cursor = reader.scan(start, recordEnd(space, kind))
+  const pairs: BackupPair[] = []
+  while (cursor.next()) pairs.push({ key: cursor.key.slice(start.length), value: valueOf(cursor.value.slice()) })
+  cursor.close()
+  return pairs
+}
+
+function number(value: number): Uint8Array {
+  const bytes = new Uint8Array(8)
+  writeU53(bytes, 0, value)
+  return bytes
+}

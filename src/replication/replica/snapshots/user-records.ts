@@ -1,0 +1,34 @@
+/** Reads users and roles from the records of a backup, for a space of another cluster. */
+import type { Result } from '../../../platform/base/index.ts'
+import { SkeinError, text } from '../../../platform/base/index.ts'
+import type { AuthRecord, BackupPair, RoleRecord, UserRecord } from '../../../protocol/wire/index.ts'
+import { decodeAuthRecord, decodeRoleRecord, decodeUserRecord } from '../../../protocol/wire/index.ts'
+import { kindOfRecord, readU64, restOfRecord } from '../records.ts'
+
+export type UserOrRole =
+  | { readonly type: 'auth'; readonly auth: AuthRecord }
+  | { readonly type: 'user'; readonly user: UserRecord }
+  | { readonly type: 'role'; readonly role: RoleRecord }
+
+/** Returns the user and the number that rights to buckets and access keys name, if the record of a backup has them. */
+export function numberedUserIn({
+  key,
+  value,
+}: BackupPair): { readonly name: string; readonly number: number } | undefined {
+  if (kindOfRecord(key) !== 'userNumber') return undefined
+  return { name: text(restOfRecord(key)), number: Number(readU64(value, 0)) }
+}
+
+/** Returns undefined for every other record. Throws SkeinError if the record cannot be read. */
+export function userOrRoleOf(key: Uint8Array, value: Uint8Array): UserOrRole | undefined {
+  const kind = kindOfRecord(key)
+  if (kind === 'auth') return { type: 'auth', auth: read(decodeAuthRecord(value)) }
+  if (kind === 'authUser') return { type: 'user', user: read(decodeUserRecord(value)) }
+  if (kind === 'authRole') return { type: 'role', role: read(decodeRoleRecord(value)) }
+  return undefined
+}
+
+function read<T>(record: Result<T>): T {
+  if (!record.ok) throw new SkeinError(record.error)
+  return record.value
+}

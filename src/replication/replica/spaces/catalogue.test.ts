@@ -1,0 +1,221 @@
+/**
+ * The catalogue of spaces as replicated state: the changes that it accepts and refuses, and its contents after a
+ * restart.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { groupId, logIndex, type MemberId, memberId, type Result, spaceId, utf8 } from '../../../platform/base/index.ts'
+import type { Engine } from '../../../storage/engine/index.ts'
+import type { SpaceChange, SpaceCopy, SpaceRight, UserRecord } from '../../../protocol/wire/index.ts'
+import { decodeSpaceChange, decodeSpaceRecord, encodeSpaceChange } from '../../../protocol/wire/index.ts'
+import type { Catalogue, HomeUsers } from './catalogue.ts'
+import { openCatalogue } from './catalogue.ts'
+import { openMemory } from '../../../storage/engine/memory.testkit.ts'
+
+const HOME = spaceId(1)
+const NO_USERS = { user: () => undefined, rootPasswordHash: () => undefined }
+
+/** Returns the number of the space that was created or deleted, or the code of the refusal. */
+function change(
+  engine: Engine,
+  catalogue: Catalogue,
+  wanted: SpaceChange,
+  users: HomeUsers = NO_USERS,
+): number | string {
+  const decoded = decodeSpaceChange(encodeSpaceChange(wanted))
+  assert.ok(decoded.ok)
+  assert.deepEqual(decoded.value, wanted)
+  let result: Result<Uint8Array> | undefined
+  engine.applyBatch(groupId(1), logIndex(1), (writer) => (result = catalogue.apply(wanted, writer, users)))
+  assert.ok(result)
+  if (!result.ok) return result.error.code
+  const record = decodeSpaceRecord(result.value)
+  assert.ok(record.ok)
+  return record.value.number
+}
+
+const create = (name: string): Extract<SpaceChange, { type: 'create' }> => {
+  const copies = [1n, 2n, 3n].map(
+    (id) => ({ id: memberId(id + 70n), server: memberId(id), state: 'stays', reason: 'created' }) as const,
+  )
+  return { type: 'create', name, wanted: 3, copies }
+}
+
+const remove = (name: string, number: number): SpaceChange => ({ type: 'delete', name, number: groupId(number) })
+
+test('a deletion that arrives late leaves a space alone that was made under the same name since', () => {
+  const engine = openMemory()
+  const catalogue = openCatalogue(engine, HOME)
+  assert.equal(change(engine, catalogue, create('orders')), 2)
+  assert.equal(change(engine, catalogue, remove('orders', 2)), 2)
+  assert.equal(change(engine, catalogue, create('orders')), 3)
+  assert.equal(change(engine, catalogue, remove('orders', 2)), 'space-unknown')
+  assert.deepEqual(
+    catalogue.spaces.map(({ number }) => number),
+    [3],
+  )
+})
+
+test('a space that is deleted and made again has another number, also after a restart', () => {
+  const engine = openMemory()
+  let catalogue = openCatalogue(engine, HOME)
+  assert.equal(change(engine, catalogue, create('orders')), 2)
+  assert.equal(change(engine, catalogue, create('carts')), 3)
+  assert.equal(change(engine, catalogue, remove('carts', 3)), 3)
+  assert.equal(change(engine, catalogue, remove('carts', 0)), 'space-unknown')
+  const before = catalogue.spaces
+  catalogue = openCatalogue(engine, HOME)
+  assert.deepEqual(catalogue.spaces, before)
+  assert.equal(change(engine, catalogue, create('carts')), 4)
+  assert.deepEqual(
+    catalogue.spaces.map(({ name, number }) => `${name} ${number}`),
+    ['orders 2', 'carts 4'],
+  )
+})
+
+test('a name that is taken is refused, and changes nothing', () => {
+  const engine = openMemory()
+  const catalogue = openCatalogue(engine, HOME)
+  change(engine, catalogue, create('orders'))
+  const before = catalogue.spaces
+  assert.equal(change(engine, catalogue, create('orders')), 'space-exists')
+  assert.equal(change(engine, catalogue, create('default')), 'space-exists')
+  assert.equal(catalogue.spaces, before)
+})
+
+test('a placement counts only if it follows from the one that there is', () => {
+  const engine = openMemory()
+  let catalogue = openCatalogue(engine, HOME)
+  change(engine, catalogue, create('orders'))
+  const [first] = catalogue.spaces
+  assert.ok(first)
+  const { number, version, copies } = first
+  const place = (from: number, changed: readonly SpaceCopy[]): number | string =>
+    change(engine, catalogue, { type: 'place', number, version: from, wanted: 3, copies: changed })
+  const [one, ...others] = copies
+  assert.ok(one)
+  const leaving = { ...one, state: 'leaving', reason: 'away' } as const
+  const joining = { id: memberId(80n), server: memberId(9n), state: 'joining', reason: 'away' } as const
+  assert.equal(place(version, others), 'config-change-refused', 'a copy that stays does not vanish')
+  assert.equal(place(version, [leaving, ...others, joining]), number)
+  assert.equal(place(version, [leaving, ...others, joining]), 'config-change-refused', 'another placement came first')
+  assert.equal(place(version + 1, copies), 'config-change-refused', 'a copy that leaves does not stay again')
+  assert.equal(place(version + 1, [...others, joining]), number)
+  const before = catalogue.spaces
+  catalogue = openCatalogue(engine, HOME)
+  assert.deepEqual(catalogue.spaces, before)
+})
+
+test('the zone that leads a space is known after a restart, until any will do, and does not disturb a placement', () => {
+  const engine = openMemory()
+  let catalogue = openCatalogue(engine, HOME)
+  change(engine, catalogue, create('orders'))
+  const [first] = catalogue.spaces
+  assert.ok(first)
+  const { number, version, wanted, copies } = first
+  assert.equal(change(engine, catalogue, { type: 'lead', number, zone: 'eu-1a' }), number)
+  assert.equal(change(engine, catalogue, { type: 'place', number, version, wanted, copies }), number)
+  catalogue = openCatalogue(engine, HOME)
+  assert.equal(catalogue.spaces[0]?.leadZone, 'eu-1a')
+  assert.equal(change(engine, catalogue, { type: 'lead', number, zone: '' }), number)
+  assert.deepEqual(openCatalogue(engine, HOME).spaces, [{ ...first, version: version + 1 }])
+  assert.equal(change(engine, catalogue, { type: 'lead', number: groupId(9), zone: 'eu-1a' }), 'space-unknown')
+})
+
+test('servers that are drained are known after a restart, until it is taken back', () => {
+  const engine = openMemory()
+  const drain = (server: bigint, isDrained: boolean): readonly MemberId[] => {
+    const wanted = { type: 'drain', server: memberId(server), isDrained } as const
+    engine.applyBatch(groupId(1), logIndex(1), (writer) => {
+      assert.ok(openCatalogue(engine, HOME).apply(wanted, writer, NO_USERS).ok)
+    })
+    return [...openCatalogue(engine, HOME).drained]
+  }
+  assert.deepEqual(drain(3n, true), [3n])
+  assert.deepEqual(drain(4n, true), [3n, 4n])
+  assert.deepEqual(drain(3n, false), [4n])
+})
+
+test('names are DNS labels', () => {
+  const isTaken = (name: string): boolean => decodeSpaceChange(encodeSpaceChange(create(name))).ok
+  for (const name of ['a', '7', 'orders-2', 'x'.repeat(63)]) assert.ok(isTaken(name), name)
+  for (const name of ['', '-a', 'a-', 'Orders', 'a.b', 'a_b', 'ä', 'x'.repeat(64)]) assert.ok(!isTaken(name), name)
+})
+
+test('who may use an available space is known after a restart, until the space or the user is deleted', () => {
+  const engine = openMemory()
+  let catalogue = openCatalogue(engine, HOME)
+  const users = { ...NO_USERS, user: (name: string) => (name === 'eve' ? undefined : userRecord(name)) }
+  const allow = (number: number, user: string, right: SpaceRight | undefined): number | string =>
+    change(engine, catalogue, { type: 'allow', number: groupId(number), user, right }, users)
+  const found = (number: number): string =>
+    Array.from(catalogue.rightsIn(groupId(number)), ([name, right]) => `${name} ${right}`).join(', ')
+  change(engine, catalogue, create('orders'))
+  change(engine, catalogue, { ...create('carts'), kind: 'available' })
+  change(engine, catalogue, { ...create('likes'), kind: 'available' })
+  assert.equal(allow(2, 'ann', 'read'), 'space-kind')
+  assert.equal(allow(9, 'ann', 'read'), 'space-unknown')
+  assert.equal(allow(3, 'eve', 'read'), 'invalid-request')
+  assert.equal(allow(3, 'ann', undefined), 'invalid-request', 'nothing is taken back, and the caller must hear that')
+  const before = catalogue.spaces
+  for (const number of [3, 4])
+    for (const user of ['ann', 'änne', 'bob']) assert.equal(allow(number, user, 'read'), number)
+  assert.notEqual(catalogue.spaces, before, 'whoever follows the spaces hears of it')
+  assert.equal(allow(3, 'ann', 'readwrite'), 3)
+  assert.equal(allow(3, 'bob', undefined), 3)
+
+  catalogue = openCatalogue(engine, HOME)
+  assert.equal(found(3), 'ann readwrite, änne read')
+  engine.applyBatch(groupId(1), logIndex(1), (writer) => catalogue.forgetUser('ann', writer))
+  change(engine, catalogue, remove('carts', 3))
+  for (const state of [catalogue, openCatalogue(engine, HOME)]) {
+    catalogue = state
+    assert.deepEqual([found(2), found(3), found(4)], ['', '', 'bob read, änne read'])
+  }
+})
+
+test('a user keeps its number after a restart, and nobody gets it again', () => {
+  const engine = openMemory()
+  let catalogue = openCatalogue(engine, HOME)
+  const users = { ...NO_USERS, user: (name: string) => (name === 'eve' ? undefined : userRecord(name)) }
+  const number = (user: string): number | undefined => {
+    const bytes = encodeSpaceChange({ type: 'numberUser', user })
+    assert.deepEqual(decodeSpaceChange(bytes), { ok: true, value: { type: 'numberUser', user } })
+    engine.applyBatch(groupId(1), logIndex(1), (writer) => {
+      assert.equal(catalogue.apply({ type: 'numberUser', user }, writer, users).ok, user !== 'eve')
+    })
+    return catalogue.userNumbers.of(user)
+  }
+  assert.deepEqual(['ann', 'änne', 'ann', 'eve'].map(number), [1, 2, 1, undefined])
+  engine.applyBatch(groupId(1), logIndex(1), (writer) => catalogue.forgetUser('änne', writer))
+  for (const next of [3, 4]) {
+    catalogue = openCatalogue(engine, HOME)
+    const { userNumbers } = catalogue
+    assert.deepEqual([userNumbers.nameOf(1), userNumbers.nameOf(2), userNumbers.last], ['ann', undefined, next - 1])
+    assert.equal(number(next === 3 ? 'änne' : 'bob'), next)
+  }
+})
+
+const userRecord = (name: string): UserRecord => ({ name, passwordHash: '', passwordRevision: 1, roles: [] })
+
+test('no more than eight parts are cut at once', () => {
+  const engine = openMemory()
+  const catalogue = openCatalogue(engine, HOME)
+  const { copies } = create('users')
+  const bounds = Array.from({ length: 9 }, (_, n) => [n === 0 ? '' : `${n}0/`, n === 8 ? '' : `${n + 1}0/`])
+  const parts = bounds.map(([start = '', end = '']) => ({ start: utf8(start), end: utf8(end), wanted: 3, copies }))
+  assert.equal(change(engine, catalogue, { type: 'createWide', name: 'users', parts }), 2)
+  const cut = (part: number): number | string =>
+    change(engine, catalogue, {
+      type: 'cut',
+      number: groupId(2 + part),
+      version: 1,
+      at: utf8(`${part}5/`),
+      wanted: 3,
+      copies,
+    })
+  for (let part = 0; part < 8; part++) assert.equal(cut(part), 11 + part)
+  assert.equal(cut(8), 'config-change-refused')
+  change(engine, catalogue, { type: 'settle', number: groupId(11), isOpen: true })
+  assert.equal(cut(8), 19)
+})

@@ -1,0 +1,288 @@
+/**
+ * The catalogue of spaces: which spaces exist, how many copies of each are wanted, which servers have them, who may use
+ * the available ones, and which servers must have no copies. It is replicated state of the home group, stored in the
+ * engine beside that group's keys and part of its snapshots. The space `default` is not in it, because every cluster
+ * has it.
+ *
+ * The number of a deleted space is never used again, so that data which a server still has of it is never taken for a
+ * new space's.
+ */
+import type { GroupId, MemberId, Result, SpaceId } from '../../../platform/base/index.ts'
+import { EMPTY, err, failure, groupId, invariant, memberId, ok, text, utf8 } from '../../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
+import type { SpaceChange, SpaceCopy, SpaceRecord } from '../../../protocol/wire/index.ts'
+import { decodeSpaceRecord, encodeSpaceRecord } from '../../../protocol/wire/index.ts'
+import type { Auth } from '../users/auth.ts'
+import { unknownUser } from '../users/auth-changes.ts'
+import { numberKey, readU64, recordEnd, recordKey, u64 } from '../records.ts'
+import { partsInCuts, recordsOf, recordsOfParts, refuseNew, refuseParts } from './lives.ts'
+import { changeHeirs } from './new-heirs.ts'
+import type { UserRights } from './space-rights.ts'
+import { openSpaceRights } from './space-rights.ts'
+import type { UserNumbers } from './user-numbers.ts'
+import { openUserNumbers } from './user-numbers.ts'
+
+/** Group 1 is the home group. */
+const FIRST_NUMBER = 2
+const PRESENT = new Uint8Array([1])
+
+export interface Catalogue {
+  /** All spaces, in the order of their creation. Each change makes a new list. */
+  readonly spaces: readonly SpaceRecord[]
+  /** Servers that must have no copies. Each change makes a new set. */
+  readonly drained: ReadonlySet<MemberId>
+  /**
+   * Makes a change. Returns the record of the space that was created, changed or deleted, or nothing if the change
+   * drains a server. Must be called inside the engine's `applyBatch`. `users` are those of `default`. If `default` has
+   * authentication, a new space begins with it, and with a user root who has the same password. Failures: space-exists,
+   * space-unknown, space-kind, too-many-spaces, config-change-refused, invalid-request.
+   */
+  apply(change: SpaceChange, writer: EngineWriter, users: HomeUsers): Result<Uint8Array>
+  /** The users who may use an available space, besides root. */
+  rightsIn(space: GroupId): UserRights
+  /** The numbers of those users of `default` who have one. */
+  readonly userNumbers: UserNumbers
+  /**
+   * Removes the rights and the number of a user of `default` who was deleted. Must be called inside the
+   * engine's `applyBatch`.
+   */
+  forgetUser(user: string, writer: EngineWriter): void
+  /**
+   * The password hash with which the space's user root begins. Undefined if the space begins without authentication.
+   */
+  rootOf(space: GroupId): string | undefined
+  /** Whether the space was created for a restore. Its own log says whether that is finished. */
+  isReserved(space: GroupId): boolean
+}
+
+export type HomeUsers = Pick<Auth, 'user' | 'rootPasswordHash'>
+
+type ChangeOf<Type extends SpaceChange['type']> = Extract<SpaceChange, { type: Type }>
+
+/** Loads the catalogue from the engine. */
+export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
+  let spaces = load(engine, space)
+  let drained: ReadonlySet<MemberId> = loadDrained(engine, space)
+  let last = lastNumber(engine, space)
+  const rights = openSpaceRights(engine, space)
+  const userNumbers = openUserNumbers(engine, space)
+
+  const create = (
+    change: ChangeOf<'create' | 'reserve'>,
+    writer: EngineWriter,
+    rootPasswordHash: string | undefined,
+  ): Result<Uint8Array> => {
+    const { name, wanted, copies } = change
+    const refusal = refuseNew(spaces, name, last + 1)
+    if (refusal !== undefined) return err(refusal)
+    const number = groupId(last + 1)
+    const founders = copies.map(({ id }) => id)
+    const bytes = add({ number, name, ...kindOf(change), wanted, version: 1, copies, founders }, writer)
+    if (rootPasswordHash !== undefined) writer.put(numberKey(space, 'spaceRoot', number), utf8(rootPasswordHash))
+    if (change.type === 'reserve') writer.put(numberKey(space, 'spaceReserved', number), PRESENT)
+    return ok(bytes)
+  }
+
+  const add = (record: SpaceRecord, writer: EngineWriter): Uint8Array => {
+    const bytes = encodeSpaceRecord(record)
+    last = record.number
+    spaces = [...spaces, record]
+    writer.put(numberKey(space, 'space', last), bytes)
+    writer.put(recordKey(space, 'lastSpace', EMPTY), u64(BigInt(last)))
+    return bytes
+  }
+
+  /** The parts get consecutive numbers. They have the users of `default`, so none gets a user `root` of its own. */
+  const createWide = ({ name, parts }: ChangeOf<'createWide'>, writer: EngineWriter): Result<Uint8Array> => {
+    const first = groupId(last + 1)
+    const refusal = refuseNew(spaces, name, last + parts.length) ?? refuseParts(spaces, parts.length)
+    if (refusal !== undefined) return err(refusal)
+    const [made = EMPTY] = recordsOfParts(name, first, parts).map((record) => add(record, writer))
+    return ok(made)
+  }
+
+  const removeRecord = (record: SpaceRecord, writer: EngineWriter): void => {
+    spaces = spaces.filter((one) => one !== record)
+    writer.remove(numberKey(space, 'space', record.number))
+  }
+
+  const remove = ({ name, number }: ChangeOf<'delete'>, writer: EngineWriter): Result<Uint8Array> => {
+    const gone = recordsOf(spaces, name, number)
+    const [found] = gone
+    if (found === undefined) return err(failure('space-unknown', `there is no space ${JSON.stringify(name)}`))
+    for (const one of gone) removeRecord(one, writer)
+    removeCreationRecords(engine, space, found.number, writer)
+    rights.forgetSpace(found.number, writer)
+    return ok(encodeSpaceRecord(found))
+  }
+
+  const place = (change: ChangeOf<'place'>, writer: EngineWriter): Result<Uint8Array> => {
+    const found = spaces.find(({ number }) => number === change.number)
+    if (found === undefined) return err(failure('space-unknown', `there is no space with the number ${change.number}`))
+    const refusal = refusePlace(spaces, found, change)
+    if (refusal !== undefined) return refusal
+    const { wanted, copies, version } = change
+    return ok(replace(found, { ...found, version: version + 1, wanted, copies }, writer))
+  }
+
+  const replace = (found: SpaceRecord, record: SpaceRecord, writer: EngineWriter): Uint8Array => {
+    const bytes = encodeSpaceRecord(record)
+    spaces = spaces.map((one) => (one === found ? record : one))
+    writer.put(numberKey(space, 'space', found.number), bytes)
+    return bytes
+  }
+
+  const allow = (change: ChangeOf<'allow'>, writer: EngineWriter, users: HomeUsers): Result<Uint8Array> => {
+    const found = spaceFor(spaces, change, { users, rights: rights.of(change.number) })
+    if (!found.ok) return found
+    const set = rights.set(change.number, change.user, change.right, writer)
+    if (!set.ok) return set
+    // A new list tells everything that follows the spaces that the catalogue has changed.
+    spaces = [...spaces]
+    return ok(encodeSpaceRecord(found.value))
+  }
+
+  const lead = ({ number, zone }: ChangeOf<'lead'>, writer: EngineWriter): Result<Uint8Array> => {
+    const found = spaces.find((one) => one.number === number)
+    if (found === undefined) return err(failure('space-unknown', `there is no space with the number ${number}`))
+    if (found.kind === 'available')
+      return err(failure('space-kind', `the space ${found.name} is available, and has no leader`))
+    const { leadZone: _, ...others } = found
+    return ok(replace(found, zone === '' ? others : { ...others, leadZone: zone }, writer))
+  }
+
+  const drain = ({ server, isDrained }: ChangeOf<'drain'>, writer: EngineWriter): void => {
+    const key = recordKey(space, 'drained', u64(server))
+    const others = Array.from(drained).filter((one) => one !== server)
+    if (isDrained) writer.put(key, PRESENT)
+    else writer.remove(key)
+    drained = new Set(isDrained ? [...others, server] : others)
+    // A new list tells everything that follows the spaces that the catalogue has changed.
+    spaces = [...spaces]
+  }
+
+  return {
+    get spaces() {
+      return spaces
+    },
+    get drained() {
+      return drained
+    },
+    rootOf(number) {
+      const stored = engine.get(numberKey(space, 'spaceRoot', number))
+      return stored === undefined ? undefined : text(stored)
+    },
+    isReserved: (number) => engine.get(numberKey(space, 'spaceReserved', number)) !== undefined,
+    rightsIn: (number) => rights.of(number),
+    userNumbers,
+    forgetUser(user, writer) {
+      rights.forgetUser(user, writer)
+      userNumbers.forget(user, writer)
+    },
+    apply(change, writer, users) {
+      switch (change.type) {
+        case 'create':
+        case 'reserve':
+          return create(change, writer, users.rootPasswordHash())
+        case 'delete':
+          return remove(change, writer)
+        case 'place':
+          return place(change, writer)
+        case 'drain':
+          drain(change, writer)
+          return ok(EMPTY)
+        case 'allow':
+          return allow(change, writer, users)
+        case 'lead':
+          return lead(change, writer)
+        case 'createWide':
+          return createWide(change, writer)
+        case 'numberUser':
+          if (users.user(change.user) === undefined) return unknownUser(change.user)
+          userNumbers.add(change.user, writer)
+          return ok(EMPTY)
+        case 'cut':
+        case 'settle':
+          return changeHeirs({ spaces, last, add, replace, remove: removeRecord }, change, writer)
+        default:
+          return change satisfies never
+      }
+    },
+  }
+}
+
+const kindOf = (change: ChangeOf<'create' | 'reserve'>): Pick<SpaceRecord, 'kind'> =>
+  change.type === 'create' && change.kind !== undefined ? { kind: change.kind } : {}
+
+/** Removes the records that say how a space began. */
+function removeCreationRecords(engine: EngineReader, space: SpaceId, number: GroupId, writer: EngineWriter): void {
+  for (const kind of ['spaceRoot', 'spaceReserved'] as const) {
+    const key = numberKey(space, kind, number)
+    if (engine.get(key) !== undefined) writer.remove(key)
+  }
+}
+
+function refusePlace(
+  spaces: readonly SpaceRecord[],
+  { name, number, version, copies }: SpaceRecord,
+  change: ChangeOf<'place'>,
+): Result<never> | undefined {
+  if (version !== change.version || !followsFrom(copies, change.copies))
+    return err(failure('config-change-refused', `the copies of space ${name} have changed meanwhile`))
+  if (!partsInCuts(spaces).has(number)) return undefined
+  return err(failure('config-change-refused', `${name} is being cut, and its copies stay until that is done`))
+}
+
+/** Returns the space whose user gets or loses a right, if that is possible. */
+function spaceFor(
+  spaces: readonly SpaceRecord[],
+  { number, user, right }: ChangeOf<'allow'>,
+  { users, rights }: { readonly users: HomeUsers; readonly rights: UserRights },
+): Result<SpaceRecord> {
+  const found = spaces.find((one) => one.number === number)
+  if (found === undefined) return err(failure('space-unknown', `there is no space with the number ${number}`))
+  if (found.kind !== 'available' && found.part === undefined)
+    return err(failure('space-kind', `the space ${found.name} is strong, and has users and roles of its own`))
+  if (right !== undefined && users.user(user) === undefined) return unknownUser(user)
+  // If the name of the user is mistyped, the caller must learn that the right still exists.
+  if (right === undefined && !rights.has(user))
+    return err(failure('invalid-request', `the user ${JSON.stringify(user)} has no right in the space ${found.name}`))
+  return ok(found)
+}
+
+/**
+ * Checks the order of states: only a copy that is `leaving` may disappear from the list, and it can only stay `leaving`
+ * until then.
+ */
+function followsFrom(before: readonly SpaceCopy[], after: readonly SpaceCopy[]): boolean {
+  return before.every(({ id, state }) => {
+    const now = after.find((one) => one.id === id)
+    return state === 'leaving' ? now === undefined || now.state === 'leaving' : now !== undefined
+  })
+}
+
+function load(engine: EngineReader, space: SpaceId): readonly SpaceRecord[] {
+  const spaces: SpaceRecord[] = []
+  const cursor = engine.scan(recordKey(space, 'space', EMPTY), recordEnd(space, 'space'))
+  while (cursor.next()) {
+    const record = decodeSpaceRecord(cursor.value)
+    invariant(record.ok, 'space-record', () => (record.ok ? '' : record.error.message))
+    spaces.push(record.value)
+  }
+  cursor.close()
+  return spaces
+}
+
+function loadDrained(engine: EngineReader, space: SpaceId): ReadonlySet<MemberId> {
+  const drained = new Set<MemberId>()
+  const prefix = recordKey(space, 'drained', EMPTY)
+  const cursor = engine.scan(prefix, recordEnd(space, 'drained'))
+  while (cursor.next()) drained.add(memberId(readU64(cursor.key, prefix.length)))
+  cursor.close()
+  return drained
+}
+
+function lastNumber(engine: EngineReader, space: SpaceId): GroupId {
+  const stored = engine.get(recordKey(space, 'lastSpace', EMPTY))
+  return groupId(stored === undefined ? FIRST_NUMBER - 1 : Number(readU64(stored, 0)))
+}

@@ -1,0 +1,104 @@
+/**
+ * The catalogue's side of a cut: whether a part of a wide space can be cut, and the record of the part that gets the
+ * end of its keys.
+ */
+import type { Failure, GroupId, Result } from '../../../platform/base/index.ts'
+import { compareBytes, EMPTY, err, failure, groupId, ok, text } from '../../../platform/base/index.ts'
+import type { EngineWriter } from '../../../storage/engine/index.ts'
+import type { SpaceChange, SpaceRecord } from '../../../protocol/wire/index.ts'
+import { covers, folderOf, isCut, partNameOf } from '../../../protocol/wire/index.ts'
+import { keysOfPart, partsInCuts, refuseParts, refuseNumber, spaceNameOf } from './lives.ts'
+
+/** More cuts at once would hold up each other, and whoever writes. */
+export const MAX_CUTS = 8
+
+type Cut = Extract<SpaceChange, { type: 'cut' }>
+type Settle = Extract<SpaceChange, { type: 'settle' }>
+
+/** The records of the catalogue. Each function changes them there and in the engine. */
+type Records = {
+  readonly spaces: readonly SpaceRecord[]
+  /** The highest number that a space or part has had. */
+  readonly last: number
+  readonly add: (record: SpaceRecord, writer: EngineWriter) => Uint8Array
+  readonly replace: (before: SpaceRecord, record: SpaceRecord, writer: EngineWriter) => Uint8Array
+  readonly remove: (record: SpaceRecord, writer: EngineWriter) => void
+}
+
+/** Makes the record of a new part, or notes how its cut has ended. */
+export function changeHeirs(records: Records, change: Cut | Settle, writer: EngineWriter): Result<Uint8Array> {
+  const { spaces, last } = records
+  const found = spaces.find(({ number }) => number === change.number)
+  if (change.type === 'settle') return ok(settle(records, found, change.isOpen, writer))
+  if (found === undefined) return err(failure('space-unknown', `there is no part with the number ${change.number}`))
+  const refusal = refuseCut(spaces, found, change, last + 1)
+  if (refusal !== undefined) return err(refusal)
+  // The version tells a repetition of this change.
+  records.replace(found, { ...found, version: found.version + 1 }, writer)
+  return ok(records.add(heirOf(spaces, found, change, groupId(last + 1)), writer))
+}
+
+/** The cut may be settled already, because the change is repeated if its answer was lost. */
+function settle(records: Records, heir: SpaceRecord | undefined, isOpen: boolean, writer: EngineWriter): Uint8Array {
+  const { part } = heir ?? {}
+  if (heir === undefined || part?.cutFrom === undefined || part.cutFrom.isOpen) return EMPTY
+  if (isOpen) return records.replace(heir, { ...heir, part: { ...part, cutFrom: { ...part.cutFrom, isOpen } } }, writer)
+  records.remove(heir, writer)
+  return EMPTY
+}
+
+function refuseCut(
+  spaces: readonly SpaceRecord[],
+  giver: SpaceRecord,
+  { at, copies, version }: Cut,
+  number: number,
+): Failure | undefined {
+  const { name, part } = giver
+  if (part === undefined) return failure('space-kind', `the space ${name} is not wide, so it is not cut`)
+  if (version !== giver.version) return failure('config-change-refused', `the part ${name} has changed meanwhile`)
+  const inCuts = partsInCuts(spaces)
+  if (inCuts.has(giver.number))
+    return failure('config-change-refused', `the part ${name} is being cut already: skein space list shows it`)
+  if (inCuts.size >= 2 * MAX_CUTS)
+    return failure('config-change-refused', `${MAX_CUTS} parts are being cut, which is the limit: cut this one later`)
+  const moving = giver.copies.find(({ state }) => state !== 'stays')
+  // The new part gets its keys from the copies beside its own, so these have to stay.
+  if (moving !== undefined || !isOnSameServers(giver, copies))
+    return failure('config-change-refused', `copies of the part ${name} are moving: cut it once they have`)
+  return refuseKey(at, keysOfPart(spaces, part), name) ?? refuseParts(spaces, 1) ?? refuseNumber(number)
+}
+
+function refuseKey(at: Uint8Array, keys: ReturnType<typeof keysOfPart>, name: string): Failure | undefined {
+  const named = JSON.stringify(text(at))
+  if (!isCut(at)) {
+    const folder = JSON.stringify(text(folderOf(at)))
+    return failure('invalid-request', `${named} is inside the folder ${folder}, which must stay in one part`)
+  }
+  if (compareBytes(at, keys.start) === 0) return failure('invalid-request', `a part begins at ${named} already`)
+  return covers(keys, at, EMPTY) ? undefined : failure('part-moved', `the part ${name} does not have ${named}`)
+}
+
+function isOnSameServers({ copies }: SpaceRecord, others: SpaceRecord['copies']): boolean {
+  return copies.length === others.length && copies.every(({ server }) => others.some((one) => one.server === server))
+}
+
+/** Makes the record of the new part. It gets the keys of the giver from `at` on. */
+function heirOf(
+  spaces: readonly SpaceRecord[],
+  giver: SpaceRecord,
+  { at, wanted, copies }: Cut,
+  number: GroupId,
+): SpaceRecord {
+  const { first, ...keys } = giver.part as NonNullable<SpaceRecord['part']>
+  const { end } = keysOfPart(spaces, { first, ...keys })
+  return {
+    number,
+    name: partNameOf(spaceNameOf(giver), number),
+    part: { first, start: at, end, cutFrom: { giver: giver.number, isOpen: false } },
+    wanted,
+    version: 1,
+    copies,
+    founders: copies.map(({ id }) => id),
+    ...(giver.leadZone !== undefined && { leadZone: giver.leadZone }),
+  }
+}

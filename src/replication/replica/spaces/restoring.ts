@@ -1,0 +1,254 @@
+/**
+ * Restores a backup into a strong space through its log, with revisions, versions, leases and users.
+ *
+ * From `reserve` or `begin` until `finish` the space rejects clients and its leases do not expire. The progress is
+ * replicated state, so a restore survives failovers, restarts and snapshots, and any client with the same file can
+ * resume it. An entry that is applied twice has no further effect, and one that is rejected has none.
+ */
+import type { Failure, Result, SpaceId } from '../../../platform/base/index.ts'
+import {
+  compareBytes,
+  concatBytes,
+  EMPTY,
+  equalBytes,
+  err,
+  failure,
+  invariant,
+  ok,
+  utf8,
+} from '../../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
+import type { MvccStore, Slice } from '../../../storage/mvcc/index.ts'
+import { isLoadedRecord, kindInterval, MAX_KEY_BYTES, MAX_LEASES, spaceInterval } from '../../../storage/mvcc/index.ts'
+import type {
+  BackupPair,
+  PartBounds,
+  RestoreEntry,
+  RestoreProgress,
+  RestoreRecord,
+} from '../../../protocol/wire/index.ts'
+import {
+  decodeAuthRecord,
+  decodeRestoreRecord,
+  decodeRoleRecord,
+  decodeUserRecord,
+  encodeAuthRecord,
+  encodeRestoreProgress,
+  encodeRestoreRecord,
+} from '../../../protocol/wire/index.ts'
+import type { Operation } from '../applying/operations.ts'
+import { kindOfRecord, recordKey } from '../records.ts'
+import { laterRecord, SPACE_BYTES } from '../snapshots/later-records.ts'
+import type { Answer, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
+import { isRoot, ROOT } from '../users/auth-changes.ts'
+import type { Auth } from '../users/auth.ts'
+import { openAuth } from '../users/auth.ts'
+
+const RESERVED: RestoreRecord = {
+  phase: 'reserved',
+  backup: EMPTY,
+  revision: 1,
+  last: EMPTY,
+  keys: 0,
+  leases: 0,
+  hasAuth: false,
+  authRevision: 0,
+}
+
+/** A record and its index entries, in the steps of a `Slice`. */
+const STEPS_PER_RECORD = 5
+/** Leaves room for further writes below 2^53. */
+const MAX_REVISION = 2 ** 52
+
+/** A reserved space rejects clients even before this replica has applied its first entries. */
+export function loadRestore(
+  engine: EngineReader,
+  { space, isReserved = false }: Pick<ReplicaOptions, 'space' | 'isReserved'>,
+): RestoreRecord | undefined {
+  const stored = engine.get(recordKey(space, 'restore', EMPTY))
+  if (stored === undefined) return isReserved ? RESERVED : undefined
+  const record = decodeRestoreRecord(stored)
+  invariant(record.ok, 'restore-record', () => (record.ok ? '' : record.error.message))
+  return record.value
+}
+
+export const isRestoring = (record: RestoreRecord | undefined): boolean =>
+  record !== undefined && record.phase !== 'restored'
+
+const RESTORING = failure('restoring', 'this space is being restored from a backup, and answers no clients yet')
+
+export const restoreRefusal = (record: RestoreRecord | undefined): Failure | undefined =>
+  isRestoring(record) ? RESTORING : undefined
+
+export function refusalWhileRestoring(record: RestoreRecord | undefined, operation: Operation): Failure | undefined {
+  if (!isRestoring(record) || operation.type === 'restore' || operation.type === 'alarm') return undefined
+  return operation.type === 'auth' && operation.request.type === 'begin' ? undefined : RESTORING
+}
+
+/** Converts a record of a backup for a `records` entry. Undefined if a restore does not need it. */
+export function recordToRestore(space: SpaceId, pair: BackupPair): BackupPair | undefined {
+  const { key } = laterRecord(space, pair) ?? pair
+  if (!isLoadedRecord(key) && !isOfAuth(key)) return undefined
+  return { key: pair.key.subarray(SPACE_BYTES), value: pair.value }
+}
+
+function isOfAuth(key: Uint8Array): boolean {
+  const kind = kindOfRecord(key)
+  return kind === 'auth' || kind === 'authUser' || kind === 'authRole'
+}
+
+export type RestoreState = {
+  readonly options: Pick<ReplicaOptions, 'space'>
+  readonly environment: Pick<ReplicaEnvironment, 'engine' | 'levels'>
+  readonly bounds: PartBounds | undefined
+  readonly store: MvccStore
+  auth: Auth
+  restore: RestoreRecord | undefined
+  /** Replaces `store` by one that reads its state from the engine. */
+  readonly reopenStore: () => void
+}
+
+type EntryOf<Type extends RestoreEntry['type']> = Extract<RestoreEntry, { type: Type }>
+
+export function applyRestore(state: RestoreState, entry: RestoreEntry, slice: Slice): Result<Answer> {
+  const phase = step(state, entry, slice)
+  if (!phase.ok) return phase
+  const { revision } = state.store
+  const progress = { phase: phase.value, last: state.restore?.last ?? EMPTY, revision }
+  return ok({ body: encodeRestoreProgress(progress), revision })
+}
+
+function step(state: RestoreState, entry: RestoreEntry, slice: Slice): Result<RestoreProgress['phase']> {
+  const { restore } = state
+  if (entry.type === 'reserve') {
+    if (restore?.phase !== 'reserved') return ok('in-use')
+    save(state, RESERVED, slice.writer)
+    return ok('restoring')
+  }
+  if (restore?.phase === 'restoring' && !equalBytes(restore.backup, entry.backup)) return err(OTHER_BACKUP)
+  if (entry.type === 'begin') return ok(begin(state, entry, slice.writer))
+  if (restore === undefined || restore.phase === 'reserved' || !equalBytes(restore.backup, entry.backup))
+    return invalid('no restore of this backup has begun in the space')
+  if (restore.phase === 'restored') return ok('restored')
+  if (compareBytes(entry.after, restore.last) > 0) return invalid('the space lacks earlier records of the backup')
+  return entry.type === 'records' ? add(state, restore, entry, slice) : finish(state, restore, entry, slice.writer)
+}
+
+const OTHER_BACKUP = failure('already-exists', 'the space has half of another backup')
+const invalid = (message: string): Result<never> => err(failure('invalid-request', message))
+
+function save(state: RestoreState, record: RestoreRecord, writer: EngineWriter): void {
+  state.restore = record
+  writer.put(recordKey(state.options.space, 'restore', EMPTY), encodeRestoreRecord(record))
+}
+
+function begin(
+  state: RestoreState,
+  { backup, revision }: EntryOf<'begin'>,
+  writer: EngineWriter,
+): RestoreProgress['phase'] {
+  const { restore, store } = state
+  if (restore?.phase === 'restoring') return 'restoring'
+  if (restore?.phase === 'restored')
+    return equalBytes(restore.backup, backup) && restore.revision === store.revision ? 'restored' : 'in-use'
+  // Only the home group has a level. It holds the catalogue and the members too, so it must never be closed.
+  const isHome = state.environment.levels !== undefined
+  if (isHome || state.bounds !== undefined || !store.loading.isUnused()) return 'in-use'
+  store.loading.begin(writer)
+  save(state, { ...RESERVED, phase: 'restoring', backup, revision }, writer)
+  return 'restoring'
+}
+
+function add(
+  state: RestoreState,
+  restore: RestoreRecord,
+  entry: EntryOf<'records'>,
+  slice: Slice,
+): Result<'restoring'> {
+  const { options, environment, store } = state
+  const { writer } = slice
+  const fresh = entry.records.filter(({ key }) => compareBytes(key, restore.last) > 0)
+  const records = validated(state, restore, fresh)
+  if (!records.ok) return records
+  const next = { ...restore, last: fresh.at(-1)?.key.slice() ?? restore.last }
+  let hasUsers = false
+  for (const record of records.value) {
+    const kind = kindOfRecord(record.key)
+    if (kind === undefined) {
+      const added = store.loading.add(record, writer)
+      next.keys += added.keys
+      next.leases += added.leases
+    } else if (kind === 'auth') {
+      const auth = decodeAuthRecord(record.value)
+      next.hasAuth = auth.ok && auth.value.isEnabled
+      next.authRevision = auth.ok ? auth.value.revision : 0
+    } else if (!state.auth.isEnabled || environment.engine.get(record.key) === undefined) {
+      // Users that can log in already stay as they are, or the restore would lock out the client that runs it.
+      writer.put(record.key, record.value.slice())
+      hasUsers = true
+    }
+  }
+  // A replica that restarts would load these users, so all replicas must.
+  if (hasUsers) state.auth = openAuth(environment.engine, options.space)
+  slice.left -= fresh.length * STEPS_PER_RECORD
+  save(state, next, writer)
+  return ok('restoring')
+}
+
+/** Returns the records with the keys that they have in this space. A malformed one would crash every replica later. */
+function validated(
+  { options: { space }, store }: RestoreState,
+  { last, revision }: RestoreRecord,
+  records: readonly BackupPair[],
+): Result<readonly BackupPair[]> {
+  const prefix = spaceInterval(space).start
+  const firstLater = kindInterval(space, 'time', 'holder').start
+  const valid: BackupPair[] = []
+  let previous = concatBytes([prefix, last])
+  for (const { key: rest, value } of records) {
+    const key = concatBytes([prefix, rest])
+    const record = laterRecord(space, { key, value }) ?? { key, value }
+    const isValid = isOfAuth(key) ? isValidAuth(space, record) : store.loading.isValid(record, previous, revision)
+    const isMisplaced = record.key !== key && compareBytes(record.key, firstLater) < 0
+    if (!isValid || isMisplaced || compareBytes(key, previous) <= 0)
+      return err(failure('backup-damaged', 'the backup has a record that is malformed or out of order'))
+    valid.push(record)
+    previous = key
+  }
+  return ok(valid)
+}
+
+function isValidAuth(space: SpaceId, { key, value }: BackupPair): boolean {
+  const kind = kindOfRecord(key)
+  if (kind === 'auth') return equalBytes(key, recordKey(space, kind, EMPTY)) && decodeAuthRecord(value).ok
+  if (kind === undefined || key.length > MAX_KEY_BYTES) return false
+  const named = kind === 'authUser' ? decodeUserRecord(value) : decodeRoleRecord(value)
+  return named.ok && equalBytes(key, recordKey(space, kind, utf8(named.value.name)))
+}
+
+function finish(
+  state: RestoreState,
+  restore: RestoreRecord,
+  { after, compactedRevision }: EntryOf<'finish'>,
+  writer: EngineWriter,
+): Result<'restored'> {
+  const { auth, environment, options } = state
+  const root = auth.user(ROOT)
+  if (!equalBytes(after, restore.last)) return invalid('the space has records that the backup lacks')
+  if (restore.leases > MAX_LEASES) return invalid(`a space has at most ${MAX_LEASES} leases`)
+  if (Math.max(restore.revision, compactedRevision ?? 0) > MAX_REVISION) return invalid('the revision is too high')
+  if (restore.hasAuth && (root === undefined || !isRoot(root))) return invalid('the backup lacks the user root')
+  if (restore.authRevision > 0) {
+    const record = {
+      isEnabled: auth.isEnabled || restore.hasAuth,
+      revision: Math.max(auth.revision, restore.authRevision),
+    }
+    writer.put(recordKey(options.space, 'auth', EMPTY), encodeAuthRecord(record))
+    state.auth = openAuth(environment.engine, options.space)
+  }
+  state.store.loading.finish(restore, compactedRevision, writer)
+  state.restore = { ...restore, phase: 'restored' }
+  state.reopenStore()
+  save(state, { ...state.restore, revision: state.store.revision }, writer)
+  return ok('restored')
+}

@@ -1,0 +1,28 @@
+/**
+ * Decides which servers may get copies of spaces. This runs when a change of the catalogue is applied, so all replicas
+ * must decide the same.
+ */
+import type { Failure } from '../../../platform/base/index.ts'
+import { failure } from '../../../platform/base/index.ts'
+import type { SpaceChange, SpaceCopy } from '../../../protocol/wire/index.ts'
+import type { Catalogue } from './catalogue.ts'
+import type { Members } from '../members/members.ts'
+
+/**
+ * A server that is leaving the cluster gets no new copies. The server that proposed the change may not have known this,
+ * and a space that began there would never have a leader.
+ */
+export function refusePlaces(
+  change: SpaceChange,
+  { spaces, drained }: Pick<Catalogue, 'spaces' | 'drained'>,
+  { records }: Pick<Members, 'records'>,
+): Failure | undefined {
+  // No other change gives a server a copy.
+  if (!('copies' in change || 'parts' in change)) return undefined
+  const before = change.type === 'place' ? spaces.find(({ number }) => number === change.number)?.copies : undefined
+  const isNew = ({ id }: SpaceCopy): boolean => before === undefined || before.every((copy) => copy.id !== id)
+  const copies = 'parts' in change ? change.parts.flatMap((part) => part.copies) : change.copies
+  const gone = copies.find((copy) => isNew(copy) && (drained.has(copy.server) || !records.has(copy.server)))
+  if (gone === undefined) return undefined
+  return failure('config-change-refused', `a server that is to have a copy is leaving: ${gone.server.toString(16)}`)
+}

@@ -1,0 +1,78 @@
+/**
+ * The users who may use the available spaces, besides root. This is part of the catalogue of spaces, and the users are
+ * those of `default`. A right ends with its space, and also with its user, because a later user with the same name may
+ * be another person.
+ */
+import type { GroupId, Result, SpaceId } from '../../../platform/base/index.ts'
+import { concatBytes, EMPTY, err, failure, groupId, invariant, ok, text, utf8 } from '../../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
+import type { SpaceRight } from '../../../protocol/wire/index.ts'
+import { numberOfRight, rightOfNumber } from '../../../protocol/wire/index.ts'
+import { readU64, recordEnd, recordKey, u64 } from '../records.ts'
+
+/** The limit for all spaces together, because all rights are kept in memory. */
+const MAX_RIGHTS = 50_000
+const NUMBER_BYTES = 8
+
+/** The right of each user, by name. */
+export type UserRights = ReadonlyMap<string, SpaceRight>
+
+export interface SpaceRights {
+  of(number: GroupId): UserRights
+  /**
+   * Sets a user's right, or removes it if `right` is undefined. This function and the next two must be called inside
+   * the engine's `applyBatch`.
+   */
+  set(number: GroupId, user: string, right: SpaceRight | undefined, writer: EngineWriter): Result<void>
+  forgetSpace(number: GroupId, writer: EngineWriter): void
+  forgetUser(user: string, writer: EngineWriter): void
+}
+
+/** Loads the rights from the engine. */
+export function openSpaceRights(engine: EngineReader, home: SpaceId): SpaceRights {
+  const rights = load(engine, home)
+  const count = (): number => Array.from(rights.values()).reduce((sum, users) => sum + users.size, 0)
+  const take = (number: GroupId, user: string, writer: EngineWriter): void => {
+    const users = rights.get(number)
+    if (users?.delete(user) !== true) return
+    writer.remove(keyOf(home, number, user))
+    if (users.size === 0) rights.delete(number)
+  }
+  return {
+    of: (number) => rights.get(number) ?? new Map<string, SpaceRight>(),
+    set(number, user, right, writer) {
+      if (right === undefined) return ok(take(number, user, writer))
+      const users = rights.get(number) ?? new Map<string, SpaceRight>()
+      if (!users.has(user) && count() >= MAX_RIGHTS)
+        return err(failure('invalid-request', `the available spaces of a cluster have at most ${MAX_RIGHTS} users`))
+      rights.set(number, users.set(user, right))
+      writer.put(keyOf(home, number, user), Uint8Array.of(numberOfRight(right)))
+      return ok()
+    },
+    forgetSpace(number, writer) {
+      for (const user of Array.from(rights.get(number)?.keys() ?? [])) take(number, user, writer)
+    },
+    forgetUser(user, writer) {
+      for (const number of Array.from(rights.keys())) take(number, user, writer)
+    },
+  }
+}
+
+function keyOf(home: SpaceId, number: GroupId, user: string): Uint8Array {
+  return recordKey(home, 'spaceRight', concatBytes([u64(BigInt(number)), utf8(user)]))
+}
+
+function load(engine: EngineReader, home: SpaceId): Map<GroupId, Map<string, SpaceRight>> {
+  const rights = new Map<GroupId, Map<string, SpaceRight>>()
+  const prefix = recordKey(home, 'spaceRight', EMPTY)
+  const cursor = engine.scan(prefix, recordEnd(home, 'spaceRight'))
+  while (cursor.next()) {
+    const number = groupId(Number(readU64(cursor.key, prefix.length)))
+    const user = text(cursor.key.subarray(prefix.length + NUMBER_BYTES))
+    const right = rightOfNumber(cursor.value[0] ?? 0)
+    invariant(right !== undefined && right !== 'unknown', 'space-right-record', `the right ${cursor.value[0]}`)
+    rights.set(number, (rights.get(number) ?? new Map<string, SpaceRight>()).set(user, right))
+  }
+  cursor.close()
+  return rights
+}

@@ -1,0 +1,170 @@
+/**
+ * Runs one turn of a replica, and the timer that begins a turn if no event does.
+ *
+ * Inputs are given to the consensus core as they arrive. At the end of the turn, waiting requests are passed to the
+ * leader, the core's Readies are carried out, and one slice of committed entries is applied.
+ */
+import type { MemberId } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+import { carryOut } from './ready.ts'
+import { isLeaderless, noLeader } from './requests.ts'
+import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
+import type { ReplicaState } from './state.ts'
+import type { WriteRefusal } from './upkeep/writability.ts'
+import { step } from './state.ts'
+
+/** The least time between two checks of deadlines, and the pause before a member that refused a request is asked again. */
+const CHECK_INTERVAL_MS = 20
+
+/**
+ * The number of reads that are answered in one turn. One takes about 5 microseconds, so a turn stays below 10
+ * milliseconds.
+ */
+const READS_PER_TURN = 1_000
+
+/**
+ * This read is refused and does not wait, because the disk may stay full for hours, and other servers can answer at
+ * once.
+ */
+const LACKS_LAST_WRITES = failure(
+  'timed-out',
+  'this server has no space left on its disk and lacks the last writes: ask another server',
+)
+
+export function runTurn(replica: ReplicaState): void {
+  const { raft, applier } = replica
+  replica.isScheduled = false
+  if (replica.isClosed) return
+  if (replica.leader !== undefined) handOver(replica, replica.leader)
+  for (let ready = raft.ready(); ready !== undefined; ready = raft.ready()) carryOut(replica, ready)
+  if (replica.role === 'leader') leaveLeadershipIfBlocked(replica)
+  applier.slice()
+  if (replica.isLogFull) replica.reads.refuseAfter(raft.standing().persisted, LACKS_LAST_WRITES)
+  applier.tellWatchers()
+  // Clients get their answers before commit notices are sent, because a notice only saves a follower some milliseconds.
+  replica.commitNotices.flush()
+  const leadsWholeState = replica.role === 'leader' && applier.appliedTerm === replica.term
+  replica.leases.turn(leadsWholeState ? replica.term : undefined)
+  replica.timeNotes.turn(leadsWholeState ? replica.term : undefined)
+  if (leadsWholeState) followWrites(replica)
+  if (replica.reads.release(READS_PER_TURN)) replica.schedule()
+  startTimer(replica)
+  followHeld(replica)
+}
+
+function refusalOf({ alarms }: ReplicaState['applier']): WriteRefusal | undefined {
+  const [first] = alarms.list()
+  return first && (first.alarm === ALARM_TYPE.corrupt ? 'damage' : 'quota')
+}
+
+function followWrites({ writability, raft, applier, term, isLogFull }: ReplicaState): void {
+  const { lastIndex } = raft.standing()
+  writability.turn({
+    term,
+    lastIndex,
+    appliedIndex: applier.appliedIndex,
+    isFull: isLogFull,
+    refusal: refusalOf(applier),
+  })
+}
+
+/** Gives waiting proposals, lease questions and reads to the leader, which is this server or another one. */
+function handOver(replica: ReplicaState, leader: MemberId): void {
+  const { reads, raft, world } = replica
+  const isSelf = leader === replica.options.self
+  if (isSelf) replica.routing.toOwnCore()
+  else replica.routing.toLeader(leader)
+  replica.leases.handOver(leader, isSelf)
+  while (reads.wantsContext()) {
+    const now = world.clock.monotonicMs()
+    raft.step({ type: 'readIndex', context: reads.ask(now) }, now)
+  }
+}
+
+/**
+ * A leader whose disk is full or stalled blocks all writes. It hands over to a voter that has stored more. If it cannot
+ * read its log either, no follower can catch up, so it steps down.
+ */
+function leaveLeadershipIfBlocked(replica: ReplicaState): void {
+  const { raft, world, isLogFull } = replica
+  if (!isLogFull && !replica.logWrites.isStalled()) return
+  const { persisted, progress, config, transferee } = raft.status()
+  const successor = progress.find(({ id, match }) => match > persisted && config.voters.includes(id))
+  if (transferee !== undefined || (successor === undefined && !replica.logReads.isStalled())) return
+  world.probe?.('leader-gives-way')
+  world.diagnostics.log('warn', 'gives-way', { to: successor?.id, why: isLogFull ? 'disk-full' : 'disk-stalled' })
+  step(replica, successor === undefined ? { type: 'stepDown' } : { type: 'transferLeadership', to: successor.id })
+}
+
+/**
+ * Returns when deadlines must be checked next. Each list of waiting requests returns a lower bound, so that thousands
+ * of requests cost no more than one.
+ */
+function nextCheck(replica: ReplicaState): number {
+  let next = replica.resumeAtMs ?? Number.POSITIVE_INFINITY
+  let needLeader = 0
+  for (const requests of replica.waiting) {
+    next = Math.min(next, requests.nextDeadline())
+    needLeader += requests.needLeader()
+  }
+  if (replica.leader === undefined && needLeader > 0) {
+    next = Math.min(next, replica.leaderlessSinceMs + replica.leaderGraceMs)
+  }
+  return Math.max(next, replica.deadlinesCheckedMs + CHECK_INTERVAL_MS)
+}
+
+function checkDeadlines(replica: ReplicaState, nowMs: number): void {
+  replica.deadlinesCheckedMs = nowMs
+  if (replica.resumeAtMs !== undefined && nowMs >= replica.resumeAtMs) {
+    replica.resumeAtMs = undefined
+    for (const requests of replica.waiting) requests.resume()
+  }
+  if (isLeaderless(replica, nowMs)) {
+    for (const requests of replica.waiting) requests.failWithoutLeader(noLeader(replica))
+  }
+  for (const requests of replica.waiting) requests.expire(nowMs)
+}
+
+function startTimer(replica: ReplicaState): void {
+  const { clock } = replica.world
+  if (replica.waiting.some((requests) => requests.hasPaused())) {
+    replica.resumeAtMs ??= clock.monotonicMs() + CHECK_INTERVAL_MS
+  }
+  const dueMs = Math.min(replica.raft.nextDeadline(), nextCheck(replica))
+  const { timerGridMs } = replica.options
+  const atMs = timerGridMs === undefined ? dueMs : Math.ceil(dueMs / timerGridMs) * timerGridMs
+  // A timer that fires too early costs less than replacing it in every turn.
+  if (replica.timer !== undefined && replica.timer.atMs <= atMs) return
+  replica.timer?.handle.cancel()
+  replica.timer = undefined
+  if (atMs === Number.POSITIVE_INFINITY) return
+  const handle = clock.setTimer(Math.max(0, atMs - clock.monotonicMs()), () => onTimer(replica))
+  replica.timer = { atMs, handle }
+}
+
+/**
+ * Sees to it that entries which the core holds back leave in time. This timer is one of its own, because it is cancelled
+ * as a rule, and must not end on the common grid.
+ */
+function followHeld(replica: ReplicaState): void {
+  const atMs = replica.raft.heldUntilMs()
+  if (atMs === (replica.heldTimer?.atMs ?? Number.POSITIVE_INFINITY)) return
+  replica.heldTimer?.handle.cancel()
+  replica.heldTimer = undefined
+  if (atMs === Number.POSITIVE_INFINITY) return
+  const { clock } = replica.world
+  const handle = clock.setTimer(Math.max(0, atMs - clock.monotonicMs()), () => {
+    replica.heldTimer = undefined
+    step(replica, { type: 'tick' })
+  })
+  replica.heldTimer = { atMs, handle }
+}
+
+function onTimer(replica: ReplicaState): void {
+  replica.timer = undefined
+  if (replica.isClosed) return
+  const nowMs = replica.world.clock.monotonicMs()
+  if (nowMs >= nextCheck(replica)) checkDeadlines(replica, nowMs)
+  if (nowMs >= replica.raft.nextDeadline()) step(replica, { type: 'tick' })
+  replica.schedule()
+}

@@ -1,0 +1,125 @@
+/**
+ * Alarms, which are raised by a member or about one. They are replicated state. As long as an alarm is raised, the
+ * writes that it forbids are refused when they are applied, so that all replicas agree which ones were refused.
+ * Source: etcd 3.4 `etcdserver/api/v3alarm/alarms.go`, `etcdserver/apply.go` (applierV3Capped),
+ * `etcdserver/corrupt.go`.
+ */
+import type { Failure, SpaceId } from '../../../platform/base/index.ts'
+import { concatBytes, EMPTY, failure } from '../../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
+import type { AlarmMember, AlarmRequest, RequestOp, TxnRequest } from '../../../protocol/etcd/index.ts'
+import { ALARM_ACTION, ALARM_TYPE, encodeAlarmResponse } from '../../../protocol/etcd/index.ts'
+import type { CutEntry } from '../../../protocol/wire/index.ts'
+import type { Operation } from '../applying/operations.ts'
+import { readU64, recordEnd, recordKey, u64 } from '../records.ts'
+
+export interface Alarms {
+  /** The raised alarms, sorted by type and member. */
+  list(): readonly AlarmMember[]
+  /**
+   * Changes the alarms and returns the encoded response without etcd's header. Must be called inside the engine's
+   * `applyBatch`.
+   */
+  apply(request: AlarmRequest, writer: EngineWriter): Uint8Array
+  /**
+   * Says why the present alarms forbid an operation, with the failure quota-exceeded or data-corrupt. Returns undefined
+   * if none does.
+   */
+  refusal(operation: Operation): Failure | undefined
+}
+
+/** Loads the alarms from the engine. A record has the type (u8) and the member (u64) in its key, and an empty value. */
+export function openAlarms(engine: EngineReader, space: SpaceId): Alarms {
+  let alarms: readonly AlarmMember[] = load(engine, space)
+  const ofType = (type: number): readonly AlarmMember[] =>
+    type === ALARM_TYPE.none ? alarms : alarms.filter(({ alarm }) => alarm === type)
+
+  return {
+    list: () => alarms,
+    apply({ action, memberId, alarm }, writer) {
+      const same = alarms.filter((one) => one.memberId === memberId && one.alarm === alarm)
+      switch (action) {
+        case ALARM_ACTION.get:
+          return encodeAlarmResponse({ alarms: ofType(alarm) })
+        case ALARM_ACTION.activate: {
+          const raised = { memberId, alarm }
+          if (same.length === 0) {
+            alarms = [...alarms, raised].sort(byTypeAndMember)
+            writer.put(alarmKey(space, raised), EMPTY)
+          }
+          return encodeAlarmResponse({ alarms: [raised] })
+        }
+        case ALARM_ACTION.deactivate:
+          for (const gone of same) writer.remove(alarmKey(space, gone))
+          alarms = alarms.filter((one) => !same.includes(one))
+          return encodeAlarmResponse({ alarms: same })
+        default:
+          // etcd ignores an action that it does not know.
+          return encodeAlarmResponse({ alarms: [] })
+      }
+    },
+    refusal(operation) {
+      if (alarms.length === 0 || isAlwaysAllowed(operation)) return undefined
+      const [corrupt] = ofType(ALARM_TYPE.corrupt)
+      if (corrupt !== undefined) {
+        const who = corrupt.memberId.toString(16)
+        return failure('data-corrupt', `member ${who} was found to differ from the others: writes are refused`)
+      }
+      const [full] = ofType(ALARM_TYPE.nospace)
+      if (full === undefined || !grows(operation)) return undefined
+      const who = full.memberId.toString(16)
+      return failure('quota-exceeded', `the database of member ${who} has reached its quota: the alarm is not disarmed`)
+    },
+  }
+}
+
+/**
+ * No alarm forbids these operations, as in etcd: they do not store clients' data. A cut does, but only what another
+ * part has already, and one that got stuck would leave keys without a part.
+ */
+const ALWAYS: ReadonlySet<Operation['type']> = new Set(['alarm', 'leaseCheckpoints', 'clock', 'auth', 'bounds', 'cut'])
+/**
+ * If copies of a part differ, the new part may have got wrong keys. So no cut begins or gives keys away then, and the
+ * part does not delete those that it gave.
+ */
+const OF_EQUAL_COPIES: ReadonlySet<CutEntry['type']> = new Set(['begin', 'give', 'discard'])
+
+function isAlwaysAllowed(operation: Operation): boolean {
+  return ALWAYS.has(operation.type) && !(operation.type === 'cut' && OF_EQUAL_COPIES.has(operation.request.type))
+}
+
+/**
+ * Tells whether the operation can make the database larger. A deletion does not count, as in etcd, although it writes a
+ * record. Handing out jobs does not count either, because that is how a full database gets emptier.
+ */
+function grows(operation: Operation): boolean {
+  if (operation.type === 'put' || operation.type === 'leaseGrant') return true
+  if (operation.type === 'restore') return operation.request.type === 'records'
+  return (operation.type === 'txn' || operation.type === 'do') && hasPut(operation.request)
+}
+
+function hasPut({ success, failure: otherwise }: TxnRequest): boolean {
+  const isPut = (op: RequestOp): boolean => op.type === 'put' || (op.type === 'txn' && hasPut(op.txn))
+  return success.some(isPut) || otherwise.some(isPut)
+}
+
+function load(engine: EngineReader, space: SpaceId): AlarmMember[] {
+  const start = recordKey(space, 'alarm', EMPTY)
+  const found: AlarmMember[] = []
+  const cursor = engine.scan(start, recordEnd(space, 'alarm'))
+  while (cursor.next()) {
+    const { key } = cursor
+    found.push({ alarm: key[start.length] ?? 0, memberId: readU64(key, start.length + 1) })
+  }
+  cursor.close()
+  return found.sort(byTypeAndMember)
+}
+
+function alarmKey(space: SpaceId, { memberId, alarm }: AlarmMember): Uint8Array {
+  return recordKey(space, 'alarm', concatBytes([Uint8Array.of(alarm), u64(memberId)]))
+}
+
+function byTypeAndMember(a: AlarmMember, b: AlarmMember): number {
+  if (a.alarm !== b.alarm) return a.alarm - b.alarm
+  return a.memberId < b.memberId ? -1 : a.memberId > b.memberId ? 1 : 0
+}

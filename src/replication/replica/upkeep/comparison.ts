@@ -1,0 +1,127 @@
+/**
+ * Compares the replicas periodically. The leader hashes its keys at a revision, asks every other member for the same
+ * hash, and raises the alarm CORRUPT about members whose data is wrong. If a majority has the same hash, all others are
+ * wrong, even if the leader is one of them. Without a majority nobody can tell which data is right, so the alarm names
+ * all that differ from the leader.
+ *
+ * Two hashes are compared only if they belong to the same revision and the same compacted revision. A member that is
+ * behind or does not answer is left out until the next time.
+ * Source: etcd 3.4 `etcdserver/corrupt.go`, and etcd 3.5 for the majority.
+ */
+import type { GroupId, MemberId, Result } from '../../../platform/base/index.ts'
+import { failure } from '../../../platform/base/index.ts'
+import type { KeysHash } from '../../../storage/mvcc/index.ts'
+import type { EndStep, Tasks } from '../../../platform/tasks/index.ts'
+import type { PeerFrame } from '../../../protocol/wire/index.ts'
+import type { Timer, World } from '../../../platform/world/index.ts'
+
+/** How long the leader waits for answers. Hashing a large store takes time. */
+const ANSWER_LIMIT_MS = 60_000
+
+export type ComparisonHost = {
+  readonly group: GroupId
+  readonly self: MemberId
+  readonly leads: () => boolean
+  readonly others: () => readonly MemberId[]
+  readonly hash: (revision: number, done: (result: Result<KeysHash>) => void) => void
+  readonly send: (to: MemberId, frame: PeerFrame) => void
+  readonly raise: (member: MemberId) => void
+}
+
+export interface Comparison {
+  onRequest(from: MemberId, frame: Extract<PeerFrame, { type: 'hashRequest' }>): void
+  onReply(from: MemberId, frame: Extract<PeerFrame, { type: 'hashReply' }>): void
+  close(): void
+}
+
+type Round = {
+  readonly id: number
+  readonly own: KeysHash
+  readonly asked: readonly MemberId[]
+  readonly answers: Map<MemberId, KeysHash | undefined>
+  readonly limit: Timer
+  readonly ended: EndStep
+}
+
+/** If `everyMs` is undefined, this server never starts a comparison, but it answers those of others. */
+export function createComparison(
+  world: World,
+  { tasks, everyMs }: { readonly tasks: Tasks | undefined; readonly everyMs: number | undefined },
+  host: ComparisonHost,
+): Comparison {
+  let round: Round | undefined
+  let nextId = 1
+  let isClosed = false
+
+  const begin = (ended: EndStep): void => {
+    if (!host.leads()) return ended()
+    return host.hash(0, (own) => {
+      if (isClosed || !own.ok || !host.leads()) return ended(own)
+      const asked = host.others()
+      const id = nextId++
+      const limit = world.clock.setTimer(ANSWER_LIMIT_MS, judge)
+      round = { id, own: own.value, asked, answers: new Map(), limit, ended }
+      for (const member of asked)
+        host.send(member, { type: 'hashRequest', group: host.group, id, revision: own.value.revision })
+      if (asked.length === 0) judge()
+    })
+  }
+
+  const judge = (): void => {
+    if (round === undefined) return
+    const { own, asked, answers, limit, ended } = round
+    round = undefined
+    limit.cancel()
+    ended()
+    if (isClosed || !host.leads()) return
+    const compared = new Map<MemberId, number>([[host.self, own.hash]])
+    for (const [member, answer] of answers) {
+      const isSame = answer?.revision === own.revision && answer.compactedRevision === own.compactedRevision
+      if (isSame) compared.set(member, answer.hash)
+    }
+    const { revision, compactedRevision } = own
+    const details = { revision, compactedRevision, compared: compared.size, of: asked.length + 1 }
+    const wrong = differing(compared, host.self)
+    if (wrong.length === 0) return world.diagnostics.log('info', 'replicas-compared', details)
+    for (const member of wrong) {
+      const hashes = { hash: compared.get(member), leaderHash: own.hash }
+      world.diagnostics.log('error', 'replica-differs', { member: member.toString(16), ...hashes, ...details })
+      host.raise(member)
+    }
+  }
+
+  const task = everyMs === undefined ? undefined : tasks?.begin({ name: 'compare-replicas', everyMs, step: begin })
+  return {
+    onRequest(from, { id, revision }) {
+      host.hash(revision, (result) => {
+        if (isClosed) return
+        const frame = { type: 'hashReply', group: host.group, id } as const
+        if (result.ok) host.send(from, { ...frame, result: result.value })
+        else host.send(from, { ...frame, failure: { code: result.error.code, message: result.error.message } })
+      })
+    },
+    onReply(from, frame) {
+      if (round === undefined || frame.id !== round.id || !round.asked.includes(from)) return
+      if (frame.failure !== undefined) {
+        const why = failure(frame.failure.code, frame.failure.message)
+        world.diagnostics.log('info', 'replica-not-compared', { member: from.toString(16), why: why.message })
+      }
+      round.answers.set(from, frame.result)
+      if (round.answers.size === round.asked.length) judge()
+    },
+    close() {
+      isClosed = true
+      task?.end()
+      round?.limit.cancel()
+    },
+  }
+}
+
+/** Returns the members whose hash differs from that of the majority or, if there is no majority, from the leader's. */
+export function differing(hashes: ReadonlyMap<MemberId, number>, leader: MemberId): MemberId[] {
+  const votes = new Map<number, number>()
+  for (const hash of hashes.values()) votes.set(hash, (votes.get(hash) ?? 0) + 1)
+  const most = [...votes].find(([, count]) => count * 2 > hashes.size)
+  const right = most === undefined ? hashes.get(leader) : most[0]
+  return [...hashes].filter(([, hash]) => hash !== right).map(([member]) => member)
+}

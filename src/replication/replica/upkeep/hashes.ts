@@ -1,0 +1,83 @@
+/**
+ * Hashes the keys in the background: one request after the other, and one slice a turn. If a received snapshot replaces
+ * the store, the current hash is begun again.
+ */
+import type { Result } from '../../../platform/base/index.ts'
+import { err, failure, workSlice } from '../../../platform/base/index.ts'
+import type { HashCursor, HashKind, HashScope, KeysHash, MvccStore } from '../../../storage/mvcc/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+
+/** How long one turn may spend on hashing. */
+const SLICE = { maxMs: 4, maxSteps: 8 } as const
+const RECORDS_PER_STEP = 250
+/** More requests than this are refused. */
+const MAX_JOBS = 64
+
+type HashRun = {
+  readonly kind: HashKind
+  readonly revision: number
+  readonly done: (result: Result<KeysHash>) => void
+  store: MvccStore
+  cursor: HashCursor
+}
+
+export interface Hashes {
+  /**
+   * Hashes the keys at a revision, or at the newest one if it is 0. Failures: compacted, future-revision,
+   * too-many-requests, stopping.
+   */
+  make(kind: HashKind, revision: number, done: (result: Result<KeysHash>) => void): void
+  close(): void
+}
+
+export function createHashes(
+  world: World,
+  storeNow: () => MvccStore,
+  scope: () => HashScope | undefined = () => undefined,
+): Hashes {
+  let jobs: HashRun[] = []
+  let isClosed = false
+
+  const open = (store: MvccStore, kind: HashKind, revision: number): HashCursor =>
+    kind === 'etcd' ? store.etcdHash(revision) : store.hash(revision, world.checksum, scope)
+
+  const finish = (job: HashRun, result: Result<KeysHash>): void => {
+    jobs = jobs.filter((other) => other !== job)
+    job.done(result)
+  }
+
+  const slice = (): void => {
+    const [job] = jobs
+    if (job === undefined || isClosed) return
+    const store = storeNow()
+    if (store !== job.store) {
+      job.store = store
+      job.cursor = open(store, job.kind, job.revision)
+    }
+    const { cursor } = job
+    const isDone = workSlice(
+      () => world.clock.monotonicMs(),
+      SLICE,
+      () => cursor.step(RECORDS_PER_STEP),
+    )
+    if (isDone) finish(job, cursor.result())
+    if (jobs.length > 0) world.endOfTurn(slice)
+  }
+
+  return {
+    make(kind, revision, done) {
+      if (isClosed) return done(err(failure('stopping', 'this server is shutting down')))
+      if (jobs.length >= MAX_JOBS)
+        return done(err(failure('too-many-requests', `${jobs.length} hashes are being made at this server`)))
+      const store = storeNow()
+      jobs.push({ kind, revision, done, store, cursor: open(store, kind, revision) })
+      if (jobs.length === 1) world.endOfTurn(slice)
+    },
+    close() {
+      isClosed = true
+      const all = jobs
+      jobs = []
+      for (const { done } of all) done(err(failure('stopping', 'this server is shutting down')))
+    },
+  }
+}

@@ -1,0 +1,76 @@
+/**
+ * Computes what a user may read or write: the key ranges of all the user's roles, joined if they touch. A request is
+ * allowed if one joined range covers it, so two adjacent permissions allow as much as one over both.
+ * Source: etcd 3.5 `server/auth/range_perm_cache.go`.
+ */
+import { compareBytes, concatBytes } from '../../../platform/base/index.ts'
+import type { Permission } from '../../../protocol/etcd/index.ts'
+import { PERMISSION_TYPE } from '../../../protocol/etcd/index.ts'
+
+/** The keys from `start` up to, but without, `end`. If `end` is undefined, all keys from `start` on. */
+type KeyRange = { readonly start: Uint8Array; readonly end: Uint8Array | undefined }
+
+/** The ranges are sorted, and no two of them touch. */
+export type KeyRanges = readonly KeyRange[]
+
+export type Rights = { readonly read: KeyRanges; readonly write: KeyRanges }
+
+const ZERO = Uint8Array.of(0)
+
+/**
+ * Returns the keys that a request names: an empty `rangeEnd` means one key, and a single zero byte means all from `key`
+ * on.
+ */
+export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
+  if (rangeEnd.length === 0) return { start: key, end: concatBytes([key, ZERO]) }
+  return { start: key, end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd }
+}
+
+export function rightsOf(permissions: readonly Permission[]): Rights {
+  const allowing = (other: number): KeyRanges =>
+    joined(
+      permissions
+        .filter(({ type }) => type === PERMISSION_TYPE.readWrite || type === other)
+        .map(({ key, rangeEnd }) => keyRange(key, rangeEnd)),
+    )
+  return { read: allowing(PERMISSION_TYPE.read), write: allowing(PERMISSION_TYPE.write) }
+}
+
+function joined(ranges: KeyRange[]): KeyRanges {
+  const result: KeyRange[] = []
+  for (const range of ranges.sort((a, b) => compareBytes(a.start, b.start))) {
+    const last = result.at(-1)
+    if (last === undefined || (last.end !== undefined && compareBytes(range.start, last.end) > 0)) result.push(range)
+    else if (endsBefore(last, range)) result[result.length - 1] = { start: last.start, end: range.end }
+  }
+  return result
+}
+
+function endsBefore(a: KeyRange, b: KeyRange): boolean {
+  if (a.end === undefined) return false
+  return b.end === undefined || compareBytes(a.end, b.end) < 0
+}
+
+/** Returns the range that contains `key`, or undefined. */
+export function rangeWith(ranges: KeyRanges, key: Uint8Array): KeyRange | undefined {
+  let low = 0
+  let high = ranges.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (compareBytes((ranges[middle] as KeyRange).start, key) <= 0) low = middle + 1
+    else high = middle
+  }
+  const found = ranges[low - 1]
+  if (found === undefined) return undefined
+  return found.end === undefined || compareBytes(key, found.end) < 0 ? found : undefined
+}
+
+/**
+ * Tells whether a range is allowed. A range that ends before it begins contains no keys. It is allowed if its start is,
+ * so that users without rights to the start get no answer. etcd mostly decides the same, but may refuse such a range if
+ * another permission lies between its end and its start.
+ */
+export function covers(ranges: KeyRanges, wanted: KeyRange): boolean {
+  const found = rangeWith(ranges, wanted.start)
+  return found !== undefined && !endsBefore(found, wanted)
+}

@@ -1,0 +1,50 @@
+/**
+ * Pins each peer's instance id (trust on first use), because a server that lost its disk must not rejoin under its old
+ * member id. No frame is delivered until the first authenticated id is persisted. If persisting fails, the next
+ * handshake retries it even while others wait: with four connections redialling, one almost always does.
+ */
+import { equalBytes, type MemberId } from '../../platform/base/index.ts'
+import type { Admission } from './context.ts'
+import type { LinksHandlers } from './types.ts'
+
+export interface PeerAdmission extends Admission {
+  readonly instance: Uint8Array | undefined
+}
+
+export function createAdmission(
+  peer: MemberId,
+  known: Uint8Array | undefined,
+  onInstance: LinksHandlers['onInstance'],
+): PeerAdmission {
+  let persisted = known
+  let candidate = known
+  const waiting = new Set<(admitted: boolean) => void>()
+  let hasFailed = false
+
+  return {
+    get instance() {
+      return persisted
+    },
+    ask(instance, answer) {
+      candidate ??= instance
+      if (persisted !== undefined || !equalBytes(candidate, instance)) {
+        answer(equalBytes(candidate, instance))
+        return () => {}
+      }
+      const asksAnew = waiting.size === 0 || hasFailed
+      waiting.add(answer)
+      if (asksAnew) {
+        hasFailed = false
+        onInstance(peer, instance, (isPersisted) => {
+          hasFailed = !isPersisted
+          if (!isPersisted) return
+          persisted = instance
+          const answers = [...waiting]
+          waiting.clear()
+          for (const tell of answers) tell(true)
+        })
+      }
+      return () => void waiting.delete(answer)
+    },
+  }
+}

@@ -1,0 +1,45 @@
+/**
+ * Dials a possibly distant peer, starting further dials while the first is pending: TCP's SYN backoff reaches half a
+ * minute, and the network may heal or the peer's address change before that.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import type { Connection, ConnectionHandlers, Timer } from '../../platform/world/index.ts'
+import type { Context } from './context.ts'
+
+/** `addressAt` returns the address for the nth dial of an attempt. */
+export type Way = { readonly addressAt: (dials: number) => string; readonly timeoutMs: number }
+
+/**
+ * Calls `opened` once, with the first connection or the last failure; it returns the connection's handlers. Returns a
+ * function that cancels the attempt.
+ */
+export function connect(
+  { world, options }: Pick<Context, 'world' | 'options'>,
+  { addressAt, timeoutMs }: Way,
+  opened: (dialled: Result<Connection>, address: string) => ConnectionHandlers | undefined,
+): () => void {
+  const endMs = world.clock.monotonicMs() + timeoutMs
+  let isOver = false
+  let unanswered = 0
+  let again: Timer | undefined
+  const stop = (): void => {
+    isOver = true
+    again?.cancel()
+  }
+  const dial = (dials: number): void => {
+    const address = addressAt(dials)
+    const leftMs = Math.max(1, endMs - world.clock.monotonicMs())
+    if (leftMs > options.handshakeTimeoutMs)
+      again = world.clock.setTimer(options.handshakeTimeoutMs, () => dial(dials + 1))
+    unanswered++
+    world.network.dial(address, { timeoutMs: leftMs, ...(options.tls && { tls: options.tls }) }, (dialled) => {
+      unanswered--
+      // An earlier dial may still be answered by a distant peer.
+      if (isOver || (!dialled.ok && unanswered > 0)) return undefined
+      stop()
+      return opened(dialled, address)
+    })
+  }
+  dial(0)
+  return stop
+}

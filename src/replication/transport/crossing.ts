@@ -1,0 +1,36 @@
+/**
+ * Resolves connection collisions, when both peers dial. A pure function, evaluated by the acceptor on the dialler's
+ * authenticated claims.
+ *
+ * The new connection replaces the open one if the dialler restarted, redialled, or lost the open session. A dial that
+ * was in flight when that session opened is rejected. If both sides have sent their last handshake message, the dial
+ * from the lower member id wins.
+ */
+import { equalBytes } from '../../platform/base/index.ts'
+
+/** The dialler's claims: its incarnation, its dial number, and its last session on this lane. */
+export type Offer = { readonly process: Uint8Array; readonly attempt: number; readonly last: Uint8Array }
+
+/** The currently open session: the peer's incarnation, which side dialled, and that dial's number. */
+export type Standing = {
+  readonly id: Uint8Array
+  readonly process: Uint8Array
+  readonly dialledBy: 'us' | 'them'
+  readonly attempt: number
+}
+
+/** `committedTo` is the peer incarnation to which our own dial has sent its last handshake message. */
+export function considerOffer(
+  offer: Offer,
+  standing: Standing | undefined,
+  committedTo: Uint8Array | undefined,
+  isLower: boolean,
+): 'accept' | 'busy' {
+  if (standing === undefined) {
+    return isLower && committedTo !== undefined && equalBytes(committedTo, offer.process) ? 'busy' : 'accept'
+  }
+  if (!equalBytes(standing.process, offer.process)) return 'accept'
+  // A process makes one dial at a time. So a later dial means that it has lost the session of the earlier one.
+  if (standing.dialledBy === 'them') return offer.attempt > standing.attempt ? 'accept' : 'busy'
+  return equalBytes(offer.last, standing.id) ? 'accept' : 'busy'
+}

@@ -1,0 +1,170 @@
+/**
+ * The acceptor's side of the handshake, for connections handed over by the listener. Unauthenticated connections are
+ * bounded in number and time. At the limit the oldest is dropped, which is rarely a real member's: those need only two
+ * round trips.
+ */
+import { failure, memberId } from '../../platform/base/index.ts'
+import type { Connection, ConnectionHandlers } from '../../platform/world/index.ts'
+import type { Context, Remote } from './context.ts'
+import { createAcceptorHandshake, encodeRefusal, type Proven, type Step } from './handshake.ts'
+import { NONCE_BYTES, type Grounds } from './handshake-messages.ts'
+import { considerDialler, type Link, openLink } from './link.ts'
+import { certificateRefusal, ourRefusal, theirRefusal } from './refusals.ts'
+
+export const MAX_UNPROVEN = 256
+
+export interface Incoming {
+  accept(connection: Connection, firstBytes: Uint8Array): ConnectionHandlers
+  close(): void
+}
+
+/**
+ * `find` returns the link for a member and lane, or undefined for a non-member. `wasRemoved` identifies former members.
+ */
+export function createIncoming(
+  context: Context,
+  find: (who: Proven) => Link | undefined,
+  wasRemoved: (member: bigint) => boolean,
+): Incoming {
+  const { world, options, party, refusals } = context
+  /** Unauthenticated connections, oldest first. */
+  const unproven = new Set<() => void>()
+  let closed = false
+
+  const accept = (connection: Connection, firstBytes: Uint8Array): ConnectionHandlers => {
+    const address = connection.remoteAddress
+    const handshake = createAcceptorHandshake(party, world.random.bytes(NONCE_BYTES))
+    let over = false
+    let session: ConnectionHandlers | undefined
+    let withdraw = (): void => {}
+
+    /** Marks the handshake as decided. A rejected connection counts against the limit until it closes. */
+    const decide = (): boolean => {
+      if (over) return false
+      over = true
+      withdraw()
+      return true
+    }
+    const leave = (): void => {
+      timer.cancel()
+      unproven.delete(drop)
+    }
+    const drop = (): void => {
+      decide()
+      leave()
+      connection.reset()
+    }
+    const refuse = (bytes: Uint8Array): void => {
+      if (!decide()) return
+      connection.write(bytes)
+      connection.close()
+    }
+    let timer = world.clock.setTimer(options.longestHandshakeMs, drop)
+    let askedMs = 0
+    let roundTripMs = 0
+
+    const refuseProven = (reason: Grounds, who: Proven, remote: Remote | undefined): void => {
+      refuse(reason === 'instance' ? handshake.disown() : encodeRefusal(party, reason))
+      refusals.report(remote?.id, ourRefusal(reason, address, { member: who.member }, party, undefined))
+    }
+
+    const admit = (who: Proven): void => {
+      const remote = find(who)?.remote
+      if (remote === undefined && wasRemoved(who.member)) return refuse(handshake.farewell())
+      if (remote === undefined && context.handlers.onStranger(memberId(who.member))) return admit(who)
+      if (remote === undefined) return refuseProven('unknown-member', who, undefined)
+      // The dialler is authenticated, so a flood of unauthenticated connections must not evict it.
+      unproven.delete(drop)
+      withdraw = remote.admission.ask(who.instance, (admitted) => {
+        if (over) return
+        // The peers may have changed while the instance id was stored.
+        const link = find(who)
+        if (link === undefined) return refuseProven('unknown-member', who, undefined)
+        if (!admitted) return refuseProven('instance', who, remote)
+        // Our minimum protocol version may have risen since the hello.
+        if (who.protocol < party.lowest) return refuseProven('version', who, remote)
+        if (considerDialler(link, who) === 'busy') return refuse(encodeRefusal(party, 'busy'))
+        if (!decide()) return
+        leave()
+        const { bytes, agreement } = handshake.accept()
+        connection.write(bytes)
+        link.roundTripMs = roundTripMs
+        session = openLink(link, connection, who, agreement, 'them')
+      })
+    }
+
+    const take = (step: Step): void => {
+      switch (step.type) {
+        case 'wait':
+        case 'open':
+        case 'removed':
+          return
+        case 'send':
+          connection.write(step.bytes)
+          // Restart the timeout (this happens once): a distant peer may need nearly all of it for each reply.
+          timer.cancel()
+          timer = world.clock.setTimer(options.longestHandshakeMs, drop)
+          askedMs = world.clock.monotonicMs()
+          return
+        case 'proved':
+          roundTripMs = world.clock.monotonicMs() - askedMs
+          return admit(step.who)
+        case 'refuse':
+          refuse(step.bytes)
+          return refusals.report(undefined, ourRefusal(step.reason, address, step.claimed, party, undefined))
+        case 'refused': {
+          const { reason } = step.refusal
+          drop()
+          if (reason !== 'busy') refusals.report(undefined, theirRefusal({ ...step.refusal, reason }, address, party))
+          return
+        }
+        case 'changed':
+          drop()
+          context.handlers.onChanged(memberId(step.by))
+          return refusals.report(undefined, theirRefusal({ reason: 'instance', member: step.by }, address, party))
+        case 'malformed':
+          world.diagnostics.log('info', 'peer-not-understood', { address, message: step.message })
+          drop()
+          return
+        default:
+          return step satisfies never
+      }
+    }
+
+    const problem = options.tls === undefined ? undefined : connection.certificateProblem(options.tls)
+    if (closed) {
+      drop()
+    } else if (problem !== undefined) {
+      drop()
+      // The handshake has no rejection code for certificates, and older members would not understand a new one.
+      refusals.report(undefined, certificateRefusal(address, problem))
+    } else {
+      const [oldest] = unproven
+      if (unproven.size >= MAX_UNPROVEN) oldest?.()
+      unproven.add(drop)
+      take(handshake.receive(firstBytes))
+    }
+    return {
+      onData(bytes) {
+        if (session !== undefined) session.onData(bytes)
+        else if (!over) take(handshake.receive(bytes))
+      },
+      onDrain: () => session?.onDrain(),
+      onClose(reason) {
+        if (session !== undefined) return session.onClose(reason)
+        leave()
+        if (!decide()) return
+        const why = reason ?? failure('connection-lost', `${address} ended the connection`)
+        world.diagnostics.log('debug', 'peer-handshake-ended', { address, message: why.message })
+      },
+    }
+  }
+
+  return {
+    accept,
+    close() {
+      closed = true
+      for (const drop of unproven) drop()
+    },
+  }
+}

@@ -1,0 +1,174 @@
+/** Manages all peer connections of one member: two lanes per peer, and their shared state. */
+import { equalBytes, invariant, type MemberId, type Writable } from '../../platform/base/index.ts'
+import type { Timer } from '../../platform/world/index.ts'
+import { createAdmission, type PeerAdmission } from './admission.ts'
+import type { Context } from './context.ts'
+import type { Party } from './handshake.ts'
+import { INSTANCE_BYTES, PROCESS_BYTES } from './handshake-messages.ts'
+import { createIncoming } from './incoming.ts'
+import { createLink, endIfTooOld, hurry, type Link, sendFrame, startLink, statsOf, stopLink } from './link.ts'
+import { createRefusals } from './refusals.ts'
+import { flush, type LinkSession, pause, resume, tick, TICK_MS } from './session.ts'
+import type { CreateLinks, Lane, Links, Peer } from './types.ts'
+
+export const KEY_BYTES = 32
+
+type Neighbour = {
+  readonly id: MemberId
+  addresses: readonly string[]
+  readonly admission: PeerAdmission
+  readonly lanes: Readonly<Record<Lane, Link>>
+}
+
+export const createLinks: CreateLinks = (world, options, handlers) => {
+  invariant(options.clusterKey.length === KEY_BYTES, 'cluster-key-length', `${options.clusterKey.length} bytes`)
+  invariant(options.instance.length === INSTANCE_BYTES, 'instance-length', `${options.instance.length} bytes`)
+  const neighbours = new Map<bigint, Neighbour>()
+  let gone: ReadonlySet<bigint> = new Set()
+  let closed = false
+  let attempts = 0
+  /** Sessions with frames that were queued in this turn. */
+  let unwritten: LinkSession[] = []
+  let ticker: Timer | undefined
+
+  const party: Writable<Party> = {
+    cluster: options.cluster,
+    self: options.self,
+    instance: options.instance,
+    process: world.random.bytes(PROCESS_BYTES),
+    lowest: options.lowestProtocol,
+    highest: options.highestProtocol,
+    key: options.clusterKey,
+  }
+  const flushAll = (): void => {
+    const now = unwritten
+    unwritten = []
+    for (const session of now) {
+      session.isFlushPlanned = false
+      if (flush(session)) context.flushSoon(session)
+    }
+  }
+  const context: Context = {
+    world,
+    options,
+    handlers,
+    party,
+    refusals: createRefusals(world, (peer, reason) => handlers.onRefused(peer, reason)),
+    nextAttempt: () => ++attempts,
+    flushSoon(session) {
+      if (session.isFlushPlanned) return
+      session.isFlushPlanned = true
+      if (unwritten.push(session) === 1) world.endOfTurn(flushAll)
+    },
+  }
+  const incoming = createIncoming(
+    context,
+    (who) => neighbours.get(who.member)?.lanes[who.lane],
+    (member) => gone.has(member),
+  )
+
+  const addNeighbour = (peer: Peer): Neighbour => {
+    const admission = createAdmission(peer.id, peer.instance, (id, instance, done) =>
+      handlers.onInstance(id, instance, done),
+    )
+    const remote = { id: peer.id, address: (failures: number) => addressAt(neighbour, failures), admission }
+    const laneOf = (lane: Lane, other: Lane): Link =>
+      // A peer that answers on one lane will answer on the other as well.
+      createLink(context, remote, lane, () => hurry(neighbour.lanes[other]))
+    const neighbour: Neighbour = {
+      id: peer.id,
+      addresses: addressesOf(peer),
+      admission,
+      lanes: { control: laneOf('control', 'bulk'), bulk: laneOf('bulk', 'control') },
+    }
+    neighbours.set(peer.id, neighbour)
+    for (const link of lanesOf(neighbour)) startLink(link)
+    return neighbour
+  }
+
+  const remove = (neighbour: Neighbour): void => {
+    neighbours.delete(neighbour.id)
+    context.refusals.forget(neighbour.id)
+    for (const link of lanesOf(neighbour)) stopLink(link, false)
+  }
+
+  const isOther = (neighbour: Neighbour, peer: Peer): boolean => {
+    const { instance } = neighbour.admission
+    return peer.instance !== undefined && instance !== undefined && !equalBytes(instance, peer.instance)
+  }
+
+  const tickFrom = (lastMs: number): void => {
+    ticker = world.clock.setTimer(TICK_MS, () => {
+      const nowMs = world.clock.monotonicMs()
+      const stalledMs = Math.max(0, nowMs - lastMs - 2 * TICK_MS)
+      tickFrom(nowMs)
+      for (const neighbour of neighbours.values()) {
+        for (const { open } of lanesOf(neighbour)) if (open !== undefined) tick(open.session, nowMs, stalledMs)
+      }
+    })
+  }
+  tickFrom(world.clock.monotonicMs())
+
+  const sessionOf = (peer: MemberId, lane: Lane): LinkSession | undefined =>
+    neighbours.get(peer)?.lanes[lane].open?.session
+
+  const links: Links = {
+    setPeers(peers, removed = new Set()) {
+      if (closed) return
+      gone = removed
+      const ids = new Set<bigint>(peers.map(({ id }) => id))
+      for (const neighbour of neighbours.values()) if (!ids.has(neighbour.id)) remove(neighbour)
+      for (const peer of peers) {
+        invariant(peer.id !== options.self, 'peer-is-another', `member ${peer.id}`)
+        const known = neighbours.get(peer.id)
+        if (known === undefined || isOther(known, peer)) {
+          if (known !== undefined) remove(known)
+          addNeighbour(peer)
+        } else if (known.addresses.join() !== addressesOf(peer).join()) {
+          known.addresses = addressesOf(peer)
+          for (const link of lanesOf(known)) hurry(link)
+        }
+      }
+    },
+    send(to, lane, parts) {
+      const link = neighbours.get(to)?.lanes[lane]
+      return link === undefined ? 'down' : sendFrame(link, parts)
+    },
+    requireProtocol(lowest) {
+      party.lowest = lowest
+      for (const neighbour of neighbours.values()) for (const link of lanesOf(neighbour)) endIfTooOld(link)
+    },
+    isUp: (peer, lane) => sessionOf(peer, lane) !== undefined,
+    stats: () => [...neighbours.values()].flatMap((neighbour) => lanesOf(neighbour).map(statsOf)),
+    pause(peer, lane) {
+      const session = sessionOf(peer, lane)
+      if (session !== undefined) pause(session)
+    },
+    resume(peer, lane) {
+      const session = sessionOf(peer, lane)
+      if (session !== undefined) resume(session)
+    },
+    close() {
+      if (closed) return
+      closed = true
+      ticker?.cancel()
+      incoming.close()
+      const all = [...neighbours.values()]
+      neighbours.clear()
+      for (const neighbour of all) for (const link of lanesOf(neighbour)) stopLink(link, true)
+    },
+  }
+  return { links, accept: (connection, firstBytes) => incoming.accept(connection, firstBytes) }
+}
+
+function addressesOf({ address, alternatives = [] }: Peer): readonly string[] {
+  return address === undefined ? [] : [...new Set([address, ...alternatives])]
+}
+
+function addressAt({ addresses }: Neighbour, failures: number): string | undefined {
+  return addresses[failures % addresses.length]
+}
+
+function lanesOf(neighbour: Neighbour): readonly Link[] {
+  return [neighbour.lanes.control, neighbour.lanes.bulk]
+}

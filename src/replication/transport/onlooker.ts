@@ -1,0 +1,75 @@
+/**
+ * Passively decodes one direction of a peer connection, so that the lab can display its frames. Nothing is
+ * authenticated, so nothing may depend on the result.
+ */
+import { concatBytes, EMPTY } from '../../platform/base/index.ts'
+import { recordLength } from '../../protocol/wire/index.ts'
+import { RECORD_HEAD_BYTES } from './framing.ts'
+import { decodeMessage } from './handshake-messages.ts'
+
+/** Each side sends two messages of the handshake before the first record. */
+const HANDSHAKE_MESSAGES = 2
+const LENGTH_BYTES = 4
+
+export type Overheard =
+  | { readonly type: 'handshake'; readonly what: string }
+  /** The bytes of a frame, for `decodePeerFrame`. */
+  | { readonly type: 'frame'; readonly bytes: Uint8Array }
+  /** A heartbeat: an empty record. */
+  | { readonly type: 'beat' }
+
+/**
+ * Returns a decoder that takes bytes and yields the messages they complete; malformed input silences it. `isDialler`
+ * selects the direction from the dialler.
+ */
+export function createOnlooker(isDialler: boolean): (bytes: Uint8Array) => readonly Overheard[] {
+  let left = EMPTY
+  let stream = EMPTY
+  let handshakes = 0
+  let isLost = false
+
+  const handshake = (): readonly Overheard[] | undefined => {
+    const decoded = decodeMessage(left, isDialler && handshakes === 0)
+    if (decoded.type === 'need-more') return undefined
+    if (decoded.type !== 'message') {
+      isLost = true
+      return undefined
+    }
+    handshakes++
+    left = left.subarray(decoded.raw.length)
+    return [{ type: 'handshake', what: decoded.message.type }]
+  }
+  const record = (): readonly Overheard[] | undefined => {
+    if (left.length < RECORD_HEAD_BYTES) return undefined
+    const end = RECORD_HEAD_BYTES + recordLength(lengthAt(left, 0))
+    if (left.length < end) return undefined
+    const body = left.subarray(RECORD_HEAD_BYTES, end)
+    left = left.subarray(end)
+    if (body.length === 0) return [{ type: 'beat' }]
+    stream = stream.length === 0 ? body : concatBytes([stream, body])
+    const frames: Overheard[] = []
+    while (stream.length >= LENGTH_BYTES) {
+      const frameEnd = LENGTH_BYTES + lengthAt(stream, 0)
+      if (stream.length < frameEnd) break
+      frames.push({ type: 'frame', bytes: stream.subarray(LENGTH_BYTES, frameEnd) })
+      stream = stream.subarray(frameEnd)
+    }
+    return frames
+  }
+
+  return (bytes) => {
+    if (isLost) return []
+    left = left.length === 0 ? bytes : concatBytes([left, bytes])
+    const heard: Overheard[] = []
+    for (;;) {
+      const more = handshakes < HANDSHAKE_MESSAGES ? handshake() : record()
+      if (more === undefined) break
+      heard.push(...more)
+    }
+    return heard
+  }
+}
+
+function lengthAt(bytes: Uint8Array, at: number): number {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength).getUint32(at)
+}

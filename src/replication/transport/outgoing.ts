@@ -1,0 +1,169 @@
+/** One outgoing connection attempt: the dial and the dialler's side of the handshake, with a timeout per message. */
+import { failure, type Failure, tlsHintFor } from '../../platform/base/index.ts'
+import type { Connection, ConnectionHandlers, Timer } from '../../platform/world/index.ts'
+import { connect, type Way } from './connecting.ts'
+import type { Context, Remote } from './context.ts'
+import { type Agreement, createDiallerHandshake, type Proven, type Step } from './handshake.ts'
+import { NONCE_BYTES } from './handshake-messages.ts'
+import { ourRefusal, theirRefusal } from './refusals.ts'
+import type { Lane } from './types.ts'
+
+export interface OutgoingEvents {
+  /** Returns this lane's last session id. Called once the peer is authenticated and admitted. */
+  last(): Uint8Array
+  /** Takes over the authenticated connection and returns its event handlers. */
+  onOpen(connection: Connection, who: Proven, agreement: Agreement, roundTripMs: number): ConnectionHandlers
+  /** `refused` means that an immediate retry will not help. */
+  onFailed(reason: Failure, refused: boolean): void
+}
+
+export interface Outgoing {
+  /** The peer's incarnation id, set once our last handshake message is sent and the peer may open the session. */
+  readonly committedTo: Uint8Array | undefined
+  /** Cancels the attempt without calling a handler. */
+  abandon(): void
+}
+
+export function dialOut(context: Context, remote: Remote, lane: Lane, way: Way, events: OutgoingEvents): Outgoing {
+  const { world, party, refusals, handlers } = context
+  const { timeoutMs } = way
+  let address = way.addressAt(0)
+  const attempt = context.nextAttempt()
+  const handshake = createDiallerHandshake(party, remote.id, lane, attempt, world.random.bytes(NONCE_BYTES))
+  let connection: Connection | undefined
+  let over = false
+  let session: ConnectionHandlers | undefined
+  let who: Proven | undefined
+  let committedTo: Uint8Array | undefined
+  let withdraw = (): void => {}
+
+  const settle = (): boolean => {
+    if (over) return false
+    over = true
+    timer.cancel()
+    stopConnecting()
+    withdraw()
+    return true
+  }
+  const fail = (reason: Failure, refused: boolean): void => {
+    if (!settle()) return
+    connection?.reset()
+    events.onFailed(reason, refused)
+  }
+  const refused = (why: Failure): void => {
+    if (!over) refusals.report(remote.id, why)
+    fail(why, true)
+  }
+  const refuse = (bytes: Uint8Array, why: Failure): void => {
+    if (!settle()) return
+    connection?.write(bytes)
+    connection?.close()
+    refusals.report(remote.id, why)
+    events.onFailed(why, true)
+  }
+  const limit = (): Timer =>
+    world.clock.setTimer(timeoutMs, () =>
+      fail(failure('unreachable', `${address} has not gone on with a handshake in ${timeoutMs} ms`), false),
+    )
+  let timer = limit()
+  /** Restart the timeout per message: a distant peer may need nearly all of it for each reply. */
+  const renew = (): void => {
+    timer.cancel()
+    timer = limit()
+  }
+
+  let askedMs = 0
+  let roundTripMs = 0
+  const admit = (proven: Proven): void => {
+    who = proven
+    withdraw = remote.admission.ask(proven.instance, (admitted) => {
+      if (over) return
+      if (!admitted) {
+        const why = ourRefusal('instance', address, { member: proven.member }, party, remote.id)
+        refuse(handshake.disown(), why)
+        return
+      }
+      committedTo = proven.process
+      connection?.write(handshake.finish(events.last()))
+    })
+  }
+
+  const take = (step: Step): void => {
+    switch (step.type) {
+      case 'wait':
+      case 'send':
+        return
+      case 'proved':
+        renew()
+        roundTripMs = world.clock.monotonicMs() - askedMs
+        return admit(step.who)
+      case 'open':
+        if (connection === undefined || who === undefined) return
+        // Our minimum protocol version may have risen since the hello. The next dial reports the full reason.
+        if (who.protocol < party.lowest) {
+          return fail(failure('version-mismatch', `${address} speaks only protocol ${who.protocol}`), true)
+        }
+        if (!settle()) return
+        session = events.onOpen(connection, who, step.agreement, roundTripMs)
+        return
+      case 'refuse':
+        return refuse(step.bytes, ourRefusal(step.reason, address, step.claimed, party, remote.id))
+      case 'refused': {
+        const { reason } = step.refusal
+        if (reason === 'busy') {
+          fail(failure('connection-lost', `${address} already has a connection with this server`), false)
+          return
+        }
+        return refused(theirRefusal({ ...step.refusal, reason }, address, party))
+      }
+      case 'changed':
+        handlers.onChanged(remote.id)
+        return refused(theirRefusal({ reason: 'instance', member: remote.id }, address, party))
+      case 'removed':
+        fail(failure('member-removed', `${address} says that this server was removed from the cluster`), true)
+        handlers.onRemoved(remote.id)
+        return
+      case 'malformed':
+        fail(failure('protocol-error', `${address}: ${step.message}`), false)
+        return
+      default:
+        return step satisfies never
+    }
+  }
+
+  const stopConnecting = connect(context, way, (dialled, reached) => {
+    address = reached
+    if (!dialled.ok) {
+      const why = dialled.error
+      // Report TLS errors: they are not transient, and would go unnoticed in a working server's log.
+      if (!over && tlsHintFor(why.message) !== undefined)
+        refusals.report(remote.id, { ...why, code: 'certificate-refused' })
+      fail(why, false)
+      return undefined
+    }
+    connection = dialled.value
+    renew()
+    askedMs = world.clock.monotonicMs()
+    connection.write(handshake.hello)
+    return {
+      onData(bytes) {
+        if (session !== undefined) session.onData(bytes)
+        else if (!over) take(handshake.receive(bytes))
+      },
+      onDrain: () => session?.onDrain(),
+      onClose(reason) {
+        if (session !== undefined) session.onClose(reason)
+        else fail(reason ?? failure('connection-lost', `${address} ended the connection during the handshake`), false)
+      },
+    }
+  })
+
+  return {
+    get committedTo() {
+      return over ? undefined : committedTo
+    },
+    abandon() {
+      if (settle()) connection?.reset()
+    },
+  }
+}

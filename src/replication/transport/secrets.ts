@@ -1,0 +1,78 @@
+/**
+ * Secrets derived from the cluster key with HMAC-SHA256 (RFC 2104): handshake proofs, session keys and record tags.
+ * Each purpose has its own label, for domain separation.
+ */
+import { hmac } from '@noble/hashes/hmac.js'
+import { sha256 } from '@noble/hashes/sha2.js'
+import { toHex, utf8, writeU32, writeU53 } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+
+export const PROOF_BYTES = 32
+/** Half of an HMAC-SHA256, which RFC 2104 (section 5) allows. An attacker has only one try for each connection. */
+export const TAG_BYTES = 16
+
+/** AWS' secrets have 40 characters, and some programs check that. */
+const SECRET_BYTES = 20
+const SEPARATOR: Uint8Array = Uint8Array.of(0)
+
+/** HMAC of a label and `parts`, which must be self-delimiting. */
+export function prove(key: Uint8Array, label: string, parts: readonly Uint8Array[]): Uint8Array {
+  const mac = hmac.create(sha256, key).update(utf8(label)).update(SEPARATOR)
+  for (const part of parts) mac.update(part)
+  return mac.digest()
+}
+
+/** Answers a joining server's nonce with proof of the cluster key. Both inputs have a fixed length. */
+export function proveKey(key: Uint8Array, nonce: Uint8Array, cluster: bigint): Uint8Array {
+  const of = new Uint8Array(8)
+  new DataView(of.buffer).setBigUint64(0, cluster)
+  return prove(key, 'skein key check', [nonce, of])
+}
+
+/** Signs a user's auth token, so that any server can verify it. */
+export function signToken(key: Uint8Array, token: Uint8Array): Uint8Array {
+  return prove(key, 'skein user token', [token])
+}
+
+/** Signs an offline client's access token. Never valid as a user's auth token. */
+export function signForDevice(key: Uint8Array, token: Uint8Array): Uint8Array {
+  return prove(key, 'skein device token', [token])
+}
+
+/** Derives the secret of an S3 access key. Every server can compute it, so it is never stored. */
+export function accessKeySecret(key: Uint8Array, id: string): string {
+  return toHex(prove(key, 'skein access key', [utf8(id)]).subarray(0, SECRET_BYTES))
+}
+
+/** Constant-time comparison, to prevent timing attacks. */
+export function equalProofs(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false
+  let difference = 0
+  for (let i = 0; i < a.length; i++) difference |= (a[i] as number) ^ (b[i] as number)
+  return difference === 0
+}
+
+/** Computes a record's MAC. The implicit sequence number prevents replay and reordering. */
+export type Tagger = (sequence: number, body: Uint8Array) => Uint8Array
+
+/** `native` is the World's faster HMAC, if any. This is hot: all peer traffic is authenticated on both sides. */
+export function createTagger(key: Uint8Array, native: World['authenticate']): Tagger {
+  const digest = native === undefined ? portableDigest(key) : (parts: readonly Uint8Array[]) => native(key, parts)
+  const head = new Uint8Array(12)
+  return (sequence, body) => {
+    writeU53(head, 0, sequence)
+    writeU32(head, 8, body.length)
+    const code = digest([head, body])
+    return code.length === TAG_BYTES ? code : code.subarray(0, TAG_BYTES)
+  }
+}
+
+/** The two blocks of the key are hashed once and the state is cloned, which halves the cost of a small record. */
+function portableDigest(key: Uint8Array): (parts: readonly Uint8Array[]) => Uint8Array {
+  const keyed = hmac.create(sha256, key)
+  return (parts) => {
+    const mac = keyed.clone()
+    for (const part of parts) mac.update(part)
+    return mac.digest()
+  }
+}

@@ -1,0 +1,236 @@
+/**
+ * An open, authenticated peer connection: one write per turn, receive backpressure, and heartbeats. A peer silent for
+ * `SILENCE_MS` is considered dead even if TCP is still open. Stalls of this process do not count as silence.
+ */
+import { failure, type Failure } from '../../platform/base/index.ts'
+import type { Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
+import {
+  createFrameReader,
+  createRecordWriter,
+  type FrameReader,
+  lengthOf,
+  type Parts,
+  type RecordWriter,
+} from './framing.ts'
+import type { Agreement } from './handshake.ts'
+import { createTagger } from './secrets.ts'
+
+/** How often `tick` is called. */
+export const TICK_MS = 250
+/** Idle time after which a heartbeat is sent. */
+const BEAT_MS = 500
+/** A session closes at most `SILENCE_MS` + 2 `TICK_MS` after the peer was last heard. */
+export const SILENCE_MS = 3_000
+/** One turn writes at most this much, unless a single frame is larger, so that no turn takes long. */
+const WRITE_BYTES = 1_048_576
+
+export interface SessionEvents {
+  onFrame(frame: Uint8Array): void
+  /** The session is writable again after `sendOn` returned 'full'. */
+  onDrain(): void
+  /** The session closed other than through `endSession`. */
+  onEnd(reason: Failure | undefined): void
+}
+
+type SessionLimits = { readonly maxFrameBytes: number; readonly maxQueuedBytes: number }
+
+export type LinkSession = {
+  readonly world: World
+  readonly connection: Connection
+  readonly limits: SessionLimits
+  readonly events: SessionEvents
+  readonly writer: RecordWriter
+  readonly reader: FrameReader
+  /** Handlers for the underlying connection's events. */
+  readonly handlers: ConnectionHandlers
+  sentBytes: number
+  receivedBytes: number
+  /** Frames for the next `flush`, and how many bytes they have together. */
+  pending: Parts[]
+  pendingBytes: number
+  isFlushPlanned: boolean
+  /** True while the socket applies backpressure. Its buffered bytes then count as queued. */
+  isBlocked: boolean
+  /** A frame was rejected because the queue was full, so `onDrain` is due. */
+  wantsDrain: boolean
+  isPaused: boolean
+  /** Guards against re-entrant delivery when a frame handler resumes the session. */
+  isDelivering: boolean
+  isEnded: boolean
+  heardMs: number
+  sentMs: number
+}
+
+export function createSession(
+  world: World,
+  connection: Connection,
+  { sendKey, receiveKey }: Agreement,
+  limits: SessionLimits,
+  events: SessionEvents,
+): LinkSession {
+  const nowMs = world.clock.monotonicMs()
+  const session: LinkSession = {
+    world,
+    connection,
+    limits,
+    events,
+    writer: createRecordWriter(createTagger(sendKey, world.authenticate)),
+    reader: createFrameReader(createTagger(receiveKey, world.authenticate), limits.maxFrameBytes),
+    handlers: {
+      onData: (bytes) => receive(session, bytes),
+      onDrain() {
+        session.isBlocked = false
+        tellDrain(session)
+      },
+      onClose: (reason) =>
+        finish(session, reason ?? failure('connection-lost', `${connection.remoteAddress} ended the connection`)),
+    },
+    sentBytes: 0,
+    receivedBytes: 0,
+    pending: [],
+    pendingBytes: 0,
+    isFlushPlanned: false,
+    isBlocked: false,
+    wantsDrain: false,
+    isPaused: false,
+    isDelivering: false,
+    isEnded: false,
+    heardMs: nowMs,
+    sentMs: nowMs,
+  }
+  return session
+}
+
+/** Queues a frame for the next `flush`. */
+export function sendOn(session: LinkSession, frame: Parts): 'sent' | 'full' {
+  const sizeBytes = lengthOf(frame)
+  const waitingBytes = session.pendingBytes + (session.isBlocked ? session.connection.bufferedBytes() : 0)
+  if (waitingBytes > 0 && waitingBytes + sizeBytes > session.limits.maxQueuedBytes) {
+    session.wantsDrain = true
+    return 'full'
+  }
+  session.pending.push(frame)
+  session.pendingBytes += sizeBytes
+  return 'sent'
+}
+
+/** Writes the queue. Returns true if some of it is left for the next turn. */
+export function flush(session: LinkSession): boolean {
+  if (session.isEnded || session.pending.length === 0) return false
+  writePending(session)
+  if (session.pending.length === 0) tellDrain(session)
+  return session.pending.length > 0
+}
+
+export function queuedBytes({ isEnded, pendingBytes, connection }: LinkSession): number {
+  return isEnded ? 0 : pendingBytes + connection.bufferedBytes()
+}
+
+/** Closes the session if the peer is silent, and sends a heartbeat if idle. `stalledMs` is how late this tick is. */
+export function tick(session: LinkSession, nowMs: number, stalledMs: number): void {
+  if (session.isEnded) return
+  session.heardMs += stalledMs
+  // A paused session reads nothing, so it cannot detect silence.
+  if (session.isPaused) session.heardMs = nowMs
+  const silentMs = nowMs - session.heardMs
+  if (silentMs > SILENCE_MS) {
+    const who = session.connection.remoteAddress
+    return fail(session, failure('connection-lost', `${who} has been silent for ${Math.round(silentMs)} ms`))
+  }
+  // Under backpressure a heartbeat would only queue; the pending bytes already show liveness.
+  const isIdle = session.pending.length === 0 && !session.isBlocked
+  if (isIdle && nowMs - session.sentMs >= BEAT_MS) write(session, session.writer.beat())
+}
+
+export function pause(session: LinkSession): void {
+  if (session.isEnded || session.isPaused) return
+  session.isPaused = true
+  session.connection.pause()
+}
+
+export function resume(session: LinkSession): void {
+  if (session.isEnded || !session.isPaused) return
+  session.isPaused = false
+  session.heardMs = session.world.clock.monotonicMs()
+  // The caller must not get frames before `resume` has returned. Frames that were read during the pause are delivered
+  // before the connection supplies new ones.
+  session.world.endOfTurn(() => {
+    if (isHeld(session)) return
+    deliver(session)
+    if (!isHeld(session)) session.connection.resume()
+  })
+}
+
+/** Closes the session without calling `onEnd`. `close` flushes the queue first; `reset` drops it. */
+export function endSession(session: LinkSession, how: 'close' | 'reset'): void {
+  if (session.isEnded) return
+  if (how === 'close') while (session.pending.length > 0) writePending(session)
+  session.connection[how]()
+  stop(session)
+}
+
+function receive(session: LinkSession, bytes: Uint8Array): void {
+  if (session.isEnded) return
+  session.heardMs = session.world.clock.monotonicMs()
+  session.receivedBytes += bytes.length
+  session.reader.push(bytes)
+  deliver(session)
+}
+
+/** Delivers received frames until a handler pauses or closes the session. */
+function deliver(session: LinkSession): void {
+  if (session.isDelivering) return
+  session.isDelivering = true
+  while (!isHeld(session)) {
+    const frame = session.reader.next()
+    if (frame === undefined) break
+    session.events.onFrame(frame)
+  }
+  session.isDelivering = false
+  if (session.reader.failure !== undefined) fail(session, session.reader.failure)
+}
+
+function isHeld({ isEnded, isPaused }: LinkSession): boolean {
+  return isEnded || isPaused
+}
+
+/** Writes up to `WRITE_BYTES` of queued frames. */
+function writePending(session: LinkSession): void {
+  const { pending } = session
+  let sizeBytes = 0
+  let count = 0
+  while (count < pending.length && sizeBytes < WRITE_BYTES) sizeBytes += lengthOf(pending[count++] ?? [])
+  session.pendingBytes -= sizeBytes
+  session.pending = count === pending.length ? [] : pending.splice(count)
+  write(session, session.writer.frames(pending))
+}
+
+function write(session: LinkSession, bytes: Uint8Array): void {
+  session.sentBytes += bytes.length
+  session.sentMs = session.world.clock.monotonicMs()
+  session.isBlocked = !session.connection.write(bytes)
+}
+
+function tellDrain(session: LinkSession): void {
+  if (!session.wantsDrain || session.isBlocked || session.isEnded) return
+  session.wantsDrain = false
+  session.events.onDrain()
+}
+
+function fail(session: LinkSession, reason: Failure): void {
+  if (session.isEnded) return
+  session.connection.reset()
+  finish(session, reason)
+}
+
+function finish(session: LinkSession, reason: Failure | undefined): void {
+  if (session.isEnded) return
+  stop(session)
+  session.events.onEnd(reason)
+}
+
+function stop(session: LinkSession): void {
+  session.isEnded = true
+  session.pending = []
+  session.pendingBytes = 0
+}

@@ -1,0 +1,106 @@
+/**
+ * The peer transport's interface. The server supplies the member list; the transport dials, accepts, authenticates,
+ * keeps two connections per peer, and delivers whole frames.
+ */
+import type { ClusterId, Failure, MemberId } from '../../platform/base/index.ts'
+import type { Address, Connection, ConnectionHandlers, TlsOptions, World } from '../../platform/world/index.ts'
+
+/**
+ * Control is for Raft messages and forwarded requests, and bulk for snapshots. A bulk frame never delays a control
+ * frame.
+ */
+export type Lane = 'control' | 'bulk'
+
+export type Peer = {
+  readonly id: MemberId
+  /** Undefined if this server cannot dial the peer. The peer then has to open the connections. */
+  readonly address: Address | undefined
+  /** Other addresses at which the peer may be. They are dialled in turn if it does not answer. */
+  readonly alternatives?: readonly Address[]
+  /** The instance id that this server has stored for the peer. Undefined before the first handshake. */
+  readonly instance: Uint8Array | undefined
+}
+
+export type LinksOptions = {
+  readonly cluster: ClusterId
+  readonly self: MemberId
+  /** This server's instance id: 16 random bytes, persisted at first start. */
+  readonly instance: Uint8Array
+  /** The shared secret of the cluster, 32 bytes. */
+  readonly clusterKey: Uint8Array
+  readonly tls: TlsOptions | undefined
+  readonly lowestProtocol: number
+  readonly highestProtocol: number
+  readonly maxFrameBytes: number
+  /**
+   * Send queue limit per peer and lane. Excess control frames are dropped, which Raft tolerates; senders of bulk frames
+   * retry after `onDrain`.
+   */
+  readonly maxQueuedBytes: number
+  /** Minimum and maximum redial backoff. */
+  readonly redialMinMs: number
+  readonly redialMaxMs: number
+  /** Timeout per handshake message. Some dials wait longer, in case the peer is distant. */
+  readonly handshakeTimeoutMs: number
+  /** Upper bound of the handshake timeout. The acceptor always uses it, not knowing the peer's latency. */
+  readonly longestHandshakeMs: number
+}
+
+export interface LinksHandlers {
+  /** Called with each whole authenticated frame. The receiver may keep the bytes. */
+  onFrame(from: MemberId, lane: Lane, frame: Uint8Array): void
+  onUp(peer: MemberId, lane: Lane, protocol: number): void
+  /** `heardMs` is the monotonic time at which the peer last sent anything. */
+  onDown(peer: MemberId, lane: Lane, reason: Failure | undefined, heardMs: number): void
+  /** The lane is writable again after `send` returned 'full'. */
+  onDrain(peer: MemberId, lane: Lane): void
+  /**
+   * Asks to persist a peer's instance id at its first handshake. No frame is delivered before `done(true)`; after a
+   * failure this is called again. A peer whose id differs from the stored one is rejected (wrong-instance).
+   */
+  onInstance(peer: MemberId, instance: Uint8Array, done: (isPersisted: boolean) => void): void
+  /** An authenticated member is not in the peer list. Return true if it has now been added. */
+  onStranger(id: MemberId): boolean
+  /** An authenticated peer reports that this server was permanently removed from the cluster. */
+  onRemoved(by: MemberId): void
+  /** An authenticated peer has a different instance id stored for this server. `onRefused` is called as well. */
+  onChanged(by: MemberId): void
+  /** Either side rejected the other, and retrying will not help: wrong cluster, instance, version or key. */
+  onRefused(peer: MemberId | undefined, reason: Failure): void
+}
+
+/** Metrics of one lane to one peer. */
+export type LinkStats = {
+  readonly peer: MemberId
+  readonly lane: Lane
+  readonly up: boolean
+  readonly sentBytes: number
+  readonly receivedBytes: number
+  readonly queuedBytes: number
+  readonly dials: number
+}
+
+export interface Links {
+  /** Sets the peer list and closes all other connections. Members in `removed` are notified when they connect. */
+  setPeers(peers: readonly Peer[], removed?: ReadonlySet<MemberId>): void
+  /**
+   * Queues one frame, whose parts must not be modified afterwards. The frame is dropped if the queue is 'full' or the
+   * link is 'down'. The frames of one turn are sent in one write.
+   */
+  send(to: MemberId, lane: Lane, parts: readonly Uint8Array[]): 'sent' | 'full' | 'down'
+  /** Raises the minimum protocol version. Older peers are rejected, and their connections closed without flushing. */
+  requireProtocol(lowest: number): void
+  isUp(peer: MemberId, lane: Lane): boolean
+  stats(): readonly LinkStats[]
+  /** Stops reading from this lane of the peer until `resume` is called. Snapshots use it for back-pressure. */
+  pause(peer: MemberId, lane: Lane): void
+  resume(peer: MemberId, lane: Lane): void
+  close(): void
+}
+
+/** `accept` takes over a connection detected by `recognisePeer`, with the bytes already read from it. */
+export type CreateLinks = (
+  world: World,
+  options: LinksOptions,
+  handlers: LinksHandlers,
+) => { readonly links: Links; readonly accept: (connection: Connection, firstBytes: Uint8Array) => ConnectionHandlers }

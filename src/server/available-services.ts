@@ -1,0 +1,55 @@
+/** The RPC handlers of an available space's replica, for regular and offline clients. */
+import {
+  availableHandlers,
+  createAvailableWatches,
+  createDevicePulls,
+  deviceHandlers,
+  guardedValues,
+} from '../api/etcd/index.ts'
+import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
+import type { Services, StreamHandler, UnaryHandler } from '../api/listener/index.ts'
+import type { AvailableCopy, Server } from '../cluster/spaces/index.ts'
+import { createValueUsers } from '../cluster/spaces/index.ts'
+import { AVAILABLE_PATHS, DEVICE_PATHS } from '../protocol/wire/index.ts'
+import type { World } from '../platform/world/index.ts'
+
+export interface AvailableServices {
+  /** `login` is the Authenticate handler of `default`: an available space has no users of its own. */
+  servicesOf(
+    server: Pick<Server, 'requests'>,
+    copy: AvailableCopy,
+    login: UnaryHandler | undefined,
+  ): Pick<Services, 'unary'> & { readonly streaming: ReadonlyMap<string, StreamHandler> }
+  /** Closes all streams at shutdown. */
+  stop(): void
+}
+
+export function createAvailableServices(world: World): AvailableServices {
+  const watches = createAvailableWatches()
+  const pulls = createDevicePulls(world)
+  const wallMs = (): number => world.clock.wallMs()
+  return {
+    servicesOf({ requests }, copy, login) {
+      const users = createValueUsers({
+        users: requests.users,
+        refusalOf: copy.refusalOf,
+        isCutOff: () => requests.status().leader === undefined,
+      })
+      return {
+        unary: new Map([
+          ...guardedValues(users, availableHandlers(copy, wallMs)),
+          ...deviceHandlers(copy, users, wallMs),
+          ...(login === undefined ? [] : [[AUTHENTICATE_PATH, login] as const]),
+        ]),
+        streaming: new Map([
+          [AVAILABLE_PATHS.watch, watches.handler(copy, users)],
+          [DEVICE_PATHS.pull, pulls.handler(copy, users)],
+        ]),
+      }
+    },
+    stop() {
+      watches.stop()
+      pulls.stop()
+    },
+  }
+}

@@ -1,0 +1,113 @@
+/**
+ * Serves the web console's static files with security headers, and decides who may use it. The page fetches its data by
+ * RPC like any other client.
+ */
+import { crc32, EMPTY, text, utf8 } from '../platform/base/index.ts'
+import type { ConsolePage, HttpAnswer } from '../api/listener/index.ts'
+import { NO_SNIFFING } from '../api/listener/index.ts'
+import type { Requests, ServerOptions } from '../cluster/member/index.ts'
+import { clientTlsOf } from '../cluster/member/index.ts'
+import type { Address } from '../platform/world/index.ts'
+import { isLoopback } from '../platform/world/index.ts'
+import { memberAddresses } from './known-hosts.ts'
+
+/** A page's static files, by base name. */
+export type PageFiles = ReadonlyMap<string, Uint8Array>
+
+const FOLDER = '/console/'
+const TEXT = 'text/plain; charset=utf-8'
+const TYPES: Readonly<Record<string, string>> = {
+  html: 'text/html; charset=utf-8',
+  js: 'text/javascript; charset=utf-8',
+  css: 'text/css; charset=utf-8',
+  svg: 'image/svg+xml',
+  png: 'image/png',
+  ico: 'image/x-icon',
+  woff2: 'font/woff2',
+}
+
+const OPEN_TO_ALL =
+  'The console is off, because other machines reach this server and it lets everybody in. Create users and turn them on (skein user add root, then skein auth enable), demand certificates of clients (--client-cert-auth), or start the server with --console if its network is trusted.'
+
+/** Creates the console handler. Without `files`, consoles loaded from other servers can still connect. */
+export function consoleOf(
+  options: ServerOptions,
+  requests: Pick<Requests, 'members' | 'users'>,
+  files: PageFiles = new Map(),
+): ConsolePage {
+  const tls = clientTlsOf(options)
+  const isGuarded = isLoopback(options.listen) || tls?.requestClientCert === true || options.console === true
+  const refusal = (): string | undefined =>
+    isGuarded || requests.users.refusal('user', { metadata: new Map() }) !== undefined ? undefined : OPEN_TO_ALL
+  const addresses = (): readonly Address[] => memberAddresses(requests)
+
+  return {
+    answer(method, path, fields) {
+      if (files.size === 0 || (method !== 'GET' && method !== 'HEAD')) return undefined
+      // Redirect only browsers: other clients get the same response for `/` as without a console.
+      if (path === '/' && fields.get('accept')?.includes('text/html') !== true) return undefined
+      // A relative redirect also works behind a proxy with a path prefix.
+      if (!path.startsWith(FOLDER))
+        return { status: 303, contentType: TEXT, body: EMPTY, fields: [['location', 'console/']] }
+      const why = refusal()
+      if (why !== undefined) return { status: 403, contentType: TEXT, body: utf8(`${why}\n`) }
+      return pageFile(files, path.slice(FOLDER.length), addresses(), tls === undefined ? 'ws' : 'wss')
+    },
+    refusal,
+    addresses,
+    names: options.httpHosts ?? [],
+  }
+}
+
+/** Returns a static file with its headers, or undefined. The empty name means `index.html`. */
+export function pageFile(
+  files: PageFiles,
+  name: string,
+  servers: readonly Address[],
+  scheme: 'ws' | 'wss',
+): HttpAnswer | undefined {
+  const file = name === '' ? 'index.html' : name
+  const found = files.get(file)
+  const contentType = TYPES[file.replace(/^.*\./, '')]
+  if (found === undefined || contentType === undefined) return undefined
+  // Member addresses are user input. Allow only plain ones: `;` would inject into the CSP, and `"` into the HTML.
+  const plain = servers.filter((one) => /^(?:\[[\da-f:.]+\]|[\w.-]+):\d+$/i.test(one))
+  const body = file === 'index.html' ? naming(plain, found) : found
+  const fields = headersFor(plain, scheme)
+  return { status: 200, contentType, body, fields: [...fields, ['etag', tagOf(body, fields)]] }
+}
+
+/** Embeds the member addresses in the HTML, so the console can fail over even before its first RPC succeeds. */
+function naming(servers: readonly Address[], page: Uint8Array): Uint8Array {
+  return utf8(
+    text(page).replace('<meta name="servers" content=""', `<meta name="servers" content="${servers.join(' ')}"`),
+  )
+}
+
+/** The ETag covers the headers too, because browsers cache them with the body. */
+function tagOf(body: Uint8Array, fields: NonNullable<HttpAnswer['fields']>): string {
+  return `"${[crc32(body), body.length, crc32(utf8(fields.join()))].map((number) => number.toString(36)).join('-')}"`
+}
+
+/** Security headers: own scripts only, Trusted Types, connections only to these servers, no framing. */
+function headersFor(servers: readonly Address[], scheme: 'ws' | 'wss'): NonNullable<HttpAnswer['fields']> {
+  const policy = [
+    "default-src 'none'",
+    "script-src 'self'",
+    "style-src 'self'",
+    "img-src 'self'",
+    "font-src 'self'",
+    `connect-src ${["'self'", ...servers.map((one) => `${scheme}://${one}`)].join(' ')}`,
+    "frame-ancestors 'none'",
+    "base-uri 'none'",
+    "form-action 'none'",
+    "require-trusted-types-for 'script'",
+  ]
+  return [
+    ['content-security-policy', policy.join('; ')],
+    NO_SNIFFING,
+    ['referrer-policy', 'no-referrer'],
+    // Always revalidate, because an upgrade changes the page.
+    ['cache-control', 'no-cache'],
+  ]
+}

@@ -1,0 +1,208 @@
+/**
+ * Runs an embedded server in the application's thread or a worker thread, behind one interface.
+ *
+ * Guarantees: (1) a failing server emits `failed` and closes without exiting the process, and `stop` still resolves;
+ * (2) in a worker thread it keeps sending heartbeats while the application blocks its event loop.
+ */
+import { failure, FAILURES, InvariantViolation, SkeinError } from '../../platform/base/index.ts'
+import type { Failure, FailureCode, Result } from '../../platform/base/index.ts'
+import type { Client } from '../../client/index.ts'
+import { startServer } from '../index.ts'
+import type { RunningServer, ServerEvent, ServerOptions, ServerStatus } from '../../cluster/member/index.ts'
+import {
+  loadTracing,
+  openNodeWorld,
+  readPageFiles,
+  startThread,
+  type ThreadHandlers,
+} from '../../platform/world/node/index.ts'
+
+export type StartOptions = ServerOptions & {
+  /**
+   * True runs the server in a worker thread, so that a blocked event loop cannot delay heartbeats and cause elections.
+   * False runs it in this thread, which saves a few megabytes. Default: a worker thread, unless Skein was bundled and
+   * the worker's file is missing.
+   *
+   * Only a server in this thread adds spans to the application's traces, since workers cannot reach its tracer
+   * provider.
+   */
+  readonly thread?: boolean
+}
+
+/**
+ * Options for a single-node cluster. Defaults: name S1, address 127.0.0.1:7701. The cluster key, which servers need to
+ * join later, is stored in the file `cluster-key` in the data directory.
+ */
+export type SingleServerOptions = Pick<StartOptions, 'dataDirectory'> & Partial<Omit<StartOptions, 'cluster' | 'join'>>
+
+/** A server that runs inside this process. */
+export interface EmbeddedServer extends RunningHere {
+  /**
+   * A client for the cluster that prefers this server and fails over to the other configured ones. It connects on first
+   * use, and `stop` closes it.
+   */
+  readonly client: Client
+}
+
+/** A running server without a client. */
+export interface RunningHere {
+  /** The address at which clients and members connect: `HOST:PORT`. */
+  readonly address: string
+  /** The server's status, up to 100 ms old if it runs in a worker thread. After it stops, the last known status. */
+  status(): ServerStatus
+  /** Transfers leadership, flushes to disk and stops. Resolves at once if the server has already failed. */
+  stop(): Promise<void>
+  /** The same as `stop`, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+/** Messages from the worker thread. Errors are plain data, because structured cloning loses their class. */
+export type FromThread =
+  | { readonly type: 'started'; readonly address: string; readonly status: ServerStatus }
+  | { readonly type: 'refused'; readonly error: Failure }
+  | { readonly type: 'status'; readonly status: ServerStatus }
+  | { readonly type: 'event'; readonly event: Exclude<ServerEvent, { readonly type: 'failed' }> }
+  | { readonly type: 'failed'; readonly invariant: string; readonly message: string }
+  | { readonly type: 'stopped' }
+
+export type ToThread = { readonly type: 'stop' }
+
+type OnEvent = (event: ServerEvent) => void
+
+/** Hints that name options of the library. The usual hints for these codes name options of the command line. */
+const FIXES: Partial<Readonly<Record<FailureCode, string>>> = {
+  'address-in-use': 'Stop it, or choose another port in the option `listen`.',
+  'insecure-address': 'Listen on loopback, give the option `tls`, or `insecure: true` if the network is trusted.',
+  'data-in-use': 'Stop that process, or choose another `dataDirectory`.',
+  'data-mismatch': 'Give the `dataDirectory` of this server.',
+  'wrong-cluster': 'Check the addresses in the option `join`.',
+}
+
+function refusal(error: Failure): SkeinError {
+  const fix = error.hint === FAILURES[error.code].hint ? FIXES[error.code] : undefined
+  return new SkeinError(fix === undefined ? error : { ...error, hint: fix })
+}
+
+/** Starts a server in this thread. Rejects with `SkeinError`. */
+export function startHere(options: ServerOptions, onEvent: OnEvent): Promise<RunningHere> {
+  return new Promise((resolve, reject) => {
+    const over = createLatch()
+    const world = openNodeWorld({
+      tracing: loadTracing(),
+      onFail: (violation) => {
+        over.open()
+        onEvent({ type: 'failed', violation })
+        reject(new SkeinError(failure('internal', violation.message), { cause: violation }))
+      },
+    })
+    const started = (result: Result<RunningServer>): void => {
+      if (!result.ok) {
+        world.stop()
+        return reject(refusal(result.error))
+      }
+      const running = result.value
+      resolve(
+        embedded(running.address, running.status, () => {
+          running.stop(() => {
+            world.stop()
+            over.open()
+          })
+          return over.opened
+        }),
+      )
+    }
+    // A CommonJS bundle has no `import.meta`.
+    startServer(world, options, onEvent, started, readPageFiles(import.meta.url))
+  })
+}
+
+/** Starts a server in a worker thread, or calls `otherwise` if the worker's code cannot be loaded. */
+export function startInThread(
+  options: ServerOptions,
+  onEvent: OnEvent,
+  otherwise: (why: string) => Promise<RunningHere> = noThread,
+): Promise<RunningHere> {
+  // A CommonJS bundle has no `import.meta`.
+  const here = import.meta.url as string | undefined
+  if (here === undefined) return otherwise('there is no file of its code')
+  return new Promise((resolve, reject) => {
+    const over = createLatch()
+    let last: ServerStatus | undefined
+    let isExpected = false
+    const fail = (violation: InvariantViolation): void => {
+      if (isExpected) return
+      isExpected = true
+      onEvent({ type: 'failed', violation })
+      reject(new SkeinError(failure('internal', violation.message), { cause: violation }))
+    }
+    const handlers: ThreadHandlers = {
+      onMessage(said) {
+        const message = said as FromThread
+        switch (message.type) {
+          case 'started':
+            last = message.status
+            resolve(
+              embedded(
+                message.address,
+                () => last ?? message.status,
+                () => {
+                  if (!isExpected) thread.send({ type: 'stop' } satisfies ToThread)
+                  return over.opened
+                },
+              ),
+            )
+            return
+          case 'refused':
+            isExpected = true
+            reject(refusal(message.error))
+            void thread.end()
+            return
+          case 'status':
+            last = message.status
+            return
+          case 'event':
+            return onEvent(message.event)
+          case 'failed':
+            fail(new InvariantViolation(message.invariant, message.message))
+            void thread.end()
+            return
+          case 'stopped':
+            isExpected = true
+            void thread.end()
+            return
+          default:
+            message satisfies never
+        }
+      },
+      onEnd(why, hasBegun) {
+        if (!hasBegun) return resolve(otherwise(why.message))
+        fail(new InvariantViolation('thread-runs', why.message))
+        over.open()
+      },
+    }
+    const thread = startThread(new URL('./server-thread.js', here), options, handlers, { usesAddon: true })
+  })
+}
+
+/**
+ * Rejects instead of falling back: an application that asked for a worker thread may block its event loop, which would
+ * silently delay heartbeats.
+ */
+function noThread(why: string): Promise<never> {
+  const message = `the server cannot have a thread of its own: ${why}`
+  const hint = 'If `skein` was bundled, leave it out of the bundle (`external`), or give the option `thread: false`.'
+  return Promise.reject(new SkeinError({ ...failure('invalid-request', message), hint }))
+}
+
+function embedded(address: string, status: () => ServerStatus, stop: () => Promise<void>): RunningHere {
+  return { address, status, stop, [Symbol.asyncDispose]: stop }
+}
+
+/** A promise that can be resolved from outside. Only the first `open` counts. */
+function createLatch(): { readonly opened: Promise<void>; readonly open: () => void } {
+  let open = (): void => {}
+  const opened = new Promise<void>((resolve) => {
+    open = resolve
+  })
+  return { opened, open: () => open() }
+}

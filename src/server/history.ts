@@ -1,0 +1,94 @@
+/**
+ * Serves `GET /history`, the server's event and metrics history, for `skein status --since` and the console.
+ *
+ * HTTP/2 only (also inside the console's WebSocket) and without CORS headers. Browsers use HTTP/2 only over TLS, which
+ * rules out DNS rebinding. Long responses are built in time slices.
+ */
+import type { Result } from '../platform/base/index.ts'
+import { err, failure, ok, utf8, workSlice } from '../platform/base/index.ts'
+import type { HttpReply } from '../protocol/http/index.ts'
+import { NO_SNIFFING, type Services } from '../api/listener/index.ts'
+import type { AskedHistory, HistorySection, PastFigure } from '../protocol/wire/index.ts'
+import { HISTORY_OF_SERVER, HISTORY_SECTIONS, PAST_FIGURE_NAMES, PAST_STEPS } from '../protocol/wire/index.ts'
+import type { World } from '../platform/world/index.ts'
+
+const SLICE = { maxMs: 1, maxSteps: 20 } as const
+const JSON_TYPE = 'application/json'
+
+/** `tell` yields the response body in chunks. */
+export function historyService(
+  world: Pick<World, 'clock' | 'endOfTurn'>,
+  tell: (asked: AskedHistory) => Iterator<string, void>,
+): NonNullable<Services['inner']> {
+  return ({ method, path: target }, out) => {
+    const mark = target.indexOf('?')
+    if ((mark < 0 ? target : target.slice(0, mark)) !== HISTORY_OF_SERVER) return undefined
+    const asked = method === 'GET' ? readAsked(mark < 0 ? '' : target.slice(mark + 1)) : undefined
+    let isOver = false
+    let pieces: Iterator<string, void> | undefined
+    const goOn = (): void => {
+      if (isOver || pieces === undefined) return
+      const texts: string[] = []
+      const all = pieces
+      const isDone = workSlice(world.clock.monotonicMs, SLICE, () => {
+        const { done, value } = all.next()
+        if (done !== true) texts.push(value)
+        return done === true
+      })
+      const hasRoom = out.write(utf8(texts.join('')))
+      if (isDone) {
+        isOver = true
+        out.end()
+      } else if (hasRoom) world.endOfTurn(goOn)
+    }
+    return {
+      isOpenEnded: false,
+      onBody() {},
+      onBodyEnd() {
+        if (asked === undefined)
+          return out.reply({ ...refused(405, `only GET is served at ${HISTORY_OF_SERVER}`), allow: 'GET' })
+        if (!asked.ok) return out.reply(refused(400, asked.error.message))
+        pieces = tell(asked.value)
+        out.begin({ status: 200, contentType: JSON_TYPE, fields: [NO_SNIFFING] })
+        return goOn()
+      },
+      onWritable: goOn,
+      onCancel: () => void (isOver = true),
+    }
+  }
+}
+
+const PARAMETERS: ReadonlySet<string> = new Set(['after', 'step', 'from', 'figures', 'also'])
+const STEPS: readonly number[] = PAST_STEPS.map(({ stepMs }) => stepMs)
+
+function readAsked(query: string): Result<AskedHistory> {
+  const refuse = (why: string): Result<never> => err(failure('invalid-request', why))
+  const asked = new URLSearchParams(query)
+  const given = [...asked.keys()]
+  if (isRepeated(given) || given.some((name) => !PARAMETERS.has(name)))
+    return refuse(`each of these may be given once: ${[...PARAMETERS].join(', ')}`)
+  const after = asked.get('after') ?? undefined
+  const sections = asked.get('also')?.split(',') ?? []
+  if (isRepeated(sections) || !sections.every(isSection))
+    return refuse(`also is a list, and each of these may be in it once: ${HISTORY_SECTIONS.join(', ')}`)
+  const also = new Set(sections as readonly HistorySection[])
+  const step = asked.get('step')
+  if (step === null)
+    return asked.has('from') || asked.has('figures') ? refuse('from and figures need a step') : ok({ after, also })
+  const stepMs = STEPS.find((one) => String(one) === step)
+  if (stepMs === undefined) return refuse(`step is one of ${STEPS.join(', ')}`)
+  const from = asked.get('from') ?? '0'
+  if (!/^\d{1,15}$/.test(from)) return refuse('from is a time in milliseconds since 1970')
+  const names = asked.get('figures')?.split(',') ?? PAST_FIGURE_NAMES
+  if (isRepeated(names) || !names.every(isFigure))
+    return refuse(`each of these figures may be given once: ${PAST_FIGURE_NAMES.join(', ')}`)
+  return ok({ after, also, figures: { stepMs, fromMs: Number(from), names: names as readonly PastFigure[] } })
+}
+
+const isRepeated = (names: readonly string[]): boolean => new Set(names).size < names.length
+const isFigure = (name: string): boolean => (PAST_FIGURE_NAMES as readonly string[]).includes(name)
+const isSection = (name: string): boolean => (HISTORY_SECTIONS as readonly string[]).includes(name)
+
+function refused(status: number, why: string): HttpReply {
+  return { status, contentType: JSON_TYPE, body: utf8(`${JSON.stringify({ error: why })}\n`), fields: [NO_SNIFFING] }
+}

@@ -1,0 +1,228 @@
+/**
+ * Servers ask a running cluster to become members. The tests check which of them the cluster accepts, and with which
+ * identity each begins.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Result } from '../platform/base/index.ts'
+import { SkeinError, text, utf8 } from '../platform/base/index.ts'
+import { connectClient } from '../client/index.ts'
+import { createSimulation } from '../lab/index.ts'
+import type { RunningServer, ServerEvent, ServerOptions } from '../cluster/member/index.ts'
+import type { Member } from '../protocol/etcd/index.ts'
+import { yieldMacrotask } from '../platform/world/node/index.ts'
+import { startServer } from './index.ts'
+
+type Hall = {
+  /** Rejects if the server does not start. */
+  readonly start: (
+    name: string,
+    options: Partial<ServerOptions>,
+    onEvent?: (event: ServerEvent) => void,
+  ) => Promise<RunningServer>
+  /** Ends the server, and with `losesDisk` also deletes what is on its disk. After that it can be started again. */
+  readonly crash: (name: string, how?: { readonly losesDisk: boolean }) => void
+  /** Returns the list of members as this server shows it. The default is S1. */
+  readonly members: (at?: string) => Promise<readonly Member[]>
+  /** Adds a member that replaces another one, and returns its id. */
+  readonly replace: (replaces: bigint, peerUrl: string) => Promise<bigint | undefined>
+  /** Returns the answer of that server to `GET /readyz`. */
+  readonly readyz: (at: string) => Promise<string>
+  readonly sleep: (ms: number) => Promise<void>
+}
+
+/** `names` are the first servers of the cluster. The first `running` of them are started. */
+function inCluster(what: string, names: readonly string[], running: number, tell: (hall: Hall) => Promise<void>): void {
+  test(what, async () => {
+    const cluster = names.map((name) => ({ name, address: `${name}:2379` }))
+    const simulation = createSimulation({ seed: 1, yieldMacrotask })
+    const start: Hall['start'] = (name, options, onEvent = () => {}) =>
+      new Promise((resolve, reject) => {
+        const listen = `${name}:2379`
+        const fixed = { name, dataDirectory: 'data', listen, engine: 'memory', insecure: true } as const
+        const clusterKey = new Uint8Array(32).fill(9)
+        const started = (result: Result<RunningServer>): void =>
+          result.ok ? resolve(result.value) : reject(new SkeinError(result.error))
+        startServer(simulation.process(name).world, { ...fixed, clusterKey, ...options }, onEvent, started)
+      })
+    const crash: Hall['crash'] = (name, { losesDisk } = { losesDisk: false }) => {
+      const process = simulation.process(name)
+      process.crash({ keepWrites: !losesDisk, silent: false })
+      if (losesDisk) process.disk.lose('data')
+      process.restart()
+    }
+    await simulation.runAsync(async () => {
+      await Promise.all(names.slice(0, running).map(async (one) => start(one, { cluster })))
+      await simulation.sleep(3_000)
+      const members: Hall['members'] = async (at = 'S1') => {
+        const one = connectClient(simulation.process('operator').world, { endpoints: [`${at}:2379`] })
+        const { members: all } = await one.memberList()
+        one.close()
+        return all
+      }
+      const replace: Hall['replace'] = async (replaces, peerUrl) => {
+        const one = connectClient(simulation.process('operator').world, { endpoints: ['S1:2379'] })
+        const { member } = await one.memberAdd({ peerUrls: [peerUrl], replaces })
+        one.close()
+        return member?.id
+      }
+      const readyz: Hall['readyz'] = (at) =>
+        new Promise((resolve) => {
+          let answer = ''
+          simulation.process('operator').world.network.dial(`${at}:2379`, { timeoutMs: 1_000 }, (opened) => {
+            if (!opened.ok) return resolve(opened.error.message) as undefined
+            opened.value.write(utf8('GET /readyz HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n'))
+            return {
+              onData: (bytes) => (answer += text(bytes)),
+              onDrain() {},
+              onClose: () => resolve(`${answer.split(' ')[1]} ${answer.split('\r\n\r\n')[1]?.trim()}`),
+            }
+          })
+        })
+      await tell({ start, crash, members, replace, readyz, sleep: async (ms) => simulation.sleep(ms) })
+    })
+  })
+}
+
+const THREE = ['S1', 'S2', 'S3']
+
+inCluster(
+  'with another cluster key it is refused before the cluster hears of it',
+  THREE,
+  3,
+  async ({ start, members }) => {
+    const options = { join: ['S1:2379'], clusterKey: new Uint8Array(32).fill(8) }
+    await assert.rejects(start('S4', options), { code: 'authentication-failed' })
+    assert.deepEqual((await members()).map(({ name }) => name).sort(), ['S1', 'S2', 'S3'])
+  },
+)
+
+inCluster('one of the first servers that is late may join: it is who it was to be', THREE, 2, async (hall) => {
+  const before = (await hall.members()).find(({ name }) => name === 'S3')
+  const late = await hall.start('S3', { join: ['S1:2379'] })
+  assert.equal(late.memberId, before?.id)
+  await hall.sleep(3_000)
+  const { leader, isLearner, revision } = late.status()
+  assert.deepEqual([leader !== undefined, isLearner, revision], [true, false, 1])
+  assert.equal((await hall.members()).length, 3)
+  // After the server has run once, an empty disk means that it was lost.
+  await assert.rejects(
+    hall.start('S3', { dataDirectory: 'other', listen: 'S3:2380', advertise: 'S3:2379', join: ['S1:2379'] }),
+    {
+      code: 'wrong-instance',
+    },
+  )
+})
+
+inCluster(
+  'who takes the place of a server that never told who it is begins as the new member',
+  THREE,
+  2,
+  async (hall) => {
+    const old = (await hall.members()).find(({ name }) => name === 'S3')
+    assert.equal(old?.unstarted, true)
+    const added = await hall.replace(old.id, 'http://S3:2379')
+    const next = await hall.start('S3', { join: ['S1:2379'] })
+    assert.equal(next.memberId, added)
+    await hall.sleep(5_000)
+    assert.equal(next.status().isLearner, false)
+    assert.ok((await hall.members()).every(({ id }) => id !== old.id))
+  },
+)
+
+inCluster('who joins says of itself that it has no vote yet, and is not counted on', THREE, 3, async (hall) => {
+  const joined = await hall.start('S4', { join: ['S1:2379'] })
+  const seen = new Set<string>()
+  while (!seen.has('200 ok')) {
+    const answer = await hall.readyz('S4')
+    seen.add(answer)
+    const self = (await hall.members('S4')).find(({ id }) => id === joined.memberId)
+    if (answer === '200 ok' || self?.joining !== true) assert.equal(joined.status().isLearner, false)
+  }
+  assert.ok(seen.has('503 no leader') || seen.has('503 joining: it has no vote yet'), [...seen].join())
+})
+
+inCluster('two that come at the same time join one after the other', ['S1'], 1, async ({ start, members, sleep }) => {
+  const both = await Promise.all(['S2', 'S3'].map(async (name) => start(name, { join: ['S1:2379'] })))
+  await sleep(5_000)
+  for (const server of both) assert.equal(server.status().isLearner, false)
+  assert.equal((await members()).filter(({ joining }) => joining !== true).length, 3)
+})
+
+inCluster(
+  'who began its cluster alone cannot begin it again on an empty disk once others have joined',
+  ['S1'],
+  1,
+  async (hall) => {
+    const others: RunningServer[] = []
+    for (const name of ['S2', 'S3']) {
+      others.push(await hall.start(name, { join: ['S1:2379'] }))
+      await hall.sleep(3_000)
+    }
+    const before = await hall.members('S2')
+    hall.crash('S1', { losesDisk: true })
+    // The server is started with the same options as when it was alone.
+    const asEver = { cluster: [{ name: 'S1', address: 'S1:2379' }] }
+    const events: ServerEvent[] = []
+    await hall.start('S1', asEver, (event) => void events.push(event))
+    await hall.sleep(3_000)
+    const last = events.at(-1)
+    assert.ok(last?.type === 'removed', events.map(({ type }) => type).join())
+    assert.equal(last.reason.code, 'wrong-instance')
+    assert.match(last.reason.hint, /skein member replace S1 NEW S1:2379/)
+    assert.match(await hall.readyz('S1'), /nothing listens there/)
+    hall.crash('S1')
+    await assert.rejects(hall.start('S1', asEver), { code: 'wrong-instance', message: last.reason.message })
+    // If its options name other servers, this is noticed before it begins anything.
+    hall.crash('S1', { losesDisk: true })
+    await assert.rejects(hall.start('S1', { join: ['S2:2379', 'S3:2379'] }), { code: 'wrong-instance' })
+    assert.deepEqual(await hall.members('S2'), before)
+    for (const server of others) assert.notEqual(server.status().leader, undefined)
+  },
+)
+
+inCluster(
+  'who began its cluster alone and has its disk goes on, and is told how to be started',
+  ['S1'],
+  1,
+  async (hall) => {
+    await hall.start('S2', { join: ['S1:2379'] })
+    await hall.sleep(3_000)
+    hall.crash('S1')
+    const events: ServerEvent[] = []
+    const first = await hall.start(
+      'S1',
+      { cluster: [{ name: 'S1', address: 'S1:2379' }] },
+      (event) => void events.push(event),
+    )
+    await hall.sleep(3_000)
+    assert.notEqual(first.status().leader, undefined)
+    const told = events.flatMap((event) => (event.type === 'warning' ? [event.message] : []))
+    assert.match(told.join(), /S2 is a member too\. .* --join S2:2379 /)
+    assert.ok(events.every(({ type }) => type === 'leader' || type === 'warning'))
+  },
+)
+
+test('who waits for a cluster that does not answer says so once, and that it gives up', async () => {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  const heard: string[] = []
+  const options = { name: 'S4', dataDirectory: 'data', listen: 'S4:2379', engine: 'memory' } as const
+  const asking = { join: ['S1:2379', 'S2:2379'], clusterKey: new Uint8Array(32).fill(9), insecure: true }
+  await simulation.runAsync(
+    () =>
+      new Promise<void>((resolve) => {
+        startServer(
+          simulation.process('S4').world,
+          { ...options, ...asking },
+          (event) => void heard.push(event.type === 'warning' ? event.message : event.type),
+          (result) => {
+            heard.push(result.ok ? 'started' : result.error.code)
+            resolve()
+          },
+        )
+      }),
+  )
+  assert.equal(heard.length, 2, heard.join('\n'))
+  assert.match(heard[0] ?? '', /^it has not joined yet, and goes on for 30 s: no server answers at S2:2379/)
+  assert.equal(heard[1], 'unreachable')
+})

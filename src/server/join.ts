@@ -1,0 +1,192 @@
+/**
+ * Joins a new server to a running cluster. It first verifies the cluster key, so that the cluster never adds a member
+ * that cannot connect. Then it claims the member with its own address, or adds one, which is promoted to voter once
+ * caught up. It retries while servers are down or there is no leader.
+ */
+import type { Failure, FailureCode, Result } from '../platform/base/index.ts'
+import { clusterId, EMPTY, err, failure, memberId, ok, utf8 } from '../platform/base/index.ts'
+import type { Ended, Introduced, ServerConnection } from '../client/index.ts'
+import { createServerConnection, judge } from '../client/index.ts'
+import { equalProofs, proveKey } from '../replication/transport/index.ts'
+import type { AskToJoin, Beginning } from '../cluster/member/index.ts'
+import { rootToken } from '../cluster/member/index.ts'
+import type { Member } from '../protocol/etcd/index.ts'
+import {
+  decodeMemberAddResponse,
+  decodeMemberListResponse,
+  encodeMemberAddRequest,
+  encodeRangeRequest,
+  RANGE_DEFAULTS,
+} from '../protocol/etcd/index.ts'
+import {
+  decodeProveKeyResponse,
+  encodeProveKeyRequest,
+  KEY_NONCE_BYTES,
+  PROVE_KEY_PATH,
+} from '../protocol/wire/index.ts'
+import { GRPC_STATUS } from '../protocol/http/index.ts'
+import type { Address, TlsOptions, World } from '../platform/world/index.ts'
+import { addressOfUrl } from '../platform/world/index.ts'
+
+const CALL_MS = 3_000
+const DIAL_MS = 2_000
+const PAUSE_MS = 500
+/** Overall join timeout, after which the last error is returned. */
+const PATIENCE_MS = 30_000
+
+/** Transient errors: the cluster admits concurrent joiners one at a time. */
+const BUSY: ReadonlySet<FailureCode> = new Set(['config-change-refused', 'not-enough-started', 'too-many-learners'])
+
+const NO_METADATA: ReadonlyMap<string, string> = new Map()
+
+/** `again` marks a retryable failure. */
+type Answer = Result<Beginning> | { readonly again: Failure }
+
+/** Returns the join function. If no endpoint accepts at first, `tell` gets one warning, so the wait is not silent. */
+export function askToJoin(world: World, tls: TlsOptions | undefined, tell: (message: string) => void): AskToJoin {
+  return ({ endpoints, address, name, clusterKey }, done) => {
+    const startMs = world.clock.monotonicMs()
+    const ask = (at: number): void => {
+      const endpoint = endpoints[at % endpoints.length] as Address
+      const connection = createServerConnection(world, endpoint, tls, DIAL_MS)
+      const scheme = tls === undefined ? 'http' : 'https'
+      askOne(world, connection, { endpoint, address, name, scheme, clusterKey }, (answer) => {
+        connection.close()
+        if ('ok' in answer) return done(answer)
+        const { message } = answer.again
+        world.diagnostics.log('warn', 'not-joined-yet', { endpoint, message })
+        // Warn only after every endpoint was tried once.
+        if (at + 1 === endpoints.length)
+          tell(`it has not joined yet, and goes on for ${PATIENCE_MS / 1_000} s: ${message}`)
+        if (world.clock.monotonicMs() - startMs >= PATIENCE_MS) return done(err(answer.again))
+        world.clock.setTimer(at + 1 < endpoints.length ? 0 : PAUSE_MS, () => ask(at + 1))
+        return undefined
+      })
+    }
+    ask(0)
+  }
+}
+
+type Asked = {
+  readonly endpoint: Address
+  readonly address: Address
+  readonly name: string
+  readonly scheme: string
+  readonly clusterKey: Uint8Array
+}
+
+function askOne(world: World, connection: ServerConnection, asked: Asked, done: (answer: Answer) => void): void {
+  const { endpoint, address, name, scheme, clusterKey } = asked
+  let server: Introduced
+  let authorized: ReadonlyMap<string, string> = NO_METADATA
+  const call = (path: string, message: Uint8Array, writes: boolean, answered: (bytes: Uint8Array) => void): void => {
+    const metadata = (introduced: Introduced): ReadonlyMap<string, string> => {
+      server = introduced
+      return authorized
+    }
+    const deadlineMs = world.clock.monotonicMs() + CALL_MS
+    connection.call({ path, metadata, message, deadlineMs }, (ended: Ended) => {
+      if (ended.status.code === GRPC_STATUS.ok && ended.outcome === 'answered') return answered(ended.message ?? EMPTY)
+      const { error, again, mayHaveEffect } = judge(endpoint, ended, writes)
+      if (error.code === 'unimplemented' && server === undefined) return done(err(notSkein(endpoint)))
+      // The member may have been added already. The retry will find it in the member list.
+      const isDone = mayHaveEffect || error.code === 'peer-url-exists'
+      done(again === 'never' && !isDone && !BUSY.has(error.code) ? err(error) : { again: error })
+      return undefined
+    })
+  }
+
+  const begin = (cluster: bigint, own: Member, members: readonly Member[]): void => {
+    const beginning: Beginning = {
+      cluster: clusterId(cluster),
+      member: memberId(own.id),
+      token: undefined,
+      joined: true,
+      members: members.flatMap((member) =>
+        member.peerUrls.slice(0, 1).map((url) => ({
+          id: memberId(member.id),
+          name: member.id === own.id ? name : member.name,
+          address: addressOfUrl(url),
+        })),
+      ),
+    }
+    done(ok(beginning))
+  }
+
+  const add = (cluster: bigint): void => {
+    const message = encodeMemberAddRequest({ peerUrls: [`${scheme}://${address}`], isLearner: false })
+    call('/etcdserverpb.Cluster/MemberAdd', message, true, (bytes) => {
+      const decoded = decodeMemberAddResponse(bytes)
+      if (!decoded.ok) return done(decoded)
+      const { member, members } = decoded.value
+      if (member === undefined) return done(err(failure('protocol-error', `${endpoint} has added nobody`)))
+      begin(cluster, member, members)
+      return undefined
+    })
+  }
+
+  const look = (cluster: bigint, bytes: Uint8Array): void => {
+    const decoded = decodeMemberListResponse(bytes)
+    if (!decoded.ok) return done(decoded)
+    const { members } = decoded.value
+    // A member being replaced may have the same address and look unstarted, but it is not this server.
+    const isReplaced = ({ id, leaves }: Member): boolean =>
+      leaves === true || members.some(({ replaces }) => replaces === id)
+    const isHere = ({ peerUrls }: Member): boolean => peerUrls.some((url) => addressOfUrl(url) === address)
+    const here = members.filter((member) => !isReplaced(member) && isHere(member))
+    const own = here.find(({ unstarted }) => unstarted === true)
+    const [started] = here
+    if (own === undefined && started !== undefined) return done(err(lostDisk(started, address, endpoint)))
+    const namesake = members.find(
+      (member) => member.name === name && member !== own && member.id !== own?.replaces && member.leaves !== true,
+    )
+    if (namesake !== undefined)
+      return done(err(isHere(namesake) ? lostDisk(namesake, address, endpoint) : nameTaken(namesake, endpoint)))
+    if (own === undefined) add(cluster)
+    else begin(cluster, own, members)
+    return undefined
+  }
+
+  // The endpoint's member list may be stale, so a linearizable read comes first. Otherwise a replacement server could
+  // be mistaken for the lost member.
+  const anything = encodeRangeRequest({ ...RANGE_DEFAULTS, key: utf8('/'), countOnly: true })
+  const askWho = (cluster: bigint): void =>
+    call('/etcdserverpb.KV/Range', anything, false, () =>
+      call('/etcdserverpb.Cluster/MemberList', EMPTY, false, (bytes) => look(cluster, bytes)),
+    )
+
+  const nonce = world.random.bytes(KEY_NONCE_BYTES)
+  call(PROVE_KEY_PATH, encodeProveKeyRequest({ nonce }), false, (bytes) => {
+    if (server === undefined) return done(err(notSkein(endpoint)))
+    const { clusterId: cluster } = server
+    const decoded = decodeProveKeyResponse(bytes)
+    if (!decoded.ok) return done(decoded)
+    if (equalProofs(decoded.value.proof, proveKey(clusterKey, nonce, cluster))) {
+      // The cluster key grants root. Send the root token only after the peer has proved that it has the key.
+      authorized = new Map([['token', rootToken(world, clusterKey)]])
+      return askWho(cluster)
+    }
+    return done(err(failure('authentication-failed', `${endpoint} has another cluster key than this server`)))
+  })
+}
+
+function notSkein(endpoint: Address): Failure {
+  return failure('wrong-cluster', `${endpoint} is no Skein server: a cluster of etcd's cannot be joined`)
+}
+
+function lostDisk({ id, name }: Member, address: Address, endpoint: Address): Failure {
+  return {
+    ...failure(
+      'wrong-instance',
+      `member ${name} (${id.toString(16)}) at ${address} has run before, and this directory is empty: it has lost its disk`,
+    ),
+    hint: `Give its place to a new one: skein member replace ${name} ${address} --endpoints ${endpoint} ; then start this server again as that command says.`,
+  }
+}
+
+function nameTaken({ id, name }: Member, endpoint: Address): Failure {
+  return {
+    ...failure('invalid-request', `the cluster has a member ${name} already (${id.toString(16)})`),
+    hint: `Choose another name with --name, or replace that one: skein member replace ${name} HOST:PORT --endpoints ${endpoint}`,
+  }
+}

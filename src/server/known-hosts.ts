@@ -1,0 +1,29 @@
+/** The host names and addresses by which clients know the cluster's members. */
+import type { Requests, ServerOptions } from '../cluster/member/index.ts'
+import { advertisedBy } from '../cluster/member/index.ts'
+import type { Address } from '../platform/world/index.ts'
+import { addressOfUrl, parseAddress } from '../platform/world/index.ts'
+
+/** The members' client addresses. */
+export function memberAddresses(requests: Pick<Requests, 'members'>): readonly Address[] {
+  const addresses: Address[] = []
+  requests.members(false, 0, (answer) => {
+    if (!answer.ok) return
+    for (const { clientUrls } of answer.value.members) addresses.push(...clientUrls.map(addressOfUrl))
+  })
+  return addresses
+}
+
+/** Returns a getter, because the member list can change. */
+export function knownHosts(options: ServerOptions, requests: Pick<Requests, 'members'>): () => readonly string[] {
+  return () => {
+    const addresses = [options.listen, advertisedBy(options) ?? '']
+    requests.members(false, 0, (answer) => {
+      if (!answer.ok) return
+      for (const { clientUrls, peerUrls } of answer.value.members)
+        addresses.push(...[...clientUrls, ...peerUrls].map(addressOfUrl))
+    })
+    const hosts = addresses.flatMap((address) => parseAddress(address)?.host ?? [])
+    return [...hosts, ...(options.httpHosts ?? [])]
+  }
+}

@@ -1,0 +1,59 @@
+/**
+ * Tests that every server says when the last backup was made, also one that has no copy of the space in which this
+ * is noted.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { connectClient, connectSaving } from '../client/index.ts'
+import { askHttp } from '../lab/ask-http.ts'
+import { createSimCluster, createSimulation } from '../lab/index.ts'
+import { yieldMacrotask } from '../platform/world/node/index.ts'
+
+const METRIC = /^skein_backup_last_success_timestamp_seconds (\S+)$/m
+
+test('all servers tell when the last backup was made, in a cluster without files too', async () => {
+  const simulation = createSimulation({ seed: 41, yieldMacrotask })
+  const cluster = createSimCluster(simulation, 5)
+  await simulation.runAsync(async () => {
+    while (cluster.leader() === undefined || cluster.servers.some(({ up }) => !up)) await simulation.sleep(100)
+    const { world } = simulation.process('operator')
+    const told = (): Promise<readonly number[]> =>
+      Promise.all(
+        cluster.servers.map(async ({ address }) => {
+          const text = await new Promise<string>((hear) =>
+            askHttp(world, address, '/metrics', (reply) => hear(reply?.body ?? assert.fail('it answers'))),
+          )
+          return Number(METRIC.exec(text)?.[1] ?? 0)
+        }),
+      )
+    /** Returns the times once all servers tell one that is later than `before`. */
+    const toldAfter = async (before: number): Promise<readonly number[]> => {
+      const endMs = simulation.nowMs + 120_000
+      for (;;) {
+        const times = await told()
+        if (times.every((time) => time > before)) return times
+        assert.ok(simulation.nowMs < endMs, `after two minutes they tell ${times.join()}`)
+        await simulation.sleep(1_000)
+      }
+    }
+    await simulation.sleep(20_000)
+    assert.deepEqual(await told(), [0, 0, 0, 0, 0], 'nobody has made a backup')
+
+    const calls = connectSaving(world, { endpoints: cluster.endpoints, timeoutMs: 20_000 })
+    await calls.noteBackup()
+    const [first = 0, ...others] = await toldAfter(0)
+    assert.deepEqual(others, [first, first, first, first])
+    await calls.noteBackup()
+    await toldAfter(first)
+
+    // Nobody but root may say that there is a backup.
+    const client = connectClient(world, { endpoints: cluster.endpoints, timeoutMs: 20_000 })
+    await client.users.add('root', 'secret')
+    await client.users.grant('root', 'root')
+    await client.users.enable()
+    client.close()
+    await assert.rejects(calls.noteBackup(), { code: 'authentication-failed' })
+    calls.close()
+  })
+  assert.deepEqual([cluster.problems, simulation.findings], [[], []])
+})

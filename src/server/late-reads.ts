@@ -1,0 +1,122 @@
+/**
+ * Routes reads and watches away from a local replica that lags far behind. If no other server can serve them, the local
+ * replica does: stale data beats none.
+ */
+import { failure } from '../platform/base/index.ts'
+import { toStatus } from '../api/etcd/index.ts'
+import { decodeTxnRequest, readsOnly } from '../protocol/etcd/index.ts'
+import type { Call, StreamCall, StreamHandler } from '../api/listener/index.ts'
+import type { Server } from '../cluster/spaces/index.ts'
+import { AVAILABLE_PATHS, PASSED_ON_METADATA } from '../protocol/wire/index.ts'
+import type { Address } from '../platform/world/index.ts'
+
+const TXN = '/etcdserverpb.KV/Txn'
+const READS: ReadonlySet<string> = new Set(['/etcdserverpb.KV/Range', AVAILABLE_PATHS.read])
+const WATCHES: ReadonlySet<string> = new Set(['/etcdserverpb.Watch/Watch', AVAILABLE_PATHS.watch])
+
+const FAR_BEHIND = failure(
+  'stale',
+  'this server has no space left on its disk, and its copy is far behind: watch at another one',
+)
+
+export interface LateReads {
+  /** The servers that should serve this call instead of the local replica. Empty if it is up to date. */
+  othersFor(path: string, name: string, call: Pick<Call, 'metadata'>, message?: Uint8Array): readonly Address[]
+  /** Serves a watch locally, and closes it if the replica falls far behind, so that the client fails over. */
+  watch(path: string, name: string, handler: StreamHandler): StreamHandler
+}
+
+export function createLateReads({ late, spaces, memberId }: Pick<Server, 'late' | 'spaces' | 'memberId'>): LateReads {
+  const open = new Map<object, { readonly name: string; readonly end: () => void }>()
+  /** Other reachable replicas whose disk is not full, and which so do not lag for the same reason. */
+  const ableFor = (name: string): readonly Address[] => {
+    const able = spaces
+      .servers()
+      .filter(({ server, awayMs, isFull }) => server !== memberId && awayMs === 0 && !isFull)
+      .flatMap(({ address }) => address ?? [])
+    return name === 'default' ? able : spaces.othersWith(name).filter((address) => able.includes(address))
+  }
+  late.listen((name) => {
+    if (ableFor(name).length === 0) return
+    for (const watch of Array.from(open.values())) if (watch.name === name) watch.end()
+  })
+  const changesNothing = (message: Uint8Array | undefined): boolean => {
+    const request = message === undefined ? undefined : decodeTxnRequest(message)
+    return request?.ok === true && readsOnly(request.value)
+  }
+
+  return {
+    othersFor(path, name, { metadata }, message) {
+      if (!late.has(name) || metadata.has(PASSED_ON_METADATA)) return []
+      const isRead = READS.has(path) || WATCHES.has(path) || (path === TXN && changesNothing(message))
+      return isRead ? ableFor(name) : []
+    },
+    watch(path, name, handler) {
+      if (!WATCHES.has(path)) return handler
+      return (call) => {
+        const key = {}
+        const over = (): boolean => open.delete(key)
+        const handlers = handler(new HeardCall(call, over))
+        open.set(key, {
+          name,
+          end() {
+            if (!over()) return
+            handlers.onCancel()
+            call.finish(toStatus(FAR_BEHIND))
+          },
+        })
+        return {
+          onMessage: (message) => handlers.onMessage(message),
+          onHalfClose: () => handlers.onHalfClose(),
+          onWritable: () => handlers.onWritable(),
+          onCancel() {
+            over()
+            handlers.onCancel()
+          },
+        }
+      }
+    },
+  }
+}
+
+/** Wraps a stream to run a hook just before `finish`. */
+class HeardCall implements StreamCall {
+  readonly metadata: StreamCall['metadata']
+  readonly commonName: StreamCall['commonName']
+  readonly deadlineMs: number
+  readonly #call: StreamCall
+  readonly #onFinish: () => void
+
+  constructor(call: StreamCall, onFinish: () => void) {
+    this.metadata = call.metadata
+    this.commonName = call.commonName
+    this.deadlineMs = call.deadlineMs
+    this.#call = call
+    this.#onFinish = onFinish
+  }
+
+  get cancelled(): boolean {
+    return this.#call.cancelled
+  }
+
+  send(message: Uint8Array): boolean {
+    return this.#call.send(message)
+  }
+
+  sendParts(parts: readonly Uint8Array[]): boolean {
+    return this.#call.sendParts(parts)
+  }
+
+  pause(): void {
+    this.#call.pause()
+  }
+
+  resume(): void {
+    this.#call.resume()
+  }
+
+  finish(status: Parameters<StreamCall['finish']>[0]): void {
+    this.#onFinish()
+    this.#call.finish(status)
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * Raises the replication factor of object metadata from three to five once the cluster has five servers, unless the
+ * operator has set it. The raise is an ordinary resize, which all versions with objects understand, so it needs no
+ * feature level. For the same reason the operator's choice is a key in the metadata, not a field in the catalogue.
+ */
+import { DEFAULT_COPIES, EMPTY, err, METADATA_REPLICAS, ok } from '../platform/base/index.ts'
+import type { FilesStore } from '../objects/metadata/index.ts'
+import { putting, range, REPLICAS_PINNED_KEY } from '../objects/metadata/index.ts'
+import { failureOf } from '../objects/s3/index.ts'
+import type { Server, Spaces } from '../cluster/spaces/index.ts'
+import type { EndStep } from '../platform/tasks/index.ts'
+import { UNTIL_WOKEN } from '../platform/tasks/index.ts'
+import type { SpaceRecord } from '../protocol/wire/index.ts'
+import { FILES_SPACE } from '../protocol/wire/index.ts'
+import type { World } from '../platform/world/index.ts'
+
+const CHECK_EVERY_MS = 5_000
+const TIMEOUT_MS = 10_000
+
+export type MetadataReplicas = {
+  /** Replaces `Spaces.resize` for the operator's calls. */
+  readonly resize: Spaces['resize']
+  readonly end: () => void
+}
+
+/** `leads` tells whether this server leads the object metadata's Raft group. */
+export function manageMetadataReplicas(
+  { clock }: Pick<World, 'clock'>,
+  { spaces, tasks }: Pick<Server, 'spaces' | 'tasks'>,
+  store: FilesStore,
+  leads: () => boolean,
+): MetadataReplicas {
+  const step = (ended: EndStep): void => {
+    const record = spaces.recordOf(FILES_SPACE)
+    if (record?.wanted !== DEFAULT_COPIES || !leads() || wasResizedInPlace(record)) return ended()
+    const usable = spaces.servers().filter(({ awayMs, isDrained, isFull }) => awayMs === 0 && !isDrained && !isFull)
+    if (usable.length < METADATA_REPLICAS) return ended()
+    const untilMs = clock.monotonicMs() + TIMEOUT_MS
+    return store.read([range(REPLICAS_PINNED_KEY)], untilMs, (answers) => {
+      if (!answers.ok) return ended(answers)
+      if (answers.value[0]?.kvs.length === 1) return ended(ok(), UNTIL_WOKEN)
+      // The record was read before the key. If the operator has resized since, its version is stale and this fails.
+      return spaces.resizeFrom(record, METADATA_REPLICAS, untilMs, (raised) => ended(raised))
+    })
+  }
+  const { end } = tasks.begin({ name: 'raise-metadata-replicas', everyMs: CHECK_EVERY_MS, step })
+  return {
+    end,
+    resize(ask, session, deadlineMs, done) {
+      const resize = (): void => spaces.resize(ask, session, deadlineMs, done)
+      // Only a resize to the default needs a pin: any other replication factor shows that the operator chose it.
+      if (ask.name !== FILES_SPACE || ask.copies !== DEFAULT_COPIES) return resize()
+      const untilMs = Math.min(deadlineMs, clock.monotonicMs() + TIMEOUT_MS)
+      const pin = { compare: [], success: [putting(REPLICAS_PINNED_KEY, EMPTY)], failure: [] }
+      return store.commit(pin, { untilMs, frees: true }, (pinned) =>
+        // If the metadata space does not exist, let the resize report that.
+        pinned.ok || pinned.error.code === 'InvalidAccessKeyId' ? resize() : done(err(failureOf(pinned.error))),
+      )
+    },
+  }
+}
+
+/**
+ * Versions before 0.5.0 did not note a resize. But only the operator changes a record and leaves it with exactly its
+ * first three replicas.
+ */
+function wasResizedInPlace({ version, copies, founders }: SpaceRecord): boolean {
+  const isFounder = ({ id, state }: SpaceRecord['copies'][number]): boolean =>
+    state === 'stays' && founders.includes(id)
+  return version > 1 && copies.length === DEFAULT_COPIES && copies.every(isFounder)
+}

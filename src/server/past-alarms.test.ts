@@ -1,0 +1,43 @@
+/** A time in which an alarm refuses writes is an outage, although there is a leader all the time. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { askForText, connectClient } from '../client/index.ts'
+import { joinPast, storyOf } from '../ops/health/index.ts'
+import { createSimCluster, createSimulation } from '../lab/index.ts'
+import { ALARM_TYPE } from '../protocol/etcd/index.ts'
+import { HISTORY_OF_SERVER, type HistoryAnswer } from '../protocol/wire/index.ts'
+import { yieldMacrotask } from '../platform/world/node/index.ts'
+
+test('a full quota and a damaged copy are told with their reasons, and end when the alarm does', async () => {
+  const simulation = createSimulation({ seed: 3, yieldMacrotask })
+  const cluster = createSimCluster(simulation, 3)
+  await simulation.runAsync(async () => {
+    while (cluster.leader() === undefined || cluster.servers.some(({ up }) => !up)) await simulation.sleep(100)
+    const { world } = simulation.process('operator')
+    const client = connectClient(world, { endpoints: cluster.endpoints, timeoutMs: 20_000 })
+    await client.put('first', '')
+    for (const alarm of [ALARM_TYPE.nospace, ALARM_TYPE.corrupt]) {
+      await simulation.sleep(10_000)
+      await client.maintenance.raise({ memberId: 1n, alarm })
+      await simulation.sleep(4_000)
+      // Deletions are taken meanwhile, and the outage lasts.
+      if (alarm === ALARM_TYPE.nospace) await client.delete('first')
+      await simulation.sleep(4_000)
+      await client.maintenance.disarm()
+      await client.put('first', '')
+    }
+    await simulation.sleep(2_000)
+    const [{ address, name }] = cluster.servers as [(typeof cluster.servers)[number]]
+    const asked = { address, path: HISTORY_OF_SERVER, timeoutMs: 5_000, maxBytes: 1_000_000 }
+    const answer = JSON.parse((await askForText(world, asked)) ?? assert.fail('it answers')) as HistoryAnswer
+    const { told } = storyOf(joinPast(new Map([[name, answer]]), 60_000))
+    assert.deepEqual(
+      told.toReversed().map(({ text }) => text.replaceAll('\u00a0', ' ').replace(/For [78]\.\d s/, 'For 8 s')),
+      [
+        'For 8 s nothing could be written to default, because the quota was reached.',
+        'For 8 s nothing could be written to default, because a copy was damaged.',
+      ],
+    )
+    client.close()
+  })
+})

@@ -1,0 +1,49 @@
+/**
+ * Computes each space's daily write downtime from the replicated event history. It uses the same analysis as the
+ * incident list, so the two agree, and any server can report on any space.
+ */
+import { type Past, storyOf } from '../ops/health/index.ts'
+import type { Server } from '../cluster/spaces/index.ts'
+
+const COUNT_MS = 60_000
+/** Delay before an outage is counted, because restarted servers report their events late. */
+const SETTLED_MS = 60_000
+
+export function countDays({
+  tasks,
+  days,
+  jobs,
+  remembered,
+}: Pick<Server, 'tasks' | 'days' | 'jobs' | 'remembered'>): void {
+  /** Cursor of the event history up to which everything is counted. */
+  let mark: string | undefined
+  tasks.begin({
+    name: 'count-outages',
+    everyMs: COUNT_MS,
+    step(ended) {
+      const { mark: newest, nowMs, ...known } = remembered()
+      if (newest !== mark) jobs.keepOnly(new Set(known.spaces.keys()))
+      if (newest !== mark && days.isReady())
+        mark = count({ ...known, fromMs: 0, toMs: nowMs }, days) ? newest : undefined
+      return ended()
+    },
+  })
+}
+
+/** Adds settled outages to the daily totals. Returns false if some must be counted later. */
+function count(past: Past, days: Server['days']): boolean {
+  const { outages, reigns } = storyOf(past)
+  days.keepOnly(new Set(past.spaces.keys()))
+  const fresh = new Map(
+    Array.from(past.spaces.keys()).flatMap((space) => (days.has(space) ? [] : [[space, past.toMs] as const])),
+  )
+  if (fresh.size > 0)
+    for (const { spaces, fromMs } of reigns)
+      for (const space of spaces) if ((fresh.get(space) ?? 0) > fromMs) fresh.set(space, fromMs)
+  for (const [space, sinceMs] of fresh) days.begin(space, sinceMs)
+  const settledMs = past.toMs - SETTLED_MS
+  const gaps = outages.flatMap((outage) => outage.gaps).toSorted((one, other) => (one.toMs ?? 0) - (other.toMs ?? 0))
+  for (const { spaces, fromMs, toMs = Infinity } of gaps)
+    if (toMs <= settledMs) for (const space of spaces) days.add(space, fromMs, toMs)
+  return gaps.every(({ toMs = 0 }) => toMs <= settledMs)
+}

@@ -1,0 +1,113 @@
+/**
+ * Samples the server's metrics every five seconds for its metrics history, and also on each history request, so that
+ * the response is current.
+ */
+import type { HistogramReader } from '../platform/base/index.ts'
+import { ok } from '../platform/base/index.ts'
+import type { Port } from '../api/listener/index.ts'
+import type { Server } from '../cluster/spaces/index.ts'
+import { PAST_FIGURE_NAMES, PAST_STEPS, type PastFigure } from '../protocol/wire/index.ts'
+import type { Vitals, World } from '../platform/world/index.ts'
+
+const LOOK_MS = PAST_STEPS[0].stepMs
+/** Minimum interval between samples: several consoles may ask at once. */
+const LEAST_MS = 500
+
+type Watched = {
+  readonly world: Pick<World, 'clock'>
+  readonly server: Pick<Server, 'clock' | 'tasks' | 'figures' | 'keepFigures'>
+  readonly ports: () => readonly Pick<Port, 'stats' | 'takeWork'>[]
+  readonly vitals: () => Vitals | undefined
+}
+
+/** Starts sampling. Returns a function that takes a sample now. */
+export function lookForPast({ world, server, ports, vitals }: Watched): () => void {
+  const sent = createGrowth()
+  const received = createGrowth()
+  const told = createGrowth()
+  const worked = createGrowth()
+  const synced = createLongest()
+  const late = createLongest()
+  let lastMs = world.clock.monotonicMs()
+
+  const look = (): void => {
+    const nowMs = world.clock.monotonicMs()
+    const forMs = nowMs - lastMs
+    if (forMs < LEAST_MS) return
+    lastMs = nowMs
+    const process = vitals()
+    const own = server.figures()
+    const open = ports()
+    const stats = open.map((port) => port.stats())
+    const work = open.map((port) => port.takeWork())
+    const writes = work.map((one) => one.writes)
+    const reads = work.map((one) => one.reads)
+    const figures: Readonly<Record<PastFigure, number>> = {
+      // Time beyond one interval means that the process was stalled, and counts as unobserved.
+      ranMs: Math.min(forMs, LOOK_MS),
+      writes: sumOf(writes, ({ done }) => done),
+      writeMs: sumOf(writes, ({ ms }) => ms),
+      writeLongestMs: Math.max(...writes.map(({ longestMs }) => longestMs)),
+      slowWrites: sumOf(writes, ({ slow }) => slow),
+      reads: sumOf(reads, ({ done }) => done),
+      readMs: sumOf(reads, ({ ms }) => ms),
+      readLongestMs: Math.max(...reads.map(({ longestMs }) => longestMs)),
+      slowReads: sumOf(reads, ({ slow }) => slow),
+      failed: sumOf([...writes, ...reads], ({ failed }) => failed),
+      clients: sumOf(stats, ({ connections }) => connections),
+      watches: own.watches,
+      inBytes: received(sumOf(stats, ({ receivedBytes }) => receivedBytes)),
+      outBytes: sent(sumOf(stats, ({ sentBytes }) => sentBytes)),
+      peerBytes: told(own.peerBytes),
+      cpuMs: process === undefined ? Number.NaN : worked(process.cpuSeconds * 1_000),
+      memoryBytes: process?.residentBytes ?? Number.NaN,
+      dataBytes: own.dataBytes,
+      freeBytes: process?.diskFreeBytes ?? Number.NaN,
+      lateMs: process === undefined ? Number.NaN : late(process.loopDelaySeconds) * 1_000,
+      syncMs: synced(own.syncSeconds) * 1_000,
+      queueWaitMs: own.queueWaitMs,
+      behindMs: own.behindMs,
+    }
+    server.keepFigures(PAST_FIGURE_NAMES.map((name) => figures[name]))
+  }
+
+  server.tasks.begin({
+    name: 'keep-figures',
+    everyMs: LOOK_MS,
+    step(ended) {
+      look()
+      // Align the next sample with the end of the time bucket, so that the bucket is complete at once.
+      return ended(ok(), LOOK_MS - (server.clock.wallMs() % LOOK_MS))
+    },
+  })
+  return look
+}
+
+function sumOf<T>(all: readonly T[], of: (one: T) => number): number {
+  return all.reduce((sum, one) => sum + of(one), 0)
+}
+
+/** Returns a function that yields a counter's increase since the last call. */
+function createGrowth(): (value: number) => number {
+  let last: number | undefined
+  return (value) => {
+    const grown = value - (last ?? value)
+    last = value
+    return Math.max(0, grown)
+  }
+}
+
+/** Returns a function that yields a histogram's maximum since the last call, rounded up to a bucket bound. */
+function createLongest(): (histogram: HistogramReader) => number {
+  const seen: number[] = []
+  return (histogram) => {
+    const { bounds } = histogram
+    let longest = 0
+    for (let i = 0; i <= bounds.length; i++) {
+      const count = histogram.bucket(i)
+      if (count > (seen[i] ?? 0)) longest = bounds[i] ?? bounds.at(-1) ?? 0
+      seen[i] = count
+    }
+    return longest
+  }
+}

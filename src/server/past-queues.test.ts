@@ -1,0 +1,101 @@
+/** The servers together know how many jobs each queue has done, whoever led, and how the parts of wide spaces came to be. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { askForText, type Client, codecs, connectClient } from '../client/index.ts'
+import { createSimCluster, createSimulation, type SimCluster, type Simulation } from '../lab/index.ts'
+import { HISTORY_OF_SERVER, type HistoryAnswer, type QueueOfPast } from '../protocol/wire/index.ts'
+import { yieldMacrotask } from '../platform/world/node/index.ts'
+
+type Stage = {
+  readonly simulation: Simulation
+  readonly cluster: SimCluster
+  readonly client: Client
+  ask(also: string): Promise<readonly HistoryAnswer[]>
+}
+
+function stage(name: string, act: (stage: Stage) => Promise<void>): void {
+  test(name, async () => {
+    const simulation = createSimulation({ seed: 7, yieldMacrotask })
+    const cluster = createSimCluster(simulation, 3)
+    await simulation.runAsync(async () => {
+      while (cluster.leader() === undefined || cluster.servers.some(({ up }) => !up)) await simulation.sleep(100)
+      const { world } = simulation.process('operator')
+      const client = connectClient(world, { endpoints: cluster.endpoints, timeoutMs: 20_000 })
+      const ask = async (also: string): Promise<readonly HistoryAnswer[]> =>
+        Promise.all(
+          cluster.servers.map(async ({ address }) => {
+            const asked = { address, path: `${HISTORY_OF_SERVER}?also=${also}`, timeoutMs: 5_000, maxBytes: 1_000_000 }
+            return JSON.parse((await askForText(world, asked)) ?? assert.fail('it answers')) as HistoryAnswer
+          }),
+        )
+      await act({ simulation, cluster, client, ask })
+      client.close()
+    })
+    assert.deepEqual([cluster.problems, simulation.findings], [[], []])
+  })
+}
+
+stage('done and failed jobs are counted once, and those that come again are not', async (it) => {
+  const { simulation, cluster, client } = it
+  const queue = client.queue('mails', codecs.text)
+  const doSome = async (): Promise<void> => {
+    for (let i = 0; i < 3; i++) {
+      await queue.push(`mail ${i}`)
+      await (await queue.take()).complete()
+    }
+    await queue.push('bad', { attempts: 1 })
+    await (await queue.take()).fail(new Error('no such address'))
+    // This one is tried again much later, and the next one is taken back.
+    await queue.push('slow', { attempts: 2, backoffMs: 600_000 })
+    await (await queue.take()).fail(new Error('busy'))
+    await queue.cancel(await queue.push('unwanted'))
+  }
+  await doSome()
+  // The server writes its counts to its disk within a minute, and would lose them in an earlier crash.
+  await simulation.sleep(60_000)
+  const first = cluster.leader()
+  first?.crash({ keepWrites: true, silent: false })
+  while (cluster.leader() === undefined || cluster.leader() === first) await simulation.sleep(100)
+  await doSome()
+  const idle = client.queue('idle', codecs.text).work(async () => undefined)
+  first?.start()
+  await simulation.sleep(10_000)
+  const queues = (await it.ask('queues')).flatMap((answer) => answer.queues ?? [])
+  const sum = (name: string, of: (queue: QueueOfPast) => QueueOfPast['done']): number =>
+    queues
+      .filter(({ queue: one }) => one === name)
+      .flatMap(of)
+      .reduce<number>((all, count) => all + (count ?? 0), 0)
+  assert.deepEqual([sum('mails', ({ done }) => done), sum('mails', ({ failed }) => failed)], [6, 2])
+  const live = queues.filter(({ leads }) => leads)
+  assert.deepEqual(
+    live
+      .map(({ queue: name, workers, waitsMs }) => [name, workers, waitsMs])
+      .toSorted(([a], [b]) => (String(a) < String(b) ? -1 : 1)),
+    [
+      ['idle', 1, undefined],
+      ['mails', 0, undefined],
+    ],
+  )
+  await idle.stop()
+})
+
+stage('a part of a wide space knows its size, and the cut by which it got its keys', async (it) => {
+  const { simulation, client } = it
+  await client.spaces.createWide('users')
+  const users = client.space('users', { kind: 'wide' })
+  for (let i = 0; i < 40; i++) await users.put(`${i + 10}/name`, 'x'.repeat(100))
+  const begunMs = Date.UTC(2000, 0, 1)
+  await client.spaces.cut('users', '30/')
+  await simulation.sleep(30_000)
+  for (const { parts = [], nowMs } of await it.ask('parts')) {
+    const [one, other] = parts
+    assert.deepEqual(
+      [parts.length, one?.space, one?.cut, other?.cut?.from, other?.cut?.why],
+      [2, 'users', undefined, one?.part, 'asked'],
+    )
+    const { atMs = 0 } = other?.cut ?? {}
+    assert.ok(atMs > begunMs && atMs <= nowMs)
+    for (const { sizeBytes = 0 } of parts) assert.ok(sizeBytes > 1_000)
+  }
+})

@@ -1,0 +1,62 @@
+/**
+ * A pool of gRPC connections to other servers. Concurrent calls per connection are limited and streams are long-lived,
+ * so a connection is added when all are busy, and kept.
+ *
+ * Without TLS, connections use checksums once every server supports them. Older connections close when idle.
+ */
+import type { ServerConnection } from '../client/index.ts'
+import { createServerConnection } from '../client/index.ts'
+import { withSums } from '../api/listener/index.ts'
+import type { Address, TlsOptions, World } from '../platform/world/index.ts'
+
+const DIAL_MS = 2_000
+/** Calls per connection: below the server's `LIMITS.grpc.maxConcurrentCalls`. */
+const MAX_CALLS = 1_000
+
+/** A pooled connection, borrowed for one call. */
+export type Line = {
+  readonly connection: ServerConnection
+  /** Call exactly once, when the call completes. */
+  readonly release: () => void
+}
+
+export interface Pool {
+  lineTo(address: Address): Line
+  close(): void
+}
+
+type Counted = { readonly connection: ServerConnection; readonly hasSums: boolean; calls: number }
+
+export function createPool(world: World, tls: TlsOptions | undefined, knowsSums: () => boolean): Pool {
+  const servers = new Map<Address, Counted[]>()
+  const summed = withSums(world)
+  let areSumsKnown = false
+  /** Cached, because the cluster feature level never decreases. */
+  const wantsSums = (): boolean => tls === undefined && (areSumsKnown ||= knowsSums())
+
+  const connect = (address: Address, others: Counted[]): Counted => {
+    const hasSums = wantsSums()
+    const connection = createServerConnection(hasSums ? summed : world, address, tls, DIAL_MS)
+    const added = { connection, hasSums, calls: 0 }
+    others.push(added)
+    return added
+  }
+
+  return {
+    lineTo(address) {
+      const hasSums = wantsSums()
+      const known = (servers.get(address) ?? []).filter((one) => {
+        const isOver = one.hasSums !== hasSums && one.calls === 0
+        if (isOver) one.connection.close()
+        return !isOver
+      })
+      servers.set(address, known)
+      const counted = known.find((one) => one.hasSums === hasSums && one.calls < MAX_CALLS) ?? connect(address, known)
+      counted.calls++
+      return { connection: counted.connection, release: () => void counted.calls-- }
+    },
+    close() {
+      for (const { connection } of Array.from(servers.values()).flat()) connection.close()
+    },
+  }
+}

@@ -1,0 +1,34 @@
+/** The root-only streaming RPCs for backing up and restoring objects. */
+import { guardedStream } from '../api/etcd/index.ts'
+import type { StreamHandler } from '../api/listener/index.ts'
+import { changedStream } from '../api/listener/index.ts'
+import type { Server } from '../cluster/spaces/index.ts'
+import { FILES_SPACE, FORMAT_METADATA, SAVING_PATHS, SPACE_METADATA } from '../protocol/wire/index.ts'
+import type { World } from '../platform/world/index.ts'
+import type { SpaceServices } from './space-lookup.ts'
+
+const SNAPSHOT_PATH = '/etcdserverpb.Maintenance/Snapshot'
+
+/** Only servers may access the object metadata space, so this server requests its snapshot with the server token. */
+export function savingStreams(
+  world: World,
+  { requests, spaces }: Server,
+  routes: Pick<SpaceServices, 'streaming'>,
+  others: ReadonlyMap<string, StreamHandler>,
+): ReadonlyMap<string, StreamHandler> {
+  const snapshot: StreamHandler = (call) => {
+    const metadata = new Map([
+      [SPACE_METADATA, FILES_SPACE],
+      [FORMAT_METADATA, 'skein'],
+      ['token', spaces.serverToken()],
+    ])
+    const handler = routes.streaming.get(SNAPSHOT_PATH) as StreamHandler
+    return handler(changedStream(call, metadata))
+  }
+  return new Map(
+    Array.from([...others, [SAVING_PATHS.snapshot, snapshot] as const], ([path, handler]) => [
+      path,
+      guardedStream(path, { world, requests }, handler),
+    ]),
+  )
+}

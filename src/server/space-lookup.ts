@@ -1,0 +1,87 @@
+/** Resolves a space name to the services of the local replica (created lazily) or to servers that have a replica. */
+import type { Failure } from '../platform/base/index.ts'
+import { failure } from '../platform/base/index.ts'
+import type { Call, Services, StreamHandler } from '../api/listener/index.ts'
+import type { AvailableCopy, Server, WidePart } from '../cluster/spaces/index.ts'
+import { unknownSpace, isWide } from '../cluster/spaces/index.ts'
+import type { Requests } from '../cluster/member/index.ts'
+import { FILES_SPACE, PASSED_ON_METADATA } from '../protocol/wire/index.ts'
+
+export type SpaceServices = Pick<Services, 'unary'> & {
+  readonly streaming: ReadonlyMap<string, StreamHandler>
+  readonly stop: () => void
+}
+
+type CallServices = Pick<SpaceServices, 'unary' | 'streaming'>
+
+export type LookupContext = {
+  readonly server: Pick<Server, 'spaces' | 'onCopyEnd' | 'late' | 'memberId'>
+  /** Creates the services of a local replica. */
+  readonly servicesOf: (requests: Requests, part: WidePart | undefined) => SpaceServices
+  readonly availableServicesOf: (copy: AvailableCopy) => CallServices
+}
+
+export type SpaceRoute =
+  | { readonly type: 'here'; readonly services: CallServices }
+  | { readonly type: 'elsewhere'; readonly servers: readonly string[] }
+  | { readonly type: 'refused'; readonly why: Failure }
+
+export interface SpaceLookup {
+  /** Resolves the route for a call. An unknown name first refreshes the catalogue: the space may be new. */
+  look(call: Pick<Call, 'metadata'>, name: string, untilMs: number, found: (route: SpaceRoute) => void): void
+  stop(): void
+}
+
+export function createSpaceLookup({ server, servicesOf, availableServicesOf }: LookupContext): SpaceLookup {
+  const { spaces } = server
+  const local = new Map<Requests, SpaceServices>()
+  const available = new WeakMap<AvailableCopy, CallServices>()
+  server.onCopyEnd((requests) => {
+    local.get(requests)?.stop()
+    local.delete(requests)
+  })
+
+  /**
+   * `catalogue` is the outcome of a refresh from the leader, if one was tried. Returns undefined if the space is
+   * unknown and the catalogue is not confirmed.
+   */
+  const find = (
+    name: string,
+    wasPassedOn: boolean,
+    catalogue: 'confirmed' | 'unconfirmed' | undefined,
+  ): SpaceRoute | undefined => {
+    const place = spaces.locate(name, catalogue === 'unconfirmed' ? true : undefined)
+    if (place.type === 'here') {
+      const services = local.get(place.requests) ?? servicesOf(place.requests, place.part)
+      local.set(place.requests, services)
+      return { type: 'here', services }
+    }
+    if (place.type === 'available') {
+      const services = available.get(place.copy) ?? availableServicesOf(place.copy)
+      available.set(place.copy, services)
+      return { type: 'here', services }
+    }
+    if (place.type === 'wide') return { type: 'refused', why: isWide(name) }
+    if (wasPassedOn) return { type: 'refused', why: failure('space-elsewhere', `no copy of ${name} is served here`) }
+    if (place.type === 'elsewhere') return place
+    return catalogue === 'confirmed' ? { type: 'refused', why: unknownSpace(name, place.names) } : undefined
+  }
+
+  return {
+    look(call, name, untilMs, found) {
+      // Hide the object metadata space from clients, or they could read and change all objects without an access key.
+      if (name === FILES_SPACE && !spaces.isServer(call.metadata.get('token')))
+        return found({ type: 'refused', why: unknownSpace(name, ['default']) })
+      const wasPassedOn = call.metadata.has(PASSED_ON_METADATA)
+      const known = find(name, wasPassedOn, undefined)
+      if (known !== undefined) return found(known)
+      return spaces.refresh(untilMs, (fresh) => {
+        const why = fresh.ok ? failure('internal', 'a fresh catalogue says nothing') : fresh.error
+        found(find(name, wasPassedOn, fresh.ok ? 'confirmed' : 'unconfirmed') ?? { type: 'refused', why })
+      })
+    },
+    stop() {
+      for (const services of local.values()) services.stop()
+    },
+  }
+}

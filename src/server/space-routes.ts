@@ -1,0 +1,179 @@
+/**
+ * Routes each call to the space named by the metadata `skein-space` (default: `default`). Each space acts as a separate
+ * etcd, so each local replica has its own services. Calls for spaces without a local replica are forwarded.
+ */
+import type { Failure } from '../platform/base/index.ts'
+import { failure } from '../platform/base/index.ts'
+import { toStatus } from '../api/etcd/index.ts'
+import type { Call, StreamHandler, UnaryHandler } from '../api/listener/index.ts'
+import { changedCall } from '../api/listener/index.ts'
+import type { Metadata } from '../protocol/http/index.ts'
+import {
+  AVAILABLE_PATHS,
+  DEVICE_PATHS,
+  PASSED_ON_METADATA,
+  SPACE_METADATA,
+  wideNameOf,
+} from '../protocol/wire/index.ts'
+import type { World } from '../platform/world/index.ts'
+import type { PassOn } from './pass-on.ts'
+import { createLateReads } from './late-reads.ts'
+import type { LookupContext, SpaceServices } from './space-lookup.ts'
+import { createSpaceLookup } from './space-lookup.ts'
+import { PAUSE_MS, routeStream } from './stream-route.ts'
+
+/** Maximum time that a call waits for a server with a replica of its space. */
+const PATIENCE_MS = 7_000
+
+export type RoutingContext = LookupContext & {
+  readonly world: World
+  /** The services of `default`, which also serve cluster-wide calls. */
+  readonly home: SpaceServices
+  readonly passOn: PassOn
+}
+
+export function routeSpaces(context: RoutingContext): SpaceServices {
+  const { world, server, home, passOn } = context
+  const { spaces } = server
+  const lookup = createSpaceLookup(context)
+  const lateReads = createLateReads(server)
+  /** Close functions of the streams that are forwarded or still being routed. */
+  const open = new Set<() => void>()
+
+  const untilOf = (deadlineMs: number): number => Math.min(deadlineMs, world.clock.monotonicMs() + PATIENCE_MS)
+
+  /**
+   * Metadata for forwarding a call. The target cannot see the client certificate, so a token asserts its common name.
+   */
+  const vouched = ({ metadata, commonName }: Pick<Call, 'metadata' | 'commonName'>, name: string): Metadata => {
+    if (commonName === undefined || commonName === '') return metadata
+    if (metadata.has('token') || metadata.has('authorization')) return metadata
+    const token = spaces.vouchFor(commonName, name)
+    return token === undefined ? metadata : new Map([...metadata, ['token', token]])
+  }
+
+  /** Wraps a local call so that it is forwarded to the other replicas if the local one cannot serve it. */
+  const orElsewhere = (path: string, name: string, message: Uint8Array, call: Call, untilMs: number): Call =>
+    changedCall(call, {
+      fail(status) {
+        if (status.metadata?.get('skein-code') !== ASKED_ELSEWHERE.get(path)) return call.fail(status)
+        const metadata = vouched(call, name)
+        const servers = spaces.othersWith(name)
+        return passOn.unary({ path, servers, message, call, metadata, untilMs }, () => call.fail(status))
+      },
+    })
+
+  const unary = (path: string, handler: UnaryHandler): UnaryHandler => {
+    const route = (name: string, message: Uint8Array, call: Call, untilMs: number): void => {
+      if (call.cancelled) return
+      lookup.look(call, name, untilMs, (found) => {
+        if (found.type === 'refused') return call.fail(toStatus(found.why))
+        if (found.type === 'here') {
+          const here = found.services.unary.get(path)
+          if (here === undefined) return call.fail(toStatus(otherKind(name, path)))
+          const isPassable = ASKED_ELSEWHERE.has(path) && !call.metadata.has(PASSED_ON_METADATA)
+          return here(message, isPassable ? orElsewhere(path, name, message, call, untilMs) : call)
+        }
+        const metadata = vouched(call, name)
+        return passOn.unary({ path, servers: found.servers, message, call, metadata, untilMs }, () => {
+          if (world.clock.monotonicMs() + PAUSE_MS >= untilMs) return call.fail(toStatus(nobodyServes(name)))
+          return void world.clock.setTimer(PAUSE_MS, () => route(name, message, call, untilMs))
+        })
+      })
+    }
+    return (message, call) => {
+      const name = call.metadata.get(SPACE_METADATA) ?? 'default'
+      const serve = (): void =>
+        name === 'default' ? handler(message, call) : route(name, message, call, untilOf(call.deadlineMs))
+      const servers = lateReads.othersFor(path, name, call, message)
+      if (servers.length === 0) return serve()
+      const untilMs = untilOf(call.deadlineMs)
+      return passOn.unary({ path, servers, message, call, metadata: vouched(call, name), untilMs }, serve)
+    }
+  }
+
+  const streaming =
+    (path: string, handler: StreamHandler): StreamHandler =>
+    (call) => {
+      const name = call.metadata.get(SPACE_METADATA) ?? 'default'
+      let others = lateReads.othersFor(path, name, call)
+      const serveHome = lateReads.watch(path, name, handler)
+      if (name === 'default' && others.length === 0) return serveHome(call)
+      const untilMs = untilOf(call.deadlineMs)
+      return routeStream({
+        world,
+        call,
+        untilMs,
+        open,
+        look(decided) {
+          if (others.length > 0) {
+            const servers = others
+            others = []
+            return decided({ type: 'elsewhere', servers })
+          }
+          if (name === 'default') return decided({ type: 'here', serve: serveHome })
+          return lookup.look(call, name, untilMs, (found) => {
+            if (found.type !== 'here') return decided(found)
+            const serve = found.services.streaming.get(path)
+            if (serve === undefined) return decided({ type: 'refused', why: otherKind(name, path) })
+            return decided({ type: 'here', serve: lateReads.watch(path, name, serve) })
+          })
+        },
+        passTo: (address, opened, ends) =>
+          passOn.stream({ path, server: address, metadata: vouched(call, name), untilMs }, opened, ends),
+        nobody: () => nobodyServes(name),
+      })
+    }
+
+  const refusesWatch: StreamHandler = (call) => {
+    world.endOfTurn(() => call.finish(toStatus(otherKind('default', AVAILABLE_PATHS.watch))))
+    return { onMessage() {}, onHalfClose() {}, onWritable() {}, onCancel() {} }
+  }
+
+  return {
+    unary: new Map(
+      Array.from([...home.unary, ...onlyAvailable], ([path, handler]) => [path, unary(path, handler)] as const),
+    ),
+    streaming: new Map(
+      Array.from(
+        [...home.streaming, [AVAILABLE_PATHS.watch, refusesWatch] as const, [DEVICE_PATHS.pull, refusesWatch] as const],
+        ([path, handler]) => [path, streaming(path, handler)],
+      ),
+    ),
+    stop() {
+      home.stop()
+      lookup.stop()
+      for (const end of Array.from(open)) end()
+    },
+  }
+}
+
+/** Per RPC, the error code on which another replica is tried. */
+const ASKED_ELSEWHERE: ReadonlyMap<string, string> = new Map([
+  [AVAILABLE_PATHS.read, 'stale'],
+  // An offline client's batch must go to the server that it was first sent to.
+  [DEVICE_PATHS.push, 'space-elsewhere'],
+])
+
+const FOR_AVAILABLE: readonly string[] = [...Object.values(AVAILABLE_PATHS), ...Object.values(DEVICE_PATHS)]
+
+/** `default` is a strong space, so it rejects the RPCs of available spaces. */
+const onlyAvailable: ReadonlyMap<string, UnaryHandler> = new Map(
+  FOR_AVAILABLE.filter((path) => path !== AVAILABLE_PATHS.watch && path !== DEVICE_PATHS.pull).map((path) => [
+    path,
+    (_message, call) => call.fail(toStatus(otherKind('default', path))),
+  ]),
+)
+
+function otherKind(name: string, path: string): Failure {
+  const wide = wideNameOf(name)
+  if (wide !== undefined)
+    return failure('space-kind', `the space ${wide} is wide, and has keys, transactions and watches only`)
+  if (FOR_AVAILABLE.includes(path))
+    return failure('space-kind', `the space ${name} is strong, and this needs an available one`)
+  return failure('space-kind', `the space ${name} is available, and this needs a strong one`)
+}
+
+function nobodyServes(name: string): Failure {
+  return failure('no-leader', `no server that has a copy of the space ${name} answers`)
+}

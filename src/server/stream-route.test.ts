@@ -1,0 +1,94 @@
+/**
+ * When a client that sends on a stream has to wait, and that it never waits for a server that has refused the stream.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { failure } from '../platform/base/index.ts'
+import type { OpenStream } from '../client/index.ts'
+import { createSimulation, type Simulation } from '../lab/index.ts'
+import type { StreamCall, StreamHandlers } from '../api/listener/index.ts'
+import type { StreamEnds } from './pass-on.ts'
+import { routeStream, type StreamPlace } from './stream-route.ts'
+
+type Passed = { readonly ends: StreamEnds; readonly sent: Uint8Array[] }
+
+type Started = {
+  isPaused: boolean
+  readonly passed: readonly Passed[]
+  readonly simulation: Simulation
+  readonly handlers: StreamHandlers
+}
+
+/** A stream whose space is found at these places, one after the other. `hasRoom`: whether another server takes more. */
+function start(places: StreamPlace[], hasRoom: () => boolean): Started {
+  const simulation = createSimulation({ seed: 1 })
+  const passed: Passed[] = []
+  const state = { isPaused: false, passed, simulation }
+  const call: StreamCall = {
+    metadata: new Map(),
+    commonName: undefined,
+    deadlineMs: 1_000,
+    cancelled: false,
+    send: () => true,
+    sendParts: () => true,
+    finish: ({ message }) => assert.fail(message),
+    pause: () => void (state.isPaused = true),
+    resume: () => void (state.isPaused = false),
+  }
+  const { world } = simulation.process('server')
+  const handlers: StreamHandlers = routeStream({
+    world,
+    call,
+    untilMs: 1_000,
+    open: new Set(),
+    look: (decided) => decided(places.shift() ?? { type: 'refused', why: failure('internal', 'no place is left') }),
+    passTo(_server, opened, ends) {
+      const sent: Uint8Array[] = []
+      passed.push({ ends, sent })
+      const send = (message: Uint8Array): boolean => sent.push(message) > 0 && hasRoom()
+      const stream: OpenStream = { send, halfClose() {}, pause() {}, resume() {}, cancel() {} }
+      opened(stream)
+      return () => {}
+    },
+    nobody: () => failure('no-leader', 'nobody'),
+  })
+  return Object.assign(state, { handlers })
+}
+
+const ELSEWHERE: StreamPlace = { type: 'elsewhere', servers: ['S2:2379'] }
+
+test('a client waits while the server behind has no room, and before that server has answered', () => {
+  let hasRoom = true
+  const stream = start([ELSEWHERE], () => hasRoom)
+  stream.simulation.run({ untilMs: 10 })
+  const [first] = stream.passed
+  stream.handlers.onMessage(new Uint8Array(300_000))
+  assert.equal(stream.isPaused, true, 'nobody has answered, and the message is kept until then')
+  first?.ends.onMessage(new Uint8Array(1))
+  assert.equal(stream.isPaused, false)
+  hasRoom = false
+  stream.handlers.onMessage(new Uint8Array(1))
+  assert.equal(stream.isPaused, true)
+  first?.ends.onWritable()
+  assert.equal(stream.isPaused, false)
+  assert.equal(first?.sent.length, 2)
+})
+
+test('a stream that a full server has refused goes on at the copy here, with every message', () => {
+  const heard: Uint8Array[] = []
+  const handlers: StreamHandlers = {
+    onMessage: (message) => void heard.push(message),
+    onHalfClose() {},
+    onWritable() {},
+    onCancel() {},
+  }
+  const stream = start([ELSEWHERE, { type: 'here', serve: () => handlers }], () => false)
+  stream.simulation.run({ untilMs: 10 })
+  stream.handlers.onMessage(Uint8Array.of(1))
+  assert.equal(stream.isPaused, true)
+  stream.passed[0]?.ends.onElsewhere()
+  stream.simulation.run({ untilMs: 100 })
+  assert.equal(stream.isPaused, false)
+  stream.handlers.onMessage(Uint8Array.of(2))
+  assert.deepEqual(heard, [Uint8Array.of(1), Uint8Array.of(2)])
+})

@@ -1,0 +1,75 @@
+/** Reads a blob from its chunk files, verifying each block's checksum before returning any of it. */
+import type { Done, Result } from '../../platform/base/index.ts'
+import { EMPTY, ok } from '../../platform/base/index.ts'
+import type { DiskFile } from '../../platform/world/index.ts'
+import type { ChunkContext } from './layout.ts'
+import { CHECK_BYTES, checked, damaged, pathOf, SLICE_BLOCKS } from './layout.ts'
+import type { ChunkName, BlobName, BlobReading } from './types.ts'
+
+export function readBlob(context: ChunkContext, blob: BlobName, from: number, to: number): BlobReading {
+  const { disk, sizes, turnstile } = context
+  let at = from
+  let open: { readonly name: ChunkName; readonly file: DiskFile } | undefined
+  let isClosed = false
+  let isBusy = false
+
+  const release = (): void => {
+    open?.file.close(() => {})
+    open = undefined
+  }
+  /** Delivers the result unless the reader was closed. */
+  const end = (done: Done<Uint8Array>, result: Result<Uint8Array>): void => {
+    isBusy = false
+    if (isClosed || !result.ok || at === to) release()
+    if (!isClosed) done(result)
+  }
+
+  const readBlocks = ({ name, file }: NonNullable<typeof open>, done: Done<Uint8Array>): void => {
+    const within = at - name.number * sizes.chunkBytes
+    const first = Math.floor(within / sizes.blockBytes)
+    const wanted = Math.min(to - at, sizes.chunkBytes - within)
+    const blocks = Math.min(SLICE_BLOCKS, Math.ceil((within + wanted) / sizes.blockBytes) - first)
+    const step = CHECK_BYTES + sizes.blockBytes
+    turnstile<Uint8Array>(
+      (ended) => file.read(first * step, blocks * step, ended),
+      (read) => {
+        const content = read.ok ? checked(context, name, first, read.value) : read
+        if (!content.ok) return end(done, content)
+        const skip = within - first * sizes.blockBytes
+        const count = Math.min(wanted, blocks * sizes.blockBytes - skip)
+        const bytes = content.value.subarray(skip, skip + count)
+        if (bytes.length < count) return end(done, damaged(name, 'its end is missing'))
+        at += count
+        return end(done, ok(bytes))
+      },
+    )
+  }
+
+  return {
+    next(done) {
+      isBusy = true
+      // Never call back synchronously.
+      if (at >= to)
+        return turnstile<Uint8Array>(
+          (ended) => context.endOfTurn(() => ended(ok(EMPTY))),
+          (empty) => end(done, empty),
+        )
+      const name = { blob, number: Math.floor(at / sizes.chunkBytes) }
+      if (open?.name.number === name.number) return readBlocks(open, done)
+      release()
+      return turnstile<DiskFile>(
+        (ended) => disk.open(pathOf(context, name), { create: false }, ended),
+        (opened) => {
+          if (!opened.ok) return end(done, opened)
+          open = { name, file: opened.value }
+          return isClosed ? end(done, ok(EMPTY)) : readBlocks(open, done)
+        },
+      )
+    },
+    close() {
+      isClosed = true
+      // A read in flight closes the file when it completes.
+      if (!isBusy) release()
+    },
+  }
+}

@@ -1,0 +1,172 @@
+/** Writes a blob chunk by chunk, buffering only a few blocks. */
+import type { Done, Failure, Result } from '../../platform/base/index.ts'
+import type { ChunkFile } from './chunk-file.ts'
+import { openChunkFile } from './chunk-file.ts'
+import type { ChunkContext } from './layout.ts'
+import { directoryOf, SLICE_BLOCKS } from './layout.ts'
+import type { BlobEvents, BlobName, BlobWriter } from './types.ts'
+
+/** Backpressure starts when this many writes of `SLICE_BLOCKS` blocks are buffered. */
+const WAITING_SLICES = 2
+
+type Heard = BlobEvents & {
+  /** The write was aborted, leaving `chunks` files to remove. No further I/O follows, so they can then be rewritten. */
+  readonly onEnd: (chunks: number) => void
+}
+
+/**
+ * Writes chunks starting at number `first`. Waits for `begin`, which takes the result of creating the placement group's
+ * directory. `fail` aborts an unfinished blob.
+ */
+export function createBlobWriter(
+  context: ChunkContext,
+  blob: BlobName,
+  { onRoom, onFailure, onEnd }: Heard,
+  first: number = 0,
+): BlobWriter & { readonly begin: Done<void>; readonly fail: (why: Failure) => void } {
+  const { disk, sizes, turnstile } = context
+  const sliceBytes = SLICE_BLOCKS * sizes.blockBytes
+  const queue = new ByteQueue()
+  let file: ChunkFile | undefined
+  let [chunks, writtenBytes] = [first, 0]
+  /** Only one disk operation runs at a time. */
+  let isBusy = true
+  let isOver = false
+  let isFull = false
+  let finished: (() => void) | undefined
+
+  const end = (): void => {
+    isOver = true
+    queue.clear()
+    file?.drop()
+    file = undefined
+    // An operation in flight may still rename a chunk into place.
+    if (!isBusy) onEnd(chunks)
+  }
+  const fail = (why: Failure): void => {
+    if (isOver) return
+    end()
+    onFailure(why)
+  }
+  /** Continues after a disk operation, unless it failed or the blob was aborted meanwhile. */
+  const then =
+    <T>(goOn: (value: T) => void) =>
+    (result: Result<T>): void => {
+      isBusy = false
+      if (isOver) return onEnd(chunks)
+      if (!result.ok) return fail(result.error)
+      goOn(result.value)
+      return step()
+    }
+
+  const open = (): void =>
+    openChunkFile(context, { blob, number: chunks }, (opened) => {
+      if (isOver && opened.ok) opened.value.drop()
+      then<ChunkFile>((value) => {
+        file = value
+        writtenBytes = 0
+      })(opened)
+    })
+
+  const complete = (whole: ChunkFile): void => {
+    file = undefined
+    chunks++
+    whole.complete(then(() => {}))
+  }
+
+  const syncNames = (done: () => void): void =>
+    turnstile<void>(
+      (ended) => disk.syncDirectory(directoryOf(context, blob.shard), ended),
+      then(() => {
+        isOver = true
+        done()
+      }),
+    )
+
+  const step = (): void => {
+    if (isBusy || isOver) return
+    if (isFull && queue.sizeBytes < sliceBytes * WAITING_SLICES) {
+      isFull = false
+      onRoom()
+      // The callback may have aborted the blob or written to it.
+      if (isBusy || isOver) return
+    }
+    const isLast = finished !== undefined
+    const room = sizes.chunkBytes - writtenBytes
+    if (file !== undefined && (room === 0 || (isLast && queue.sizeBytes === 0))) {
+      isBusy = true
+      return complete(file)
+    }
+    if (isLast && queue.sizeBytes === 0) {
+      isBusy = true
+      return syncNames(finished as () => void)
+    }
+    const nextBytes = Math.min(sliceBytes, room)
+    if (queue.sizeBytes === 0 || (queue.sizeBytes < nextBytes && !isLast)) return undefined
+    isBusy = true
+    if (file === undefined) return open()
+    const pieces = queue.take(nextBytes)
+    for (const piece of pieces) writtenBytes += piece.length
+    return file.append(
+      pieces,
+      then(() => {}),
+    )
+  }
+
+  return {
+    begin: then(() => {}),
+    fail,
+    get waitingBytes() {
+      return queue.sizeBytes
+    },
+    write(bytes) {
+      if (isOver) return true
+      queue.push(bytes)
+      step()
+      // Stay full until `onRoom`: a paused caller may still receive bytes from the network.
+      if (queue.sizeBytes >= sliceBytes * WAITING_SLICES) isFull = true
+      return !isFull
+    },
+    finish(done) {
+      finished = done
+      step()
+    },
+    drop() {
+      if (!isOver) end()
+    },
+  }
+}
+
+/** A FIFO of bytes that does not copy the arrays it is given. */
+class ByteQueue {
+  #pieces: Uint8Array[] = []
+  sizeBytes = 0
+
+  push(bytes: Uint8Array): void {
+    if (bytes.length === 0) return
+    this.#pieces.push(bytes)
+    this.sizeBytes += bytes.length
+  }
+
+  /** Returns the first `count` bytes, or all if there are fewer. */
+  take(count: number): readonly Uint8Array[] {
+    const taken: Uint8Array[] = []
+    let left = Math.min(count, this.sizeBytes)
+    this.sizeBytes -= left
+    let used = 0
+    while (left > 0) {
+      const piece = this.#pieces[used] as Uint8Array
+      taken.push(piece.subarray(0, left))
+      if (piece.length > left) this.#pieces[used] = piece.subarray(left)
+      else used++
+      left = Math.max(0, left - piece.length)
+    }
+    this.#pieces.splice(0, used)
+    return taken
+  }
+
+  clear(): void {
+    this.#pieces = []
+    this.sizeBytes = 0
+  }
+}

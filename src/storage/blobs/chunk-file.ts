@@ -1,0 +1,86 @@
+/**
+ * Writes one chunk file. It is renamed into place only when complete and synced, so a crash leaves no partial chunk.
+ */
+import type { Done, Result } from '../../platform/base/index.ts'
+import { err, failure, ok } from '../../platform/base/index.ts'
+import type { DiskFile } from '../../platform/world/index.ts'
+import type { ChunkContext } from './layout.ts'
+import { CHECK_BYTES, pathOf, UNFINISHED, withChecks } from './layout.ts'
+import type { ChunkName } from './types.ts'
+
+export interface ChunkFile {
+  /** Appends whole blocks. Only the last one of the chunk may be shorter. */
+  append(pieces: readonly Uint8Array[], done: Done<void>): void
+  /** Syncs and renames the file. The rename is durable only after the directory is synced. */
+  complete(done: Done<void>): void
+  drop(): void
+}
+
+const NO_ROOM: Result<never> = err(failure('disk-full', 'files leave the rest of the disk to the log and the database'))
+
+export function openChunkFile(context: ChunkContext, name: ChunkName, done: Done<ChunkFile>): void {
+  const { disk, turnstile } = context
+  if (!context.hasRoom()) return context.endOfTurn(() => done(NO_ROOM))
+  const path = pathOf(context, name)
+  turnstile<DiskFile>(
+    (ended) => disk.open(`${path}${UNFINISHED}`, { create: true }, ended),
+    (opened) => {
+      if (!opened.ok) return done(opened)
+      const file = opened.value
+      // An earlier attempt may have left a longer file.
+      return turnstile<void>(
+        (ended) => file.truncate(0, ended),
+        (emptied) => {
+          if (emptied.ok) return done(ok(chunkFile(context, name, path, file)))
+          file.close(() => {})
+          return done(emptied)
+        },
+      )
+    },
+  )
+}
+
+function chunkFile(context: ChunkContext, name: ChunkName, path: string, file: DiskFile): ChunkFile {
+  const { disk, turnstile, sizes } = context
+  let blocks = 0
+  let isWriting = false
+  let isDropped = false
+  const discard = (): void => file.close(() => disk.remove(`${path}${UNFINISHED}`, () => {}))
+  return {
+    append(pieces, done) {
+      const blobs = withChecks(context, name, blocks, pieces)
+      const offset = blocks * (CHECK_BYTES + sizes.blockBytes)
+      let sizeBytes = 0
+      for (const piece of pieces) sizeBytes += piece.length
+      blocks += Math.ceil(sizeBytes / sizes.blockBytes)
+      isWriting = true
+      turnstile<void>(
+        (ended) => file.write(offset, blobs, ended),
+        (written) => {
+          isWriting = false
+          if (isDropped) discard()
+          done(written)
+        },
+      )
+    },
+    complete(done) {
+      const named: Done<void> = (result) => {
+        if (!result.ok) disk.remove(`${path}${UNFINISHED}`, () => {})
+        done(result)
+      }
+      turnstile<void>(
+        (ended) => file.datasync(ended),
+        (synced) =>
+          file.close((closed) => {
+            if (synced.ok && closed.ok) disk.rename(`${path}${UNFINISHED}`, path, named)
+            else named(synced.ok ? closed : synced)
+          }),
+      )
+    },
+    drop() {
+      isDropped = true
+      // A queued write still needs the open file.
+      if (!isWriting) discard()
+    },
+  }
+}

@@ -1,0 +1,74 @@
+/** Test helpers for the blob store: a simulated machine with small chunks, and whole-blob reads and writes. */
+import assert from 'node:assert/strict'
+import type { Result } from '../../platform/base/index.ts'
+import { concatBytes, toHex } from '../../platform/base/index.ts'
+import type { SimProcess, Simulation } from '../../lab/index.ts'
+import { createSimulation } from '../../lab/index.ts'
+import type { ChunkStore, BlobName, BlobReading } from './index.ts'
+import { createChunkStore } from './index.ts'
+import type { Sizes } from './layout.ts'
+
+/** Small sizes, so that short blobs span several chunks and blocks. */
+export const SIZES = { chunkBytes: 40, blockBytes: 10 } as const
+
+export type Bench = { readonly simulation: Simulation; readonly server: SimProcess; store: ChunkStore }
+
+export function bench(seed = 1, sizes: Sizes = SIZES): Bench {
+  const simulation = createSimulation({ seed })
+  const server = simulation.process('a')
+  return { simulation, server, store: createChunkStore(server.world, 'files', sizes) }
+}
+
+/** Runs an operation and returns its result, or undefined if the process died first. */
+export function ask<T>({ simulation }: Bench, start: (done: (result: T) => void) => void): T | undefined {
+  let result: { readonly is: T } | undefined
+  start((got) => (result = { is: got }))
+  simulation.run({ until: () => result !== undefined })
+  return result?.is
+}
+
+export const blob = (name: number, shard = 7): BlobName => ({ shard, id: toHex(new Uint8Array(16).fill(name)) })
+
+/** Bytes of which no two blocks are the same. */
+export const contentOf = (sizeBytes: number, salt = 0): Uint8Array =>
+  Uint8Array.from({ length: sizeBytes }, (_, at) => (at * 31 + (at >> 3) + salt) & 0xff)
+
+/** Writes the content in pieces, respecting backpressure. Returns whether it became durable. */
+export function write(b: Bench, name: BlobName, content: Uint8Array, pieceBytes = 7): boolean {
+  return (
+    ask<boolean>(b, (done) => {
+      let at = 0
+      const goOn = (): void => {
+        while (at < content.length) {
+          const piece = content.slice(at, at + pieceBytes)
+          at += piece.length
+          if (!writer.write(piece)) return
+        }
+        writer.finish(() => done(true))
+      }
+      const writer = b.store.begin(name, { onRoom: goOn, onFailure: () => done(false) })
+      goOn()
+    }) === true
+  )
+}
+
+export function read(b: Bench, name: BlobName, from: number, to: number): Result<Uint8Array> | undefined {
+  const reading: BlobReading = b.store.read(name, from, to)
+  const blobs: Uint8Array[] = []
+  return ask<Result<Uint8Array>>(b, (done) => {
+    const next = (): void =>
+      reading.next((piece) => {
+        if (!piece.ok) return done(piece)
+        if (piece.value.length === 0) return done({ ok: true, value: concatBytes(blobs) })
+        blobs.push(piece.value)
+        return next()
+      })
+    next()
+  })
+}
+
+export const listed = (b: Bench, shard = 7): readonly string[] => {
+  const names = ask<Parameters<Parameters<ChunkStore['list']>[1]>[0]>(b, (done) => b.store.list(shard, done))
+  assert.ok(names?.ok)
+  return names.value.map((chunk) => `${chunk.blob.id.slice(0, 2)}-${chunk.number}`)
+}

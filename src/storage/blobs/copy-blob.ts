@@ -1,0 +1,31 @@
+/** Copies a blob, e.g. to keep only a byte range of it or to store it elsewhere. */
+import type { Result } from '../../platform/base/index.ts'
+import { err, ok } from '../../platform/base/index.ts'
+import type { BlobReading, Blobs, WrittenBlob } from './types.ts'
+
+/** Streams `reading` into a new blob, also passing the bytes to `onBytes`. */
+export function copyBlob(
+  begin: Blobs['begin'],
+  reading: BlobReading,
+  done: (copy: Result<WrittenBlob, 'unreadable' | 'unsaved'>) => void,
+  onBytes: (bytes: Uint8Array) => void = () => {},
+): void {
+  const goOn = (): void =>
+    reading.next((read) => {
+      if (!read.ok) {
+        copy.drop()
+        return done(err('unreadable'))
+      }
+      if (read.value.length === 0) return copy.finish((written) => done(ok(written)))
+      onBytes(read.value)
+      return copy.write(read.value) ? goOn() : undefined
+    })
+  const copy = begin({
+    onRoom: goOn,
+    onFailure() {
+      reading.close()
+      done(err('unsaved'))
+    },
+  })
+  goOn()
+}

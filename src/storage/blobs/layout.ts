@@ -1,0 +1,102 @@
+/**
+ * On-disk layout of blobs. A blob is split into chunk files of up to 8 MiB, and a chunk into 64 KiB blocks. Each block
+ * is preceded by a CRC-32 seeded with the blob id and the chunk and block numbers, which also detects misplaced blocks.
+ *
+ *     DIRECTORY/3f/ID-0       first chunk of a blob in placement group 63
+ *     DIRECTORY/3f/ID-0.new   a chunk being written, or left by a crash
+ */
+import type { Result } from '../../platform/base/index.ts'
+import { err, failure, readU32, utf8, writeU32 } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { Turnstile } from './turnstile.ts'
+import type { ChunkName } from './types.ts'
+
+export const SHARDS = 256
+
+export type Sizes = { readonly chunkBytes: number; readonly blockBytes: number }
+export const SIZES: Sizes = { chunkBytes: 8_388_608, blockBytes: 65_536 }
+
+/** Size of the checksum before each block. */
+export const CHECK_BYTES = 4
+/** Blocks per read or write. */
+export const SLICE_BLOCKS = 4
+/** Suffix of incomplete chunk files. */
+export const UNFINISHED = '.new'
+
+export type ChunkContext = Pick<World, 'disk' | 'checksum' | 'endOfTurn'> & {
+  readonly sizes: Sizes
+  readonly directory: string
+  readonly turnstile: Turnstile
+  /** Whether the disk has free space for another chunk. */
+  readonly hasRoom: () => boolean
+}
+
+export function directoryOf({ directory }: Pick<ChunkContext, 'directory'>, shard: number): string {
+  return `${directory}/${shard.toString(16).padStart(2, '0')}`
+}
+
+export function pathOf(context: Pick<ChunkContext, 'directory'>, { blob, number }: ChunkName): string {
+  return `${directoryOf(context, blob.shard)}/${blob.id}-${number}`
+}
+
+/** Parses a chunk's file name. Returns undefined for other files. */
+export function chunkOf(shard: number, file: string): ChunkName | undefined {
+  const [, id, number] = /^([0-9a-f]{32})-(\d{1,9})$/.exec(file) ?? []
+  return id === undefined ? undefined : { blob: { shard, id }, number: Number(number) }
+}
+
+type Checking = Pick<ChunkContext, 'checksum' | 'sizes'>
+
+/** The CRC seed of a block. */
+function seedOf({ checksum }: Checking, { blob, number }: ChunkName, block: number): number {
+  return checksum(utf8(`${blob.id}-${number}-${block}`))
+}
+
+/** Prefixes each block of `pieces` with its checksum. `block` is the number of the first. */
+export function withChecks(
+  context: Checking,
+  name: ChunkName,
+  block: number,
+  pieces: readonly Uint8Array[],
+): Uint8Array[] {
+  const { checksum, sizes } = context
+  const blobs: Uint8Array[] = []
+  let [next, left, sum] = [block, 0, 0]
+  let check = new Uint8Array(CHECK_BYTES)
+  for (const piece of pieces) {
+    for (let at = 0; at < piece.length;) {
+      if (left === 0) {
+        check = new Uint8Array(CHECK_BYTES)
+        blobs.push(check)
+        sum = seedOf(context, name, next++)
+        left = sizes.blockBytes
+      }
+      const some = piece.subarray(at, at + left)
+      sum = checksum(some, sum)
+      writeU32(check, 0, sum)
+      blobs.push(some)
+      at += some.length
+      left -= some.length
+    }
+  }
+  return blobs
+}
+
+/** Verifies and strips the block checksums. Works in place, because allocating costs more than moving the blocks. */
+export function checked(context: Checking, name: ChunkName, block: number, bytes: Uint8Array): Result<Uint8Array> {
+  let end = CHECK_BYTES
+  const step = CHECK_BYTES + context.sizes.blockBytes
+  for (let at = 0; at < bytes.length; at += step) {
+    const content = bytes.subarray(at + CHECK_BYTES, at + step)
+    const number = block + at / step
+    if (content.length === 0 || readU32(bytes, at) !== context.checksum(content, seedOf(context, name, number)))
+      return damaged(name, `block ${number} has another checksum`)
+    if (at > 0) bytes.set(content, end)
+    end += content.length
+  }
+  return { ok: true, value: bytes.subarray(CHECK_BYTES, end) }
+}
+
+export function damaged({ blob, number }: ChunkName, why: string): Result<never> {
+  return err(failure('data-corrupt', `chunk ${number} of the part ${blob.id} is damaged: ${why}`, { id: blob.id }))
+}

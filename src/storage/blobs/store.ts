@@ -1,0 +1,168 @@
+/** The blobs on one server's disk. */
+import type { Done, Failure } from '../../platform/base/index.ts'
+import { failure, ok } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { ChunkContext, Sizes } from './layout.ts'
+import { chunkOf, directoryOf, pathOf, SIZES, UNFINISHED } from './layout.ts'
+import { readBlob } from './blob-reader.ts'
+import { createBlobWriter } from './blob-writer.ts'
+import { createTurnstile } from './turnstile.ts'
+import type { ChunkName, ChunkStore, BlobEvents, BlobName, BlobWriter } from './types.ts'
+
+/** Maximum number of concurrent disk operations. */
+const PLACES = 2
+const MOST_KNOWN = 100_000
+/**
+ * New blobs are rejected above this write backlog. An upload completes once two servers have it, so the slowest of
+ * three disks could otherwise fall behind without bound.
+ */
+const MOST_WAITING_BYTES = 268_435_456
+
+/** Creates the blob store. It starts no new chunk unless `roomBytes()` is positive. */
+export function createChunkStore(
+  world: World,
+  directory: string,
+  sizes: Sizes = SIZES,
+  roomBytes: () => number = () => Number.POSITIVE_INFINITY,
+): ChunkStore {
+  const { disk, checksum } = world
+  const hasRoom = (): boolean => roomBytes() > 0
+  const context: ChunkContext = {
+    disk,
+    checksum,
+    endOfTurn: world.endOfTurn,
+    sizes,
+    directory,
+    turnstile: createTurnstile(PLACES),
+    hasRoom,
+  }
+  /** Placement groups whose directory is known to exist. */
+  const made = new Set<number>()
+  /**
+   * Active writers of blobs and of chunks under repair. Their temporary files must not be removed as crash leftovers.
+   */
+  const writing = new Map<string, ReturnType<typeof createBlobWriter>>()
+  const writersOf = ({ id }: BlobName): readonly ReturnType<typeof createBlobWriter>[] =>
+    Array.from(writing).flatMap(([key, writer]) => (key.startsWith(id) ? [writer] : []))
+  /** Ids of recently completed blobs. */
+  const known = new Set<string>()
+
+  const makeDirectory = (shard: number, done: Done<void>): void => {
+    if (made.has(shard)) return world.endOfTurn(() => done(ok()))
+    return disk.makeDirectory(directoryOf(context, shard), (result) => {
+      if (result.ok) made.add(shard)
+      done(result)
+    })
+  }
+
+  /** Removes files last to first, so that an interrupted removal leaves a prefix of the blob's chunks. */
+  const removeAll = (paths: readonly string[], done: Done<void>): void => {
+    const path = paths.at(-1)
+    if (path === undefined) return world.endOfTurn(() => done(ok()))
+    return context.turnstile<void>(
+      (ended) => disk.remove(path, ended),
+      (removed) => {
+        if (removed.ok || removed.error.code === 'not-found') removeAll(paths.slice(0, -1), done)
+        else done(removed)
+      },
+    )
+  }
+
+  const removeChunks = (blob: BlobName, chunks: number, done: Done<void>): void =>
+    removeAll(
+      Array.from({ length: chunks }, (_, number) => pathOf(context, { blob, number })),
+      done,
+    )
+
+  const write = (blob: BlobName, heard: BlobEvents, chunk: number | undefined): BlobWriter => {
+    const key = chunk === undefined ? blob.id : `${blob.id}-${chunk}`
+    const ended = (): void => void writing.delete(key)
+    const writer = createBlobWriter(
+      context,
+      blob,
+      {
+        ...heard,
+        onEnd(chunks) {
+          // A failed chunk repair must not remove the blob's other chunks.
+          if (chunks === 0 || chunk !== undefined) ended()
+          else removeChunks(blob, chunks, ended)
+        },
+      },
+      chunk,
+    )
+    writing.set(key, writer)
+    makeDirectory(blob.shard, writer.begin)
+    return {
+      get waitingBytes() {
+        return writer.waitingBytes
+      },
+      write: writer.write,
+      finish: (done) =>
+        writer.finish(() => {
+          ended()
+          if (chunk === undefined) remember(blob)
+          done()
+        }),
+      drop: writer.drop,
+    }
+  }
+
+  const remember = ({ id }: BlobName): void => {
+    known.add(id)
+    const [oldest] = known
+    if (known.size > MOST_KNOWN && oldest !== undefined) known.delete(oldest)
+  }
+
+  const refuse = ({ onFailure }: BlobEvents, why: Failure): BlobWriter => {
+    world.endOfTurn(() => onFailure(why))
+    return { waitingBytes: 0, write: () => false, finish() {}, drop() {} }
+  }
+
+  const store: ChunkStore = {
+    begin(blob, heard) {
+      let waitingBytes = 0
+      for (const writer of writing.values()) waitingBytes += writer.waitingBytes
+      return waitingBytes < MOST_WAITING_BYTES ? write(blob, heard, undefined) : refuse(heard, TOO_SLOW)
+    },
+    stateOf: (blob) => (writersOf(blob).length > 0 ? 'coming' : known.has(blob.id) ? 'here' : undefined),
+    restore({ blob, number }, heard) {
+      if (writing.has(blob.id) || writing.has(`${blob.id}-${number}`))
+        return refuse(heard, failure('already-exists', `the part ${blob.id} is being written`))
+      return write(blob, heard, number)
+    },
+    read: (blob, from, to) => readBlob(context, blob, from, to),
+    remove(blob, chunks, done) {
+      // Abort active writers, or they would report success for a blob whose first chunks are gone.
+      known.delete(blob.id)
+      for (const writer of writersOf(blob)) writer.fail(REMOVED)
+      removeChunks(blob, chunks, done)
+    },
+    list(shard, done) {
+      const within = directoryOf(context, shard)
+      context.turnstile<string[]>(
+        (ended) => disk.list(within, ended),
+        (names) => {
+          if (!names.ok) return done(names.error.code === 'not-found' ? ok([]) : names)
+          const left = names.value.filter((name) => {
+            const chunk = name.endsWith(UNFINISHED) ? chunkOf(shard, name.slice(0, -UNFINISHED.length)) : undefined
+            return chunk !== undefined && writersOf(chunk.blob).length === 0
+          })
+          const chunks = names.value.flatMap((name): ChunkName[] => {
+            const chunk = chunkOf(shard, name)
+            return chunk === undefined ? [] : [chunk]
+          })
+          return removeAll(
+            left.map((name) => `${within}/${name}`),
+            (removed) => done(removed.ok ? ok(chunks) : removed),
+          )
+        },
+      )
+    },
+    hasRoom,
+    chunkBytes: sizes.chunkBytes,
+  }
+  return store
+}
+
+const REMOVED = failure('not-found', 'the part was removed while it was being written')
+const TOO_SLOW = failure('too-many-requests', 'the disk does not keep up with the parts that come')

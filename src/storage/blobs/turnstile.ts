@@ -1,0 +1,22 @@
+/** A semaphore for disk operations. Node.js has four file system threads, and one must stay free for the WAL. */
+import type { Done } from '../../platform/base/index.ts'
+
+/** Runs an operation as soon as a permit is free. */
+export type Turnstile = <T>(run: (ended: Done<T>) => void, done: Done<T>) => void
+
+export function createTurnstile(places: number): Turnstile {
+  const waiting: (() => void)[] = []
+  let running = 0
+  return (run, done) => {
+    const begin = (): void => {
+      running++
+      run((result) => {
+        running--
+        waiting.shift()?.()
+        done(result)
+      })
+    }
+    if (running < places) begin()
+    else waiting.push(begin)
+  }
+}

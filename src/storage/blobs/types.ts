@@ -1,0 +1,94 @@
+/**
+ * The blob storage interfaces. A blob is the data of one upload request. It is streamed, never held in memory whole.
+ */
+import type { Done, Failure, MemberId } from '../../platform/base/index.ts'
+
+/**
+ * Identifies a blob within one of `SHARDS` placement groups. The blobs of a group are replicated to the same servers.
+ */
+export type BlobName = {
+  /** The placement group, from 0 to `SHARDS` - 1. */
+  readonly shard: number
+  /** 32 random hex digits, unique among all blobs. */
+  readonly id: string
+}
+
+export type BlobEvents = {
+  /** Backpressure has ended: `write` accepts data again. */
+  readonly onRoom: () => void
+  /** The blob could not be stored. Its data is removed, and no further callback follows. */
+  readonly onFailure: (why: Failure) => void
+}
+
+export interface BlobWriter {
+  /** Bytes accepted but still buffered in memory. */
+  readonly waitingBytes: number
+  /** Appends `bytes`, which must not be modified afterwards. Returns false if the caller should wait for `onRoom`. */
+  write(bytes: Uint8Array): boolean
+  /** Completes the blob. Calls `done` once it is durable, or else `onFailure`. */
+  finish(done: () => void): void
+  /** Aborts the write and removes its data. A no-op after completion or failure. */
+  drop(): void
+}
+
+export interface BlobReading {
+  /** Reads the next checksum-verified bytes; empty means EOF. One call at a time, and none after a failure. */
+  next(done: Done<Uint8Array>): void
+  /** Closes the file. A pending `next` never calls back. */
+  close(): void
+}
+
+/** Identifies one chunk file of a blob. */
+export type ChunkName = { readonly blob: BlobName; readonly number: number }
+
+/**
+ * A blob stored on the servers in `copies`. Sufficiently replicated while its placement group is at `shardRevision`.
+ */
+export type WrittenBlob = BlobName & {
+  readonly sizeBytes: number
+  readonly shardRevision: number
+  readonly copies: readonly MemberId[]
+}
+
+/** A blob being uploaded to its replicas. */
+export type BlobUpload = Omit<BlobWriter, 'finish'> & {
+  /** Completes the upload. Calls `done` once the blob is sufficiently replicated, or else `onFailure`. */
+  readonly finish: (done: (blob: WrittenBlob) => void) => void
+}
+
+/** Blob storage, whichever servers hold the replicas. */
+export interface Blobs {
+  /**
+   * Starts an upload. A finished blob must be committed by a transaction (`keepingBlob`) or abandoned with `giveUp`.
+   */
+  begin(heard: BlobEvents): BlobUpload
+  /**
+   * Call after the transaction to commit the blob failed, possibly because its placement group changed. Yields the same
+   * blob if it is still sufficiently replicated, or else a new copy. Yields undefined, and abandons the blob, if the
+   * group is unchanged or no copy can be made.
+   */
+  secure(blob: WrittenBlob, done: (blob: WrittenBlob | undefined) => void): void
+  /** Abandons a finished blob. A no-op if a transaction has committed it. */
+  giveUp(blob: BlobName): void
+  /** Reads the byte range `[from, to)`. */
+  read(blob: BlobName, from: number, to: number): BlobReading
+}
+
+/** The blobs on one server's disk. */
+export interface ChunkStore {
+  begin(blob: BlobName, heard: BlobEvents): BlobWriter
+  /** Reads the byte range `[from, to)`. */
+  read(blob: BlobName, from: number, to: number): BlobReading
+  /** `here` if completed since startup, `coming` if being written, undefined if only the disk can tell. */
+  stateOf(blob: BlobName): 'here' | 'coming' | undefined
+  /** Rewrites one missing or corrupt chunk from that chunk's bytes. Fails while the blob is being written. */
+  restore(chunk: ChunkName, heard: BlobEvents): BlobWriter
+  /** Removes up to `chunks` chunk files. Missing files are not an error. */
+  remove(blob: BlobName, chunks: number, done: Done<void>): void
+  /** Whether the disk has free space for more chunks. */
+  hasRoom(): boolean
+  /** Lists the complete chunks of a placement group, and removes temporary files left by a crash. */
+  list(shard: number, done: Done<readonly ChunkName[]>): void
+  /** Maximum chunk size. */
+  readonly chunkBytes: number
+}

@@ -1,0 +1,169 @@
+/**
+ * Checkpoints flush in-memory batches to the store. Writes go to the fresh overlay (memtable). A checkpoint freezes it,
+ * starts a new one, and commits the frozen one in segments, each with its applied indexes.
+ */
+import type { Done, Failure, GroupId, LogIndex, Writable } from '../../platform/base/index.ts'
+import { err, ok } from '../../platform/base/index.ts'
+import type { Timer, World } from '../../platform/world/index.ts'
+import { type Committer, createCommitter } from './committer.ts'
+import { DiscardedKeys } from './discarded-keys.ts'
+import { Overlay, type Segment } from './overlay.ts'
+import { putIndex } from './records.ts'
+import { type Routes, slotOf } from './routes.ts'
+import type { Store, StoreTransaction } from './store.ts'
+
+export type CheckpointHooks = {
+  /** Delay between a batch and the automatic checkpoint. */
+  readonly delayMs: number
+  readonly routes: () => Routes
+  /** Called when the applied indexes of a segment are durable. */
+  readonly onSegment: (indexes: ReadonlyMap<GroupId, LogIndex>) => void
+  /** Called when a checkpoint has written batches to the store. */
+  readonly onDurable: () => void
+  /** Called when a checkpoint completes and releases its overlay's memory. */
+  readonly onEnd: () => void
+}
+
+export interface Checkpoints {
+  readonly committer: Committer
+  /** The overlay that receives new batches. */
+  readonly fresh: Overlay
+  /** The overlay that the running checkpoint writes. */
+  readonly frozen: Overlay | undefined
+  /** Incremented whenever the set of layers changes, so that cursors know to re-seek. */
+  generation: number
+  /** The number of checkpoints that have written something. */
+  readonly count: number
+  /** Starts a checkpoint, or the next one as soon as the running one ends. */
+  start(): void
+  /** Starts a checkpoint after the usual delay, unless one is running or about to start. */
+  startLater(): void
+  /** Starts a checkpoint. Calls back once everything applied so far is durable, or with `disk-full`. */
+  request(done: Done<void>): void
+  /** Like `request`, but waits out a full disk instead of failing. */
+  flush(done: () => void): void
+  /** Closes after the running and already requested checkpoints. No batch may be applied afterwards. */
+  close(done: () => void): void
+}
+
+export function createCheckpoints(world: World, store: Store, hooks: CheckpointHooks): Checkpoints {
+  /** The number of segments of the frozen overlay that are not durable yet. */
+  let segmentsLeft = 0
+  /** Whether another checkpoint must follow the running one immediately. */
+  let isWanted = false
+  let isClosed = false
+  /** `request` callbacks waiting for the fresh and the frozen overlay. */
+  let waiting: Done<void>[] = []
+  let frozenWaiting: Done<void>[] = []
+  /** `flush` callbacks waiting for the fresh and the frozen overlay. */
+  let flushes: (() => void)[] = []
+  let frozenFlushes: (() => void)[] = []
+  let timer: Timer | undefined
+  /** Closes the committer. Set while a `close` is pending. */
+  let finish: (() => void) | undefined
+
+  const onRefused = (why: Failure): void => {
+    const all = [...frozenWaiting, ...waiting]
+    frozenWaiting = []
+    waiting = []
+    for (const done of all) done(err(why))
+    finish?.()
+  }
+
+  const freeze = (): void => {
+    timer?.cancel()
+    timer = undefined
+    isWanted = false
+    frozenWaiting = waiting
+    waiting = []
+    frozenFlushes = flushes
+    flushes = []
+    const overlay = checkpoints.fresh
+    checkpoints.frozen = overlay
+    checkpoints.fresh = new Overlay()
+    checkpoints.generation++
+    const segments = overlay.segments.filter(({ keys, indexes }) => keys.length > 0 || indexes.size > 0)
+    segmentsLeft = segments.length
+    if (segmentsLeft === 0) return world.endOfTurn(complete)
+    for (const segment of segments) {
+      checkpoints.committer.push({
+        write: (transaction) => writeSegment(transaction, hooks.routes(), segment),
+        done() {
+          hooks.onSegment(segment.indexes)
+          segmentsLeft--
+          if (segmentsLeft === 0) complete()
+        },
+      })
+    }
+  }
+
+  /** Completes a checkpoint once the whole frozen overlay is in the store. */
+  const complete = (): void => {
+    const hasWritten = checkpoints.frozen?.isEmpty === false
+    checkpoints.frozen = undefined
+    checkpoints.generation++
+    const done = frozenWaiting
+    const flushed = frozenFlushes
+    frozenWaiting = []
+    frozenFlushes = []
+    if (hasWritten) checkpoints.count++
+    if (isClosed ? waiting.length + flushes.length > 0 : isWanted) freeze()
+    else if (!checkpoints.fresh.isEmpty) checkpoints.startLater()
+    for (const each of done) each(ok())
+    for (const each of flushed) each()
+    if (hasWritten) hooks.onDurable()
+    if (checkpoints.frozen === undefined) finish?.()
+    hooks.onEnd()
+  }
+
+  const checkpoints: Writable<Checkpoints> = {
+    committer: createCommitter(world, store, onRefused),
+    fresh: new Overlay(),
+    frozen: undefined,
+    generation: 0,
+    count: 0,
+    start() {
+      isWanted = true
+      if (checkpoints.frozen === undefined) freeze()
+    },
+    startLater() {
+      if (timer !== undefined || checkpoints.frozen !== undefined || isClosed) return
+      timer = world.clock.setTimer(hooks.delayMs, () => {
+        timer = undefined
+        checkpoints.start()
+      })
+    },
+    request(done) {
+      const { refusal } = checkpoints.committer
+      if (refusal !== undefined) return world.endOfTurn(() => done(err(refusal)))
+      waiting.push(done)
+      return checkpoints.start()
+    },
+    flush(done) {
+      flushes.push(done)
+      checkpoints.start()
+    },
+    close(done) {
+      isClosed = true
+      timer?.cancel()
+      finish = () => {
+        finish = undefined
+        checkpoints.committer.end(done)
+      }
+      if (checkpoints.frozen === undefined) finish()
+    },
+  }
+  return checkpoints
+}
+
+function writeSegment(transaction: StoreTransaction, routes: Routes, segment: Segment): void {
+  const { keys, values } = segment
+  for (let i = 0; i < keys.length; i++) {
+    const key = keys[i] as Uint8Array | DiscardedKeys
+    const value = values[i]
+    if (key instanceof DiscardedKeys) key.visit((each) => transaction.remove(slotOf(routes, each), each))
+    else if (value === undefined) transaction.remove(slotOf(routes, key), key)
+    else transaction.put(slotOf(routes, key), key, value)
+  }
+  for (const [group, index] of segment.indexes) putIndex(transaction, group, index)
+}

@@ -1,0 +1,126 @@
+/**
+ * Submits pipelined commits to the store in order, one per turn. Commits that fail on a full disk are retried in order
+ * before any later one. Any other failure leaves the disk state unknown and stops the server (architecture rule 6).
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import { exponentialBounds, Histogram, invariant } from '../../platform/base/index.ts'
+import type { Timer, World } from '../../platform/world/index.ts'
+import type { Store, StoreTransaction } from './store.ts'
+
+export type Commit = {
+  readonly write: (transaction: StoreTransaction) => void
+  readonly done: () => void
+  /** Monotonic time at which this commit was last submitted. */
+  beganMs?: number
+}
+
+export interface Committer {
+  push(commit: Commit): void
+  /** The number of commits that are not finished. */
+  readonly length: number
+  /** Why the latest commit attempt failed, if it did. */
+  readonly refusal: Failure | undefined
+  /** The duration of successful commits. */
+  readonly seconds: Histogram
+  /** Calls back once no commit is in flight: all succeeded, or the disk is full and the rest are dropped. */
+  end(done: () => void): void
+}
+
+/** Same buckets as etcd's backend commit duration metric. */
+export const COMMIT_BOUNDS: readonly number[] = exponentialBounds(0.001, 2, 14)
+/** Maximum number of commits in flight, which also bounds the store's memory. */
+const MAX_UNDER_WAY = 8
+const FULL_RETRY_MS = 500
+/** Timeout for a retry after a full disk. LMDB may never call back once it has failed permanently. */
+const RETRY_LIMIT_MS = 120_000
+
+export function createCommitter(world: World, store: Store, onRefused: (why: Failure) => void): Committer {
+  let waiting: Commit[] = []
+  const underWay: Commit[] = []
+  const seconds = new Histogram(COMMIT_BOUNDS)
+  let feeding = false
+  /** Failed commits, in order, held until the others in flight settle. */
+  let refused: Commit[] = []
+  let refusal: Failure | undefined
+  let retry: Timer | undefined
+  let limit: Timer | undefined
+  let ended: (() => void) | undefined
+
+  const pump = (): void => {
+    if (feeding || refused.length > 0 || retry !== undefined) return
+    if (waiting.length === 0 || underWay.length >= MAX_UNDER_WAY) return
+    feeding = true
+    world.endOfTurn(() => {
+      feeding = false
+      if (refused.length > 0) return
+      const commit = waiting.shift()
+      if (commit === undefined) return
+      underWay.push(commit)
+      commit.beganMs = world.clock.monotonicMs()
+      store.commit(commit.write, (result) => settle(commit, result.ok ? undefined : result.error))
+      pump()
+    })
+  }
+
+  const settle = (commit: Commit, failed: Failure | undefined): void => {
+    limit?.cancel()
+    limit = undefined
+    invariant(underWay.shift() === commit, 'commits-in-order')
+    if (failed === undefined) {
+      invariant(refused.length === 0, 'nothing-overtakes-a-refused-commit')
+      refusal = undefined
+      if (commit.beganMs !== undefined) seconds.observe((world.clock.monotonicMs() - commit.beganMs) / 1000)
+      commit.done()
+      if (ended !== undefined && underWay.length + waiting.length === 0) return ended()
+      return pump()
+    }
+    invariant(failed.code === 'disk-full', 'engine-commits', failed.message)
+    refusal = failed
+    refused.push(commit)
+    if (underWay.length > 0) return
+    waiting = [...refused, ...waiting]
+    refused = []
+    world.diagnostics.log('error', 'checkpoint-failed', { code: failed.code, message: failed.message })
+    onRefused(failed)
+    if (ended !== undefined) {
+      waiting = []
+      return ended()
+    }
+    retry = world.clock.setTimer(FULL_RETRY_MS, again)
+  }
+
+  const again = (): void => {
+    retry = undefined
+    limit = world.clock.setTimer(RETRY_LIMIT_MS, () =>
+      invariant(false, 'engine-commits', `no commit ended within ${RETRY_LIMIT_MS} ms of a full disk`),
+    )
+    pump()
+  }
+
+  return {
+    push(commit) {
+      waiting.push(commit)
+      pump()
+    },
+    get length() {
+      return waiting.length + underWay.length + refused.length
+    },
+    get refusal() {
+      return refusal
+    },
+    seconds,
+    end(done) {
+      // If `end` is called from a commit's callback, both it and `settle` see the end. Call `done` only once.
+      let isTold = false
+      ended = () => {
+        if (!isTold) done()
+        isTold = true
+      }
+      if (underWay.length + refused.length === 0 && (waiting.length === 0 || retry !== undefined)) {
+        retry?.cancel()
+        waiting = []
+        ended()
+      }
+    },
+  }
+}

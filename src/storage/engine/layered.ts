@@ -1,0 +1,189 @@
+/**
+ * An engine over a store. Batches that are not yet durable live in in-memory *overlays* (memtables) until a checkpoint
+ * flushes them (`checkpoints.ts`), so the store always holds a prefix of the batches. Reads merge the fresh overlay,
+ * the frozen one and the store.
+ */
+import type { Result, Writable } from '../../platform/base/index.ts'
+import { err, failure, invariant, logIndex, ok } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { createCheckpoints } from './checkpoints.ts'
+import { MergedCursor } from './merged-cursor.ts'
+import type { Overlay } from './overlay.ts'
+import { readRecords } from './records.ts'
+import { createRestores } from './restores.ts'
+import { partsOf, type Routes, slotOf } from './routes.ts'
+import type { Store, StoreView } from './store.ts'
+import { storeCursor } from './store-cursor.ts'
+import type { Engine, EngineOptions, EngineReader, EngineSnapshot, EngineWriter } from './types.ts'
+
+const MAX_SNAPSHOTS = 4
+
+/** Returned by `lookup` for a key that is not in the overlay. A deleted key yields undefined. */
+const MISSING: unique symbol = Symbol('missing')
+
+/** What a reader sees: the overlays (newest first), the store's routes, and optionally a pinned view of the store. */
+type Shown = {
+  readonly layers: () => readonly Overlay['map'][]
+  readonly routes: () => Routes
+  readonly generation: () => number
+  readonly version: () => number
+  readonly view: StoreView | undefined
+}
+
+function readerOver(store: Store, { layers, routes, generation, version, view }: Shown): EngineReader {
+  return {
+    get(key) {
+      for (const layer of layers()) {
+        const found = layer.lookup(key, MISSING)
+        if (found !== MISSING) return found
+      }
+      return store.get(slotOf(routes(), key), key, view)
+    },
+    scan(start, end, scanOptions = {}) {
+      const reverse = scanOptions.reverse === true
+      return new MergedCursor(
+        () => [
+          ...layers().map((layer) => layer.cursor(start, end, reverse)),
+          storeCursor(store, partsOf(routes(), start, end), scanOptions, view),
+        ],
+        generation,
+        version,
+        reverse,
+      )
+    },
+  }
+}
+
+/** Opens the engine. `path` names the store in messages. Failures: engine-damaged, data-newer. */
+export function openLayeredEngine(world: World, options: EngineOptions, store: Store, path: string): Result<Engine> {
+  const records = readRecords(store, path)
+  if (!records.ok) return records
+  const { applied } = records.value
+  const durable = new Map(applied)
+  const views = new Set<StoreView>()
+  let isClosed = false
+
+  const overlayBytes = (): number => checkpoints.fresh.sizeBytes + (checkpoints.frozen?.sizeBytes ?? 0)
+
+  const updatePressure = (): void => {
+    const now = overlayBytes() > options.maxOverlayBytes
+    if (now === engine.underPressure) return
+    engine.underPressure = now
+    options.onPressure(now)
+  }
+
+  const checkpoints = createCheckpoints(world, store, {
+    delayMs: options.checkpointDelayMs,
+    routes: () => restores.routes,
+    onSegment(indexes) {
+      for (const [group, index] of indexes) durable.set(group, index)
+    },
+    onDurable: () => options.onDurable(),
+    onEnd: updatePressure,
+  })
+
+  const restores = createRestores(world, store, checkpoints.committer, records.value.routes, {
+    flush: (then) => checkpoints.flush(then),
+    swapped(group, index) {
+      for (const indexes of [applied, durable]) {
+        if (index === undefined) indexes.delete(group)
+        else indexes.set(group, index)
+      }
+      checkpoints.generation++
+      options.onDurable()
+    },
+  })
+
+  const writer: EngineWriter = {
+    put(key, value) {
+      invariant(key.length > 0 && key.length <= store.maxKeyBytes, 'engine-key-size', () => `${key.length} bytes`)
+      checkpoints.fresh.write(key, value)
+    },
+    remove: (key) => checkpoints.fresh.write(key, undefined),
+    discard: (key) => checkpoints.fresh.discard(key),
+    note: (key, value) => checkpoints.fresh.commit(key, value),
+  }
+
+  const reader = readerOver(store, {
+    layers: () =>
+      checkpoints.frozen === undefined ? [checkpoints.fresh.map] : [checkpoints.fresh.map, checkpoints.frozen.map],
+    routes: () => restores.routes,
+    generation: () => checkpoints.generation,
+    version: () => checkpoints.fresh.map.version,
+    view: undefined,
+  })
+
+  const engine: Writable<Engine> = {
+    maxKeyBytes: store.maxKeyBytes,
+    get: (key) => reader.get(key),
+    scan: (start, end, scanOptions) => reader.scan(start, end, scanOptions),
+    applyBatch(group, index, write) {
+      invariant(!isClosed, 'engine-open')
+      invariant(!restores.isSwapping(group), 'no-batch-during-swap', () => `group ${group}`)
+      write(writer)
+      const to = typeof index === 'function' ? index() : index
+      invariant(to >= (applied.get(group) ?? 0), 'applied-never-back', () => `group ${group}: ${to}`)
+      applied.set(group, to)
+      checkpoints.fresh.endBatch(group, to)
+      checkpoints.startLater()
+      if (checkpoints.fresh.sizeBytes > options.checkpointBytes) checkpoints.start()
+      updatePressure()
+    },
+    appliedIndex: (group) => applied.get(group) ?? logIndex(0),
+    durableIndex: (group) => durable.get(group) ?? logIndex(0),
+    underPressure: false,
+    checkpoint(done) {
+      invariant(!isClosed, 'engine-open')
+      checkpoints.request(done)
+    },
+    openSnapshot(most = MAX_SNAPSHOTS): Result<EngineSnapshot> {
+      if (views.size >= most)
+        return err(failure('too-many-requests', `${views.size} snapshots are open, the limit is ${MAX_SNAPSHOTS}`))
+      const view = store.pin()
+      views.add(view)
+      const { fresh, frozen } = checkpoints
+      const layers = frozen === undefined ? [fresh.map.snapshot()] : [fresh.map.snapshot(), frozen.map]
+      const indexes = new Map(applied)
+      const { routes } = restores
+      const never = (): number => 0
+      return ok({
+        reader: readerOver(store, {
+          layers: () => layers,
+          routes: () => routes,
+          generation: never,
+          version: never,
+          view,
+        }),
+        appliedIndex: (group) => indexes.get(group) ?? logIndex(0),
+        close() {
+          if (views.delete(view)) view.close()
+        },
+      })
+    },
+    openRestore: (group, start, end) => restores.open(group, start, end),
+    erase: (group, start, end, done) => restores.erase(group, start, end, done),
+    defragment(done) {
+      invariant(!isClosed, 'engine-open')
+      store.compact(done)
+    },
+    sizeBytes: () => store.sizeBytes() + overlayBytes(),
+    stats: () => ({
+      diskBytes: store.sizeBytes(),
+      inUseBytes: store.inUseBytes(),
+      overlayBytes: overlayBytes(),
+      checkpoints: checkpoints.count,
+      commitSeconds: checkpoints.committer.seconds,
+    }),
+    close(done) {
+      invariant(!isClosed, 'engine-open')
+      isClosed = true
+      restores.close()
+      checkpoints.close(() => {
+        for (const view of views) view.close()
+        views.clear()
+        store.close(done)
+      })
+    },
+  }
+  return ok(engine)
+}

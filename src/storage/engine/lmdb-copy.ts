@@ -1,0 +1,77 @@
+/** Defragmentation: copies the LMDB file without its free pages, since the file never shrinks by itself. */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { err, invariant, ok } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { CHAIN_KEY, type Databases, LOCK, openDatabases, TREES } from './lmdb-databases.ts'
+import { causeOf, explain, problem } from './lmdb-failure.ts'
+import { checkFile, fileAfter, setCurrentFile } from './lmdb-file.ts'
+
+/** An lmdb method missing from its published types. */
+type Copying = { backup(path: string, compact: boolean): Promise<void> }
+
+/**
+ * Makes a compacted copy on an LMDB thread, then durably switches to it. No commit may run meanwhile. Crash-safe,
+ * because both files have the same contents.
+ */
+export function copyFile(
+  world: World,
+  directory: string,
+  from: Databases,
+  done: (result: Result<Databases>) => void,
+): void {
+  const { disk } = world
+  const name = fileAfter(from.name)
+  const path = `${directory}/${name}`
+  const giveUp = (why: Failure): void => disk.remove(path, () => disk.remove(`${path}${LOCK}`, () => done(err(why))))
+  const count = (): void => {
+    let copy: Databases
+    try {
+      copy = openDatabases(world, directory, name)
+    } catch (error) {
+      return giveUp(problem(error))
+    }
+    const abandon = (why: Failure): void =>
+      void copy.root.close().then(
+        () => world.endOfTurn(() => giveUp(why)),
+        (error: unknown) => world.endOfTurn(() => invariant(false, 'lmdb-closes', String(error))),
+      )
+    const { chain, whenHeard } = copy
+    // The first transaction in a compacted copy must be small. The copy has no free pages, so if the free list needed a
+    // page of its own, LMDB would search the unwritten list, read invalid memory and crash.
+    return void chain.put(CHAIN_KEY, CHAIN_KEY, chain.getEntry(CHAIN_KEY)?.version as number).then(
+      () =>
+        world.endOfTurn(() =>
+          setCurrentFile(world, directory, name, (set) => {
+            if (set.ok) return done(ok(copy))
+            const { code, message } = set.error
+            // After any other error it is unknown which file is current, so the server must not write to either.
+            invariant(code === 'disk-full', 'lmdb-current-file', message)
+            return abandon(set.error)
+          }),
+        ),
+      (error: unknown) => causeOf(world, error, whenHeard, (cause) => explain(world, directory, cause, abandon)),
+    )
+  }
+  const makeDurable = (): void =>
+    disk.open(path, { create: false }, (opened) => {
+      if (!opened.ok) return giveUp(opened.error)
+      const copy = opened.value
+      return copy.datasync((synced) =>
+        copy.close(() => {
+          if (!synced.ok) return giveUp(synced.error)
+          return disk.syncDirectory(directory, (named) => {
+            if (!named.ok) return giveUp(named.error)
+            return checkFile(world, path, TREES, 0, (checked) => (checked.ok ? count() : giveUp(checked.error)))
+          })
+        }),
+      )
+    })
+  // A crash may have left an earlier copy, and the library does not overwrite files.
+  disk.remove(path, () => {
+    const copied = (from.root as unknown as Copying).backup(path, true)
+    copied.then(
+      () => world.endOfTurn(makeDurable),
+      (error: unknown) => world.endOfTurn(() => giveUp(problem(error))),
+    )
+  })
+}

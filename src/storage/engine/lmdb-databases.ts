@@ -1,0 +1,91 @@
+/** Opens an LMDB file and its named databases (trees). `lmdb.ts` explains the design. */
+import { open as openLibrary } from 'lmdb'
+import type { Database, RootDatabase } from 'lmdb'
+import type { World } from '../../platform/world/index.ts'
+import type { TreeContent } from './lmdb-expected.ts'
+import { PAGE_BYTES } from './lmdb-pages.ts'
+import { arenaEncoder, type ReadMode, type Sound, soundValue, type Stored } from './lmdb-values.ts'
+import { type WhenHeard, type Writer, writeInTurn } from './lmdb-writer.ts'
+import { META_SLOT, type StoreTransaction } from './store.ts'
+
+/** One slot (LMDB database) for metadata, the rest for data. Limits how many key ranges can be restored. */
+export const SLOTS = 128
+/** Suffix of LMDB's lock file, which is removed after the data file is closed. */
+export const LOCK = '-lock'
+
+/** Key and initial value of the sequence number that each commit increments. */
+export const CHAIN_KEY: Uint8Array = Uint8Array.of(1)
+export const CHAIN_START = 1
+
+export type Slot = Database<Stored, Uint8Array>
+
+export type Databases = {
+  readonly name: string
+  readonly path: string
+  readonly root: RootDatabase<Uint8Array, Uint8Array>
+  readonly chain: Database<Uint8Array, Uint8Array>
+  readonly slots: readonly Slot[]
+  /** Adds changes to the transaction that the library is collecting. */
+  readonly transaction: StoreTransaction
+  readonly reading: ReadMode
+  readonly sound: Sound
+  readonly whenHeard: WhenHeard
+  /** Cached because every write needs the sizes. Reset to undefined by each commit. */
+  readonly sizes: { wholeBytes: number | undefined; inUseBytes: number | undefined }
+}
+
+export function openDatabases(world: World, directory: string, name: string, isNew = false): Databases {
+  const path = `${directory}/${name}`
+  const root = openLibrary<Uint8Array, Uint8Array>({
+    ...BINARY,
+    path,
+    noSubdir: true,
+    maxDbs: SLOTS + 1,
+    pageSize: PAGE_BYTES,
+    permissionsMode: 0o600,
+    compression: false,
+    // Event-turn batching creates a promise with no handler, whose rejection would kill the process.
+    eventTurnBatching: false,
+    overlappingSync: false,
+    // Syncs are unnecessary for a new file, because only its copy has to be durable.
+    noSync: isNew,
+    noMetaSync: false,
+    useWritemap: false,
+    mapAsync: false,
+  } as Parameters<typeof openLibrary>[0])
+  const whenHeard = writeInTurn((root as unknown as { readonly env: Writer }).env)
+  const slots: Slot[] = []
+  const reading: ReadMode = { isHeadWanted: false }
+  for (let slot = 0; slot < SLOTS; slot++) {
+    // The library's types have no `encoder`.
+    const options = { name: nameOf(slot), ...BINARY, encoder: arenaEncoder(world.checksum, reading) } as {
+      name: string
+    }
+    slots.push(root.openDB<Stored, Uint8Array>(options))
+  }
+  const chain = root.openDB<Uint8Array, Uint8Array>({ name: 'chain', ...BINARY, useVersions: true })
+  const sound: Databases['sound'] = (key, stored) => soundValue(world.checksum, key, stored, path)
+  const sizes = { wholeBytes: undefined, inUseBytes: undefined }
+  return { name, path, root, slots, chain, transaction: changesOf(slots), reading, sound, whenHeard, sizes }
+}
+
+function changesOf(slots: readonly Slot[]): StoreTransaction {
+  const slotOf = (slot: number): Slot => slots[slot] as Slot
+  return {
+    put: (slot, key, value) => void slotOf(slot).put(key, { key, value } as unknown as Stored),
+    remove: (slot, key) => void slotOf(slot).remove(key),
+    clear: (slot) => void slotOf(slot).clearAsync(),
+  }
+}
+
+const BINARY = { keyEncoding: 'binary', encoding: 'binary', cache: false } as const
+
+/** The expected LMDB trees, by name. */
+export const TREES: ReadonlyMap<string, TreeContent> = new Map([
+  ['chain', 'chain'],
+  ...Array.from({ length: SLOTS }, (_, slot) => [nameOf(slot), 'pairs'] as const),
+])
+
+function nameOf(slot: number): string {
+  return slot === META_SLOT ? 'meta' : `data-${slot}`
+}

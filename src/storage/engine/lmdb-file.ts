@@ -1,0 +1,167 @@
+/**
+ * Finds the current LMDB data file and verifies it (`lmdb-check.ts`) before the library opens it.
+ * Source: LMDB `mdb.c`, mdb_env_read_header, mdb_pick_meta.
+ */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { err, failure, ok, text, utf8 } from '../../platform/base/index.ts'
+import type { DiskFile, World } from '../../platform/world/index.ts'
+import { createLmdbCheck, type LmdbCheck } from './lmdb-check.ts'
+import type { TreeContent, Problem } from './lmdb-expected.ts'
+import { FORMAT, type Meta, metaAt, PAGE_BYTES } from './lmdb-pages.ts'
+
+export const FILE = 'data.mdb'
+/** The name of a new file until it is complete. */
+export const NEW_FILE = 'new.mdb'
+
+/** Pointer file that names the current data file. If it is absent, `FILE` is current. */
+const CURRENT = 'current'
+const COMPACTED = /^data-(\d{1,15})\.mdb$/
+
+/**
+ * Finds the name of the current data file. `names` lists the directory. Failures: engine-damaged, and errors of the
+ * disk.
+ */
+export function currentFile(
+  world: World,
+  directory: string,
+  names: readonly string[],
+  done: (result: Result<string>) => void,
+): void {
+  if (!names.includes(CURRENT)) return done(ok(FILE))
+  const path = `${directory}/${CURRENT}`
+  world.disk.readWhole(path, PAGE_BYTES, (read) => {
+    if (!read.ok) return done(read)
+    const name = text(read.value).trim()
+    if (name === FILE || COMPACTED.test(name)) return done(ok(name))
+    return done(err(failure('engine-damaged', `${path} names no file of this engine`, { file: path })))
+  })
+}
+
+/** Durably makes `name` the current data file. */
+export function setCurrentFile(
+  world: World,
+  directory: string,
+  name: string,
+  done: (result: Result<void>) => void,
+): void {
+  world.disk.replace(`${directory}/${CURRENT}`, [utf8(`${name}\n`)], done)
+}
+
+/** The file name for the next defragmented copy of `name`. */
+export function fileAfter(name: string): string {
+  return `data-${Number(COMPACTED.exec(name)?.[1] ?? 0) + 1}.mdb`
+}
+
+/** Removes all other data files and their locks: unfinished copies, and files that were replaced by their copy. */
+export function removeOthers(
+  world: World,
+  directory: string,
+  names: readonly string[],
+  current: string,
+  done: () => void,
+): void {
+  const isOther = (name: string): boolean => {
+    const file = name.replace(/-lock$/, '')
+    return file !== current && (file === FILE || COMPACTED.test(file))
+  }
+  const [first, ...rest] = names.filter(isOther)
+  if (first === undefined) return done()
+  world.disk.remove(`${directory}/${first}`, () => removeOthers(world, directory, rest, current, done))
+}
+
+/** Concurrent reads, so that I/O overlaps with checking. */
+const READS = 2
+/** Trailing free pages may never have been written, so the last page may lie this far past the end of the file. */
+const MOST_UNWRITTEN_PAGES = 1 << 20
+
+/**
+ * Verifies, over many turns, that the file is safe for LMDB to open. Above `wholeBytes` only the meta pages are
+ * checked. Failures: engine-damaged, data-newer, and disk errors.
+ */
+export function checkFile(
+  world: World,
+  path: string,
+  trees: ReadonlyMap<string, TreeContent>,
+  wholeBytes: number,
+  done: (result: Result<void>) => void,
+): void {
+  // The library must also be able to open the lock file, which it creates if there is none.
+  const openLock = (): void =>
+    world.disk.open(`${path}-lock`, { create: true }, (lock) => (lock.ok ? lock.value.close(done) : done(lock)))
+  world.disk.open(path, { create: false }, (opened) => {
+    if (!opened.ok) return done(opened)
+    const file = opened.value
+    const end = (result: Result<void>): void => file.close(() => (result.ok ? openLock() : done(result)))
+    return file.size((size) => {
+      if (!size.ok) return end(size)
+      const filePages = Math.floor(size.value / PAGE_BYTES)
+      return file.read(0, 2 * PAGE_BYTES, (head) => {
+        if (!head.ok) return end(head)
+        const meta = newestMeta(head.value, filePages, path)
+        if (!meta.ok || size.value > wholeBytes) return end(meta.ok ? ok() : meta)
+        const check = createLmdbCheck({ meta: meta.value, filePages, trees, checksum: world.checksum })
+        return readAll(file, check, end)
+      })
+    })
+  })
+}
+
+/** Picks the newest meta page as LMDB does. Failures: engine-damaged, data-newer. */
+function newestMeta(head: Uint8Array, filePages: number, path: string): Result<Meta> {
+  if (filePages < 2) return damaged(path, { page: 0, expected: 'two meta pages, and the file ends' })
+  const view = new DataView(head.buffer, head.byteOffset, head.byteLength)
+  const metas: Meta[] = []
+  for (const page of [0, 1]) {
+    const meta = metaAt(view, page * PAGE_BYTES)
+    if (typeof meta === 'string') return damaged(path, { page, expected: meta })
+    if ('newer' in meta) {
+      const known = `this version knows up to ${FORMAT}`
+      return err(failure('data-newer', `${path} has LMDB's format ${meta.newer}; ${known}`, { file: path }))
+    }
+    metas.push(meta)
+  }
+  const [even, odd] = metas as [Meta, Meta]
+  const newest = odd.transaction > even.transaction ? odd : even
+  const page = newest === odd ? 1 : 0
+  // A new file and a copy have written only one of their two meta pages so far.
+  const isOther = newest === odd ? isUnwritten(even) : isUnwritten(odd)
+  if ((!isOther && Math.abs(even.transaction - odd.transaction) !== 1) || newest.transaction % 2 !== page)
+    return damaged(path, { page, expected: 'two transactions that follow each other' })
+  const { lastPage } = newest
+  if (lastPage < 1 || lastPage >= filePages + MOST_UNWRITTEN_PAGES)
+    return damaged(path, { page, expected: `a last page within the file, and says ${lastPage}` })
+  return ok(newest)
+}
+
+function isUnwritten({ transaction, main }: Meta): boolean {
+  return transaction === 0 && main.root === undefined
+}
+
+function readAll(file: DiskFile, check: LmdbCheck, done: (result: Result<void>) => void): void {
+  let underWay = 0
+  let failed: Failure | undefined
+  const mayRead = (): boolean => underWay < READS && failed === undefined
+  const pump = (): void => {
+    while (mayRead()) {
+      const reading = check.next()
+      if (reading === undefined) break
+      underWay++
+      file.read(reading.page * PAGE_BYTES, reading.pages * PAGE_BYTES, (read) => {
+        underWay--
+        if (read.ok) reading.take(read.value)
+        else failed = read.error
+        pump()
+      })
+    }
+    if (underWay > 0) return
+    if (failed !== undefined) done(err(failed))
+    else done(check.problem === undefined ? ok() : damaged(file.path, check.problem))
+  }
+  pump()
+}
+
+function damaged(path: string, { page, expected }: Problem): Result<never> {
+  return err(
+    failure('engine-damaged', `${path} is damaged: page ${page} should have ${expected}`, { file: path, page }),
+  )
+}

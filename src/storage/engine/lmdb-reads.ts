@@ -1,0 +1,59 @@
+/** Reads ordered pairs from lmdb's file. */
+import type { Transaction } from 'lmdb'
+import { EMPTY } from '../../platform/base/index.ts'
+import type { Databases, Slot } from './lmdb-databases.ts'
+import type { Pair, ReadOptions } from './store.ts'
+
+export type Run = ReadOptions & { readonly start: Uint8Array }
+
+function rangeOf(
+  { start, reverse, exclusive, limit, until }: Run,
+  pinned: Transaction | undefined,
+): Parameters<Slot['getRange']>[0] & object {
+  return {
+    start: start.length === 0 ? FIRST : start,
+    // The end is always given, because the library's default for a reverse range leaves out the lowest key.
+    end: until as Uint8Array,
+    reverse,
+    limit,
+    exclusiveStart: exclusive,
+    transaction: pinned as Transaction,
+  }
+}
+
+export function readRun({ slots, sound }: Databases, slot: number, run: Run, pinned?: Transaction): Pair[] {
+  const from = slots[slot] as Slot
+  const pairs: Pair[] = []
+  if (run.reverse && run.start.length === 0) return pairs
+  const range = rangeOf(run, pinned)
+  if (run.keysOnly === true) {
+    for (const key of from.getKeys(range)) pairs.push({ key, value: EMPTY })
+    return pairs
+  }
+  const { maxBytes = Number.POSITIVE_INFINITY } = run
+  let sizeBytes = 0
+  for (const { key, value: stored } of from.getRange(range)) {
+    const value = sound(key, stored)
+    pairs.push({ key, value })
+    sizeBytes += value.length
+    if (sizeBytes >= maxBytes) break
+  }
+  return pairs
+}
+
+export function readHeads({ slots, reading }: Databases, slot: number, run: Run, pinned?: Transaction): Pair[] {
+  const from = slots[slot] as Slot
+  const pairs: Pair[] = []
+  if (run.reverse && run.start.length === 0) return pairs
+  reading.isHeadWanted = true
+  try {
+    // With `isHeadWanted` the decoder returns the value's prefix directly, so each result is already a `Pair`.
+    for (const pair of from.getRange(rangeOf(run, pinned))) pairs.push(pair as unknown as Pair)
+  } finally {
+    reading.isHeadWanted = false
+  }
+  return pairs
+}
+
+const FIRST: Uint8Array = Uint8Array.of(0)
+export const EVERYTHING: Run = { start: FIRST, reverse: false, exclusive: false, limit: Number.POSITIVE_INFINITY }

@@ -1,0 +1,215 @@
+/**
+ * The LMDB-backed store. Commits run on the library's thread, one write transaction at a time. Only the `lmdb` files
+ * use the library and its promises (architecture rules 1 and 3).
+ *
+ * LMDB is copy-on-write: a transaction writes and syncs unused pages, then writes the meta page with O_DSYNC. After a
+ * power loss the file holds the last committed transaction or the one in progress. That depends on this sync order, so
+ * noSync, noMetaSync and mapAsync stay off, as do useWritemap (the OS could flush any page at any time) and
+ * overlappingSync (the library's default, which commits before it syncs).
+ *
+ * The library merges later batches into the running transaction, so they share a sync, and transactions are serialized
+ * (`lmdb-writer.ts`). So that no batch succeeds after a failed one, each is conditional on a sequence number written by
+ * its predecessor. Synchronous transactions could split a running batch, and are used only while opening.
+ */
+import type { Transaction } from 'lmdb'
+import type { Result } from '../../platform/base/index.ts'
+import { err, failure, invariant, ok } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { commit, commitsInto, holdBack, letIn } from './lmdb-commits.ts'
+import { copyFile } from './lmdb-copy.ts'
+import { CHAIN_KEY, CHAIN_START, type Databases, LOCK, openDatabases, SLOTS, TREES } from './lmdb-databases.ts'
+import { problem } from './lmdb-failure.ts'
+import { checkFile, currentFile, FILE, NEW_FILE, removeOthers } from './lmdb-file.ts'
+import { PAGE_BYTES } from './lmdb-pages.ts'
+import { EVERYTHING, readHeads, readRun } from './lmdb-reads.ts'
+import { taken } from './lmdb-values.ts'
+import { META_SLOT, type Store, type StoreView } from './store.ts'
+
+/** The longest key that lmdb accepts with pages of 4096 bytes. */
+const MAX_KEY_BYTES = 1978
+const MAX_NEW_FILE_BYTES = 16 * 1024 * 1024
+
+/**
+ * Files up to this size are fully verified on every start (about 400 MB/s), larger ones only after an unclean shutdown.
+ */
+const CHEAP_BYTES = 2 ** 31
+
+/** lmdb methods missing from its published types. */
+type Untyped = {
+  /** Returns a buffer that the next read overwrites. Its `length` is the size of the value. */
+  getBinaryFast(key: Uint8Array, options?: { readonly transaction: Transaction }): Uint8Array | undefined
+}
+type Info = { readonly env: { info(): { readonly lastPageNumber: number } } }
+type PageCounts = {
+  readonly treeBranchPageCount: number
+  readonly treeLeafPageCount: number
+  readonly overflowPages: number
+}
+
+/**
+ * Opens the store, and creates its file if there is none. Failures: engine-damaged, data-newer, and errors of the disk.
+ */
+export function openLmdbStore(world: World, directory: string, done: (result: Result<Store>) => void): void {
+  const { disk } = world
+  const open = (names: readonly string[]): void =>
+    currentFile(world, directory, names, (current) => {
+      if (!current.ok) return done(current)
+      const name = current.value
+      const path = `${directory}/${name}`
+      const endedWell = !names.includes(`${name}${LOCK}`)
+      checkFile(world, path, TREES, endedWell ? CHEAP_BYTES : Number.POSITIVE_INFINITY, (checked) => {
+        if (!checked.ok) return done(checked)
+        removeOthers(world, directory, names, name, () => {
+          done(openFile(world, directory, name))
+        })
+      })
+    })
+  disk.makeDirectory(directory, (made) => {
+    if (!made.ok) return done(made)
+    disk.list(directory, (names) => {
+      if (!names.ok) return done(names)
+      if (names.value.includes(FILE) || names.value.includes('current')) return open(names.value)
+      create(world, directory, (created) => (created.ok ? open([FILE]) : done(created)))
+    })
+  })
+}
+
+function openFile(world: World, directory: string, name: string): Result<Store> {
+  try {
+    const databases = openDatabases(world, directory, name)
+    // Read the metadata now, so that corruption fails the open.
+    readRun(databases, META_SLOT, EVERYTHING)
+    return ok(storeOver(world, directory, databases))
+  } catch (error) {
+    const path = `${directory}/${name}`
+    return err(failure('engine-damaged', `${path} cannot be opened: ${String(error)}`, { file: path }))
+  }
+}
+
+/** Creates the data file atomically and durably, by way of a temporary file. */
+function create(world: World, directory: string, done: (result: Result<void>) => void): void {
+  const { disk } = world
+  const path = `${directory}/${NEW_FILE}`
+  const clear = (then: () => void): void => disk.remove(path, () => disk.remove(`${path}${LOCK}`, then))
+  clear(() => {
+    const { root, chain } = openDatabases(world, directory, NEW_FILE, true)
+    chain.putSync(CHAIN_KEY, CHAIN_KEY, CHAIN_START)
+    void root.close().then(() =>
+      disk.readWhole(path, MAX_NEW_FILE_BYTES, (read) => {
+        if (!read.ok) return done(read)
+        disk.replace(`${directory}/${FILE}`, [read.value], (replaced) => clear(() => done(replaced)))
+      }),
+    )
+  })
+}
+
+function storeOver(world: World, directory: string, databases: Databases): Store {
+  const commits = commitsInto(world, directory, databases)
+  const views = new Map<StoreView, { readonly pinned: Transaction; readonly of: Databases }>()
+  /** Files superseded by defragmentation but still pinned by open views. */
+  const replaced = new Set<Databases>()
+  let isCompacting = false
+  let closeWanted: (() => void) | undefined
+
+  /** Closes and removes replaced files that no view uses. */
+  const removeReplaced = (): void => {
+    for (const one of replaced) {
+      if ([...views.values()].some(({ of }) => of === one)) continue
+      replaced.delete(one)
+      const { root, path } = one
+      const remove = (): void => world.disk.remove(path, () => world.disk.remove(`${path}${LOCK}`, () => undefined))
+      root.close().then(
+        () => world.endOfTurn(remove),
+        (error: unknown) => world.endOfTurn(() => invariant(false, 'lmdb-closes', String(error))),
+      )
+    }
+  }
+
+  return {
+    maxKeyBytes: MAX_KEY_BYTES,
+    slots: SLOTS,
+    get(slot, key, view) {
+      const pin = view && views.get(view)
+      const { slots, sound } = pin?.of ?? commits.live
+      const read = (slots[slot] as unknown as Untyped).getBinaryFast(key, pin && { transaction: pin.pinned })
+      return read && sound(key, taken(read, read.length))
+    },
+    read(slot, from, options, view) {
+      const { reverse, limit, until, keysOnly = false, headsOnly = false } = options
+      const { maxBytes = Number.POSITIVE_INFINITY } = options
+      // No stored key is longer than MAX_KEY_BYTES. So the pairs at or before a longer key are those at or before its
+      // first MAX_KEY_BYTES bytes.
+      const tooLong = from.length > MAX_KEY_BYTES
+      const start = tooLong ? from.subarray(0, MAX_KEY_BYTES) : from
+      const exclusive = tooLong ? !reverse : options.exclusive
+      const pin = view && views.get(view)
+      const bound = until === undefined || until.length > MAX_KEY_BYTES ? undefined : { until }
+      const run = { start, reverse, exclusive, limit, maxBytes, keysOnly, ...bound }
+      return (headsOnly ? readHeads : readRun)(pin?.of ?? commits.live, slot, run, pin?.pinned)
+    },
+    pin() {
+      const view: StoreView = {
+        close() {
+          const pin = views.get(view)
+          if (!views.delete(view)) return
+          pin?.pinned.done()
+          removeReplaced()
+        },
+      }
+      views.set(view, { pinned: commits.live.root.useReadTransaction(), of: commits.live })
+      return view
+    },
+    commit: (write, done) => commit(commits, write, done),
+    sizeBytes() {
+      const { root, sizes } = commits.live
+      return (sizes.wholeBytes ??= ((root as unknown as Info).env.info().lastPageNumber + 1) * PAGE_BYTES)
+    },
+    inUseBytes: () => (commits.live.sizes.inUseBytes ??= pagesInUse(commits.live) * PAGE_BYTES),
+    compact(done) {
+      if (isCompacting || commits.gate !== undefined)
+        return world.endOfTurn(() => done(err(failure('too-many-requests', 'the engine is being compacted already'))))
+      isCompacting = true
+      const end = (result: Result<void>): void => {
+        isCompacting = false
+        letIn(commits)
+        done(result)
+        closeWanted?.()
+      }
+      return holdBack(commits, () => {
+        // On a full disk there is no space for a copy, and pending commits take priority.
+        if (commits.wasFull)
+          return end(err(failure('disk-full', 'the disk is full: the engine cannot make a copy of itself')))
+        return copyFile(world, directory, commits.live, (copied) => {
+          if (!copied.ok) return end(copied)
+          replaced.add(commits.live)
+          commits.live = copied.value
+          removeReplaced()
+          return end(ok())
+        })
+      })
+    },
+    close(done) {
+      const end = (): void => {
+        for (const view of views.keys()) view.close()
+        const { root, path } = commits.live
+        // A missing lock file tells the next start that the shutdown was clean.
+        const unlock = (): void => world.disk.remove(`${path}${LOCK}`, () => done(ok()))
+        root.close().then(
+          () => world.endOfTurn(unlock),
+          (error: unknown) => world.endOfTurn(() => done(err(problem(error)))),
+        )
+      }
+      if (isCompacting) closeWanted = end
+      else end()
+    },
+  }
+}
+
+function pagesInUse({ root, chain, slots }: Databases): number {
+  let pages = 2
+  for (const one of [root, chain, ...slots]) {
+    const stats = one.getStats() as unknown as PageCounts
+    pages += stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages
+  }
+  return pages
+}

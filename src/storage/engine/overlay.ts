@@ -1,0 +1,84 @@
+/**
+ * An overlay (memtable): batches that are applied but not yet in the store. An ordered map serves reads. The same
+ * writes are kept as small commit segments, which end on batch boundaries to keep batches atomic. Keys and values are
+ * not copied, except discarded keys, which appear only in segments.
+ */
+import type { GroupId, LogIndex } from '../../platform/base/index.ts'
+import { DiscardedKeys } from './discarded-keys.ts'
+import { OrderedMap } from './ordered-map.ts'
+
+/** Segment size limits. A segment is submitted in one turn, at about 1 µs per entry. */
+const SEGMENT_ENTRIES = 4096
+const SEGMENT_BYTES = 1024 * 1024
+/** Memory overhead per entry: array and leaf slots, and the key and value objects. */
+const ENTRY_BYTES = 240
+
+/** Writes in their order, and the applied indexes that they reach. */
+export type Segment = {
+  /** Keys in write order. Discarded keys are packed together. */
+  readonly keys: (Uint8Array | DiscardedKeys)[]
+  /** The matching values; undefined is a deletion. */
+  readonly values: (Uint8Array | undefined)[]
+  readonly indexes: Map<GroupId, LogIndex>
+  entries: number
+  sizeBytes: number
+}
+
+export class Overlay {
+  readonly map: OrderedMap<Uint8Array | undefined> = new OrderedMap()
+  readonly segments: Segment[] = []
+  sizeBytes = 0
+  private last: Segment = this.open()
+
+  get isEmpty(): boolean {
+    return this.segments.length === 1 && this.last.keys.length === 0 && this.last.indexes.size === 0
+  }
+
+  write(key: Uint8Array, value: Uint8Array | undefined): void {
+    this.map.set(key, value)
+    this.commit(key, value)
+  }
+
+  /** Writes to the store only. Reads from the overlay do not see it. */
+  commit(key: Uint8Array, value: Uint8Array | undefined): void {
+    const { last } = this
+    last.keys.push(key)
+    last.values.push(value)
+    this.grow(ENTRY_BYTES + key.length + (value === undefined ? 0 : value.length))
+  }
+
+  discard(key: Uint8Array): void {
+    const { last } = this
+    let run = last.keys.at(-1)
+    if (!(run instanceof DiscardedKeys) || !run.hasRoomFor(key)) {
+      run = new DiscardedKeys()
+      last.keys.push(run)
+      last.values.push(undefined)
+      this.grow(ENTRY_BYTES + run.sizeBytes)
+    }
+    run.add(key)
+    last.entries++
+  }
+
+  endBatch(group: GroupId, index: LogIndex): void {
+    const { last } = this
+    if (!last.indexes.has(group)) {
+      last.sizeBytes += ENTRY_BYTES
+      this.sizeBytes += ENTRY_BYTES
+    }
+    last.indexes.set(group, index)
+    if (last.entries >= SEGMENT_ENTRIES || last.sizeBytes >= SEGMENT_BYTES) this.last = this.open()
+  }
+
+  private grow(bytes: number): void {
+    this.last.entries++
+    this.last.sizeBytes += bytes
+    this.sizeBytes += bytes
+  }
+
+  private open(): Segment {
+    const segment: Segment = { keys: [], values: [], indexes: new Map(), entries: 0, sizeBytes: 0 }
+    this.segments.push(segment)
+    return segment
+  }
+}

@@ -1,0 +1,135 @@
+/**
+ * Atomic replacement of key ranges. New pairs are staged in a slot that holds nothing in that range (`staging.ts`). One
+ * small commit then routes the range to that slot and sets the applied index; a crash before it keeps the old state.
+ * `cleaner.ts` deletes the old pairs afterwards.
+ */
+import type { GroupId, LogIndex } from '../../platform/base/index.ts'
+import { compareBytes, err, invariant, ok } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { type Cleaner, createCleaner } from './cleaner.ts'
+import type { Committer } from './committer.ts'
+import { eraseInterval } from './erasure.ts'
+import { putIndex } from './records.ts'
+import { createRouteChanges, type RouteChanges } from './route-changes.ts'
+import { reroute, type Routes } from './routes.ts'
+import { abandon, beginStaging, flushChunk, onRoom, stage, type Staging } from './staging.ts'
+import type { Store } from './store.ts'
+import type { EngineRestore } from './types.ts'
+
+export type RestoreHooks = {
+  /** Calls back when everything that was applied before is in the store. */
+  readonly flush: (then: () => void) => void
+  /** Called when the new routes are in force. The index is undefined if the group was erased. */
+  readonly swapped: (group: GroupId, index: LogIndex | undefined) => void
+}
+
+export interface Restores {
+  readonly routes: Routes
+  open(group: GroupId, start: Uint8Array, end: Uint8Array): EngineRestore
+  erase(group: GroupId, start: Uint8Array, end: Uint8Array, done: () => void): void
+  /** Whether a restore of this group is being swapped in, or the group is being erased. */
+  isSwapping(group: GroupId): boolean
+  close(): void
+}
+
+type State = {
+  readonly world: World
+  readonly store: Store
+  readonly committer: Committer
+  readonly changes: RouteChanges
+  readonly cleaner: Cleaner
+  readonly hooks: RestoreHooks
+  readonly swapping: Set<GroupId>
+  /** Groups to erase once their restore completes. */
+  readonly doomed: Map<GroupId, () => void>
+}
+
+export function createRestores(
+  world: World,
+  store: Store,
+  committer: Committer,
+  first: Routes,
+  hooks: RestoreHooks,
+): Restores {
+  const changes = createRouteChanges(committer, first)
+  const cleaner = createCleaner(store, committer, changes)
+  const state: State = { world, store, committer, changes, cleaner, hooks, swapping: new Set(), doomed: new Map() }
+  return {
+    get routes() {
+      return changes.routes
+    },
+    open: (group, start, end) => open(state, group, start, end),
+    erase: (group, start, end, done) => erase(state, group, { start, end }, done),
+    isSwapping: (group) => state.swapping.has(group),
+    close: () => cleaner.close(),
+  }
+}
+
+function open(state: State, group: GroupId, start: Uint8Array, end: Uint8Array): EngineRestore {
+  invariant(compareBytes(start, end) < 0, 'restore-interval')
+  const { world, store, changes, cleaner } = state
+  const staging = beginStaging(store, state.committer, changes, { start, end })
+  let isOpen = true
+  return {
+    refusal: staging.refusal,
+    add(key, value) {
+      invariant(isOpen, 'restore-open')
+      return stage(store, staging, key, value)
+    },
+    onDrain: (callback) => onRoom(world, staging, callback),
+    commit(index, done) {
+      invariant(isOpen, 'restore-open')
+      isOpen = false
+      const { refusal } = staging
+      if (refusal !== undefined) return world.endOfTurn(() => done(err(refusal)))
+      return swap(state, group, staging, index, () => done(ok()))
+    },
+    abort() {
+      if (isOpen) abandon(changes, staging, () => cleaner.clean())
+      isOpen = false
+    },
+  }
+}
+
+/** Swaps the staged pairs in as the key range's live data. */
+function swap(state: State, group: GroupId, staging: Staging, index: LogIndex, done: () => void): void {
+  const { changes, cleaner, hooks, swapping, doomed } = state
+  const { part } = staging
+  if (part === undefined) return
+  invariant(!swapping.has(group), 'one-swap-at-a-time', () => `group ${group}`)
+  swapping.add(group)
+  flushChunk(staging)
+  hooks.flush(() =>
+    changes.push({
+      make(before) {
+        const garbage = before.garbage.filter((other) => other !== part)
+        return reroute({ ...before, garbage }, part.start, part.end, part.slot)
+      },
+      write: (transaction) => putIndex(transaction, group, index),
+      done() {
+        swapping.delete(group)
+        changes.staged.delete(part)
+        hooks.swapped(group, index)
+        done()
+        const eraseNow = doomed.get(group)
+        doomed.delete(group)
+        eraseNow?.()
+        cleaner.clean()
+      },
+    }),
+  )
+}
+
+function erase(state: State, group: GroupId, interval: Staging['interval'], done: () => void): void {
+  const { store, committer, changes, cleaner, hooks, swapping, doomed } = state
+  if (swapping.has(group)) return void doomed.set(group, () => erase(state, group, interval, done))
+  swapping.add(group)
+  return hooks.flush(() =>
+    eraseInterval({ store, committer, changes }, group, interval, () => {
+      swapping.delete(group)
+      hooks.swapped(group, undefined)
+      done()
+      cleaner.clean()
+    }),
+  )
+}

@@ -1,0 +1,140 @@
+/**
+ * Stages a restore's pairs beside the live data, in bounded commits. The key range is first recorded as garbage in its
+ * slot, so that a crash leaves nothing behind.
+ */
+import { compareBytes, EMPTY, type Failure, failure, invariant } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { Committer } from './committer.ts'
+import { type RouteChanges, slotFor } from './route-changes.ts'
+import type { RoutePart } from './routes.ts'
+import { FIRST_DATA_SLOT, type Pair, type Store } from './store.ts'
+
+/** Size limits of one staging commit. */
+const CHUNK_BYTES = 1024 * 1024
+const CHUNK_PAIRS = 4096
+/** `add` applies backpressure once this many chunks are not yet durable. */
+const MAX_CHUNKS = 2
+
+export type Staging = {
+  readonly interval: Pick<RoutePart, 'start' | 'end'>
+  /** The key range and its assigned slot, or undefined if no slot was free. */
+  readonly part: RoutePart | undefined
+  readonly refusal: Failure | undefined
+  readonly commit: (pairs: readonly Pair[], done: () => void) => void
+  isMarked: boolean
+  isEnded: boolean
+  chunk: Pair[]
+  chunkBytes: number
+  /** Full chunks waiting for the key range to be recorded as garbage. */
+  unmarked: (readonly Pair[])[]
+  /** How many chunks are not durable yet. */
+  chunks: number
+  last: Uint8Array
+  drained: (() => void) | undefined
+}
+
+export function beginStaging(
+  store: Store,
+  committer: Committer,
+  changes: RouteChanges,
+  interval: Pick<RoutePart, 'start' | 'end'>,
+): Staging {
+  const slot = slotFor(changes, store.slots, interval.start, interval.end)
+  const part = slot === undefined ? undefined : { slot, ...interval }
+  const staging: Staging = {
+    interval,
+    part,
+    refusal:
+      part === undefined
+        ? failure(
+            'too-many-requests',
+            `all ${store.slots - FIRST_DATA_SLOT} slots of the store have pairs of this interval`,
+          )
+        : undefined,
+    commit: (pairs, done) =>
+      committer.push({
+        write(transaction) {
+          if (staging.isEnded || part === undefined) return
+          for (const { key, value } of pairs) transaction.put(part.slot, key, value)
+        },
+        done,
+      }),
+    isMarked: false,
+    isEnded: false,
+    chunk: [],
+    chunkBytes: 0,
+    unmarked: [],
+    chunks: 0,
+    last: EMPTY,
+    drained: undefined,
+  }
+  if (part === undefined) return staging
+  changes.staged.add(part)
+  changes.push({
+    make: (before) => ({ ...before, garbage: [...before.garbage, part] }),
+    write() {},
+    done() {
+      staging.isMarked = true
+      for (const pairs of staging.unmarked.splice(0)) commitChunk(staging, pairs)
+    },
+  })
+  return staging
+}
+
+/** Stages a pair. Returns false if the caller should wait for `onRoom`. */
+export function stage(store: Store, staging: Staging, key: Uint8Array, value: Uint8Array): boolean {
+  const { start, end } = staging.interval
+  invariant(key.length > 0 && key.length <= store.maxKeyBytes, 'engine-key-size', () => `${key.length} bytes`)
+  invariant(compareBytes(key, staging.last) > 0, 'restore-in-key-order')
+  invariant(compareBytes(key, start) >= 0 && compareBytes(key, end) < 0, 'restore-in-interval')
+  staging.last = key
+  staging.chunk.push({ key, value })
+  staging.chunkBytes += key.length + value.length
+  if (staging.chunkBytes > CHUNK_BYTES || staging.chunk.length >= CHUNK_PAIRS) flushChunk(staging)
+  return staging.chunks < MAX_CHUNKS
+}
+
+/** Commits the buffered pairs. */
+export function flushChunk(staging: Staging): void {
+  const pairs = staging.chunk
+  if (staging.part === undefined || pairs.length === 0) return
+  staging.chunk = []
+  staging.chunkBytes = 0
+  staging.chunks++
+  if (staging.isMarked) commitChunk(staging, pairs)
+  else staging.unmarked.push(pairs)
+}
+
+function commitChunk(staging: Staging, pairs: readonly Pair[]): void {
+  staging.commit(pairs, () => {
+    staging.chunks--
+    const call = staging.drained
+    if (call === undefined || staging.chunks >= MAX_CHUNKS) return
+    staging.drained = undefined
+    call()
+  })
+}
+
+/** Calls back when more pairs can be staged. */
+export function onRoom(world: World, staging: Staging, callback: () => void): void {
+  if (staging.chunks < MAX_CHUNKS) world.endOfTurn(callback)
+  else staging.drained = callback
+}
+
+/** Aborts the restore. Its staged data becomes garbage once its commits have finished. */
+export function abandon(changes: RouteChanges, staging: Staging, done: () => void): void {
+  const { part } = staging
+  staging.isEnded = true
+  staging.chunk = []
+  staging.unmarked = []
+  staging.drained = undefined
+  if (part === undefined) return
+  changes.push({
+    make: (before) => before,
+    write() {},
+    done() {
+      changes.staged.delete(part)
+      done()
+    },
+  })
+}

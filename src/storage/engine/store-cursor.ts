@@ -1,0 +1,156 @@
+/**
+ * Store cursors. They fetch short runs of pairs and hold no transaction in between, so they pin no old pages. The first
+ * run is one pair, enough for most reads; scans of keys or value prefixes start with long runs.
+ */
+import { compareBytes } from '../../platform/base/index.ts'
+import type { MapCursor } from './ordered-map.ts'
+import type { RoutePart } from './routes.ts'
+import type { Pair, Store, StoreView } from './store.ts'
+import type { ScanOptions } from './types.ts'
+
+const FIRST_RUN = 1
+const LONGEST_RUN = 256
+const GROWTH = 8
+/** Maximum value bytes per run. Otherwise one step over large values could take an election timeout. */
+const RUN_BYTES = 256 * 1024
+
+/** Opens a cursor over `parts`, which must be in key order and must not overlap. */
+export function storeCursor(
+  store: Store,
+  parts: readonly RoutePart[],
+  options: ScanOptions,
+  view: StoreView | undefined,
+): MapCursor<Uint8Array> {
+  const { reverse = false } = options
+  const cursors = parts.map((part) => new StoreCursor(store, part, options, view))
+  if (cursors.length === 1) return cursors[0] as StoreCursor
+  if (reverse) cursors.reverse()
+  return new PartsCursor(cursors, reverse)
+}
+
+class StoreCursor implements MapCursor<Uint8Array> {
+  readonly part: RoutePart
+  private readonly store: Store
+  private readonly reverse: boolean
+  private readonly keysOnly: boolean
+  private readonly headsOnly: boolean
+  private readonly view: StoreView | undefined
+  private readonly firstRun: number
+  private run: readonly Pair[] = []
+  private at = 0
+  private length: number
+  private began = false
+
+  constructor(store: Store, part: RoutePart, options: ScanOptions, view: StoreView | undefined) {
+    this.store = store
+    this.part = part
+    this.reverse = options.reverse === true
+    this.keysOnly = options.keysOnly === true
+    this.headsOnly = options.headsOnly === true
+    this.view = view
+    this.firstRun = this.keysOnly || this.headsOnly ? LONGEST_RUN : FIRST_RUN
+    this.length = this.firstRun
+  }
+
+  get key(): Uint8Array {
+    return (this.run[this.at] as Pair).key
+  }
+
+  get value(): Uint8Array {
+    return (this.run[this.at] as Pair).value
+  }
+
+  next(): boolean {
+    if (!this.began) return this.first()
+    const current = this.run[this.at]
+    if (current === undefined) return false
+    if (++this.at < this.run.length) return this.inside()
+    // A short run is the last one, unless the byte limit cut it off.
+    if (this.run.length < this.length && !isLarge(this.run)) return false
+    this.length = Math.min(LONGEST_RUN, this.length * GROWTH)
+    return this.fetch(current.key, true)
+  }
+
+  seek(key: Uint8Array): boolean {
+    const { start, end } = this.part
+    if (this.reverse ? compareBytes(key, end) >= 0 : compareBytes(key, start) <= 0) return this.first()
+    this.length = this.firstRun
+    return this.fetch(key, false)
+  }
+
+  private first(): boolean {
+    this.length = this.firstRun
+    // The range's end key is exclusive.
+    return this.reverse ? this.fetch(this.part.end, true) : this.fetch(this.part.start, false)
+  }
+
+  private fetch(from: Uint8Array, exclusive: boolean): boolean {
+    this.began = true
+    const { reverse, keysOnly, headsOnly, length, part } = this
+    const bound = reverse ? undefined : { until: part.end }
+    const options = { reverse, keysOnly, headsOnly, exclusive, limit: length, maxBytes: RUN_BYTES, ...bound }
+    this.run = this.store.read(part.slot, from, options, this.view)
+    this.at = 0
+    return this.inside()
+  }
+
+  private inside(): boolean {
+    const pair = this.run[this.at]
+    if (pair === undefined) return false
+    const { start, end } = this.part
+    if (this.reverse ? compareBytes(pair.key, start) >= 0 : compareBytes(pair.key, end) < 0) return true
+    this.run = []
+    return false
+  }
+}
+
+function isLarge(run: readonly Pair[]): boolean {
+  let sizeBytes = 0
+  for (const { value } of run) sizeBytes += value.length
+  return sizeBytes >= RUN_BYTES
+}
+
+/** Concatenates the cursors of several key ranges. */
+class PartsCursor implements MapCursor<Uint8Array> {
+  private readonly cursors: readonly StoreCursor[]
+  private readonly reverse: boolean
+  private at = 0
+
+  constructor(cursors: readonly StoreCursor[], reverse: boolean) {
+    this.cursors = cursors
+    this.reverse = reverse
+  }
+
+  get key(): Uint8Array {
+    return (this.cursors[this.at] as StoreCursor).key
+  }
+
+  get value(): Uint8Array {
+    return (this.cursors[this.at] as StoreCursor).value
+  }
+
+  next(): boolean {
+    const cursor = this.cursors[this.at]
+    if (cursor === undefined) return false
+    return cursor.next() || this.onward()
+  }
+
+  seek(key: Uint8Array): boolean {
+    this.at = this.cursors.findIndex(({ part }) =>
+      this.reverse ? compareBytes(part.start, key) <= 0 : compareBytes(part.end, key) > 0,
+    )
+    if (this.at === -1) this.at = this.cursors.length
+    const cursor = this.cursors[this.at]
+    if (cursor === undefined) return false
+    return cursor.seek(key) || this.onward()
+  }
+
+  /** Moves to the first pair of the next non-empty range. */
+  private onward(): boolean {
+    while (++this.at < this.cursors.length) {
+      const { part } = this.cursors[this.at] as StoreCursor
+      if ((this.cursors[this.at] as StoreCursor).seek(this.reverse ? part.end : part.start)) return true
+    }
+    return false
+  }
+}

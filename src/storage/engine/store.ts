@@ -1,0 +1,72 @@
+/**
+ * The backing store of the layered engine: numbered slots of ordered pairs in one file. Commits are atomic and become
+ * durable in order. Servers use LMDB; tests also use a fake.
+ */
+import type { Result } from '../../platform/base/index.ts'
+
+export type Pair = { readonly key: Uint8Array; readonly value: Uint8Array }
+
+/** The slot of the engine's own records. The other slots hold data. */
+export const META_SLOT = 0
+export const FIRST_DATA_SLOT = 1
+
+export type ReadOptions = {
+  /** Reads in descending order, from the last pair at or before `from`. */
+  readonly reverse: boolean
+  /** Leaves out the pair at `from`. */
+  readonly exclusive: boolean
+  readonly limit: number
+  /**
+   * The caller needs no pair at or after this key when it reads in ascending order. The store may still return some.
+   */
+  readonly until?: Uint8Array
+  /** Leaves out the values. */
+  readonly keysOnly?: boolean
+  /** Values may be truncated to `HEAD_BYTES`. */
+  readonly headsOnly?: boolean
+  /** Reading stops once the values total this many bytes. */
+  readonly maxBytes?: number
+}
+
+/** A point-in-time view of the whole store. */
+export interface StoreView {
+  close(): void
+}
+
+/** The changes of one commit, in order. The last write to a key wins. */
+export interface StoreTransaction {
+  put(slot: number, key: Uint8Array, value: Uint8Array): void
+  remove(slot: number, key: Uint8Array): void
+  /** Empties a slot. */
+  clear(slot: number): void
+}
+
+/** Reads see at least every commit that has called back. The caller owns the returned bytes. */
+export interface Store {
+  readonly maxKeyBytes: number
+  /** The number of slots, which are numbered from 0. */
+  readonly slots: number
+  get(slot: number, key: Uint8Array, view?: StoreView): Uint8Array | undefined
+  /**
+   * Reads up to `limit` pairs from `from` on. There are fewer only at the end of the slot, before `until`, or because
+   * of `maxBytes`.
+   */
+  read(slot: number, from: Uint8Array, options: ReadOptions, view?: StoreView): Pair[]
+  pin(): StoreView
+  /**
+   * Runs `write` at once and commits its changes atomically and durably. Several commits may run at once. They take
+   * effect and call back in the order of calls. If one fails (disk-full, disk-failed), all commits that were running
+   * behind it fail too.
+   */
+  commit(write: (transaction: StoreTransaction) => void, done: (result: Result<void>) => void): void
+  sizeBytes(): number
+  /** The part of `sizeBytes` that holds live data. The rest is free pages. */
+  inUseBytes(): number
+  /**
+   * Defragments the file, crash-safely. Reads continue and commits wait. Failures: too-many-requests, disk-full and
+   * other disk errors, none of which changes anything.
+   */
+  compact(done: (result: Result<void>) => void): void
+  /** Closes the store and its open views. No commit may be in flight. */
+  close(done: (result: Result<void>) => void): void
+}

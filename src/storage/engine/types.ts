@@ -1,0 +1,140 @@
+/**
+ * The interface of a storage engine, which maps ordered keys to values, both bytes. All groups of one server share it.
+ */
+import type { Failure, GroupId, HistogramReader, LogIndex, Result } from '../../platform/base/index.ts'
+
+/**
+ * Synchronous reads, which see every batch that was applied before. The caller must not change the returned bytes, but
+ * may keep them.
+ */
+export interface EngineReader {
+  get(key: Uint8Array): Uint8Array | undefined
+  /**
+   * Opens a cursor over [start, end) in key order, or in the opposite order with `reverse`. Each step sees the newest
+   * state, but never a part of a batch. The cursor can be used in later turns, and must be closed.
+   */
+  scan(start: Uint8Array, end: Uint8Array, options?: ScanOptions): EngineCursor
+}
+
+/** With `headsOnly`, a scan returns at least this many leading bytes of each value. */
+export const HEAD_BYTES = 16
+
+export type ScanOptions = {
+  readonly reverse?: boolean
+  /** The caller does not read values, which makes a scan of many keys faster. */
+  readonly keysOnly?: boolean
+  /** Values may be truncated to `HEAD_BYTES`, and checksums are not verified. Faster if only prefixes are needed. */
+  readonly headsOnly?: boolean
+}
+
+export interface EngineCursor {
+  /** Moves to the next pair. Returns false at the end. */
+  next(): boolean
+  /**
+   * Moves to the first pair at or after `key` within the bounds, or at or before it with `reverse`. Returns false at
+   * the end.
+   */
+  seek(key: Uint8Array): boolean
+  /** The current pair. Valid after `next` or `seek` returned true. */
+  readonly key: Uint8Array
+  readonly value: Uint8Array
+  close(): void
+}
+
+export interface EngineWriter {
+  /** Stores a pair, which readers see at once. An engine on lmdb accepts keys of 1 to 1978 bytes: see `maxKeyBytes`. */
+  put(key: Uint8Array, value: Uint8Array): void
+  /**
+   * Removes a pair. Call it also before a `put` that replaces a large value by a small one. Otherwise, in one commit,
+   * lmdb would give the small value the large one's pages.
+   */
+  remove(key: Uint8Array): void
+  /**
+   * A cheap delete for pairs that will not be read again. It keeps no tombstone in memory, so readers may see the pair
+   * until the batch is on disk. Batch order is preserved.
+   */
+  discard(key: Uint8Array): void
+  /** Stores a progress marker for `discard`. It becomes visible only once all earlier discards have taken effect. */
+  note(key: Uint8Array, value: Uint8Array): void
+}
+
+export interface EngineSnapshot {
+  readonly reader: EngineReader
+  readonly appliedIndex: (group: GroupId) => LogIndex
+  close(): void
+}
+
+/** Replaces a key range: new pairs are staged beside the live data, then swapped in atomically. */
+export interface EngineRestore {
+  /** Set if the restore was rejected because too many are open. Check before the first `add`. */
+  readonly refusal: Failure | undefined
+  /**
+   * Adds a pair. Keys must be in strictly ascending order. If it returns false, wait for `onDrain` before you add more.
+   */
+  add(key: Uint8Array, value: Uint8Array): boolean
+  onDrain(callback: () => void): void
+  /** Replaces the key range with the added pairs and sets the group's applied index. Visible only once durable. */
+  commit(appliedIndex: LogIndex, done: (result: Result<void>) => void): void
+  abort(): void
+}
+
+export interface Engine extends EngineReader {
+  /** The length of the longest key in bytes. */
+  readonly maxKeyBytes: number
+  /**
+   * Runs `write` at once. All its changes become durable together with the group's applied index, or none of them does.
+   * `appliedIndex` must not decrease. If it is a function, it is called after `write`, for batches whose end is decided
+   * while they are made. `write` must not call `applyBatch`, and must not throw.
+   */
+  applyBatch(group: GroupId, appliedIndex: LogIndex | (() => LogIndex), write: (writer: EngineWriter) => void): void
+  /** The newest applied index of a group, from `applyBatch` or a restore. It is 0 for an unknown group. */
+  appliedIndex(group: GroupId): LogIndex
+  /** The applied index that survives a crash. The log may be compacted up to it. */
+  durableIndex(group: GroupId): LogIndex
+  /** True while non-durable batches exceed their memory limit. Apply nothing until `onPressure(false)`. */
+  readonly underPressure: boolean
+  /** Makes everything durable that was applied before. Several calls may share one commit. */
+  checkpoint(done: (result: Result<void>) => void): void
+  /**
+   * Opens a point-in-time view, e.g. to send a snapshot. Fails with too-many-requests if too many are open. `most`
+   * lowers that limit for this call, to reserve views for other callers.
+   */
+  openSnapshot(most?: number): Result<EngineSnapshot>
+  openRestore(group: GroupId, start: Uint8Array, end: Uint8Array): EngineRestore
+  /**
+   * Durably deletes a key range and then the group's applied index. Apply nothing to the group until `done`. A crash
+   * may leave the index with only some of the pairs; then erase again.
+   */
+  erase(group: GroupId, start: Uint8Array, end: Uint8Array, done: () => void): void
+  /**
+   * Returns unused space to the file system. Reads and batches continue, while checkpoints wait. Failures:
+   * too-many-requests, and errors of the disk. None of them changes anything.
+   */
+  defragment(done: (result: Result<void>) => void): void
+  /** Total size on disk and in memory. Cheap, unlike `stats`. */
+  sizeBytes(): number
+  /** Size and checkpoint metrics. */
+  stats(): {
+    readonly diskBytes: number
+    /** Bytes of the file that hold live data. The rest is reused, or released by `defragment`. */
+    readonly inUseBytes: number
+    readonly overlayBytes: number
+    readonly checkpoints: number
+    /** The duration of successful commits until they were on disk. */
+    readonly commitSeconds: HistogramReader
+  }
+  close(done: (result: Result<void>) => void): void
+}
+
+export type EngineOptions = {
+  readonly directory: string
+  /** A checkpoint starts by itself when the batches that are not durable take this much memory. */
+  readonly checkpointBytes: number
+  /** A checkpoint also starts this long after the first batch that is not durable. */
+  readonly checkpointDelayMs: number
+  /** The memory for batches that are not durable at which `underPressure` becomes true. */
+  readonly maxOverlayBytes: number
+  readonly onPressure: (underPressure: boolean) => void
+  /** Called after each successful checkpoint, when durable indexes may have changed. */
+  readonly onDurable: () => void
+}

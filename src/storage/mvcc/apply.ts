@@ -1,0 +1,281 @@
+/**
+ * Applies write requests to the MVCC store of one space. A large request runs in time slices, and `StoreState` holds
+ * its progress between turns.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, invariant, ok } from '../../platform/base/index.ts'
+import type {
+  CompactionRequest,
+  DeleteRangeRequest,
+  LeaseGrantRequest,
+  LeaseRevokeRequest,
+  PutRequest,
+  TakeRequest,
+  TxnRequest,
+} from '../../protocol/etcd/index.ts'
+import { encodeLeaseGrantResponse } from '../../protocol/etcd/index.ts'
+import type { ClockNote, FollowEntry, LeaseCheckpoints, LeaseExpiry } from '../../protocol/wire/index.ts'
+import type { CompactionState } from './compaction.ts'
+import { readCompaction, writeCompaction } from './compaction.ts'
+import { makeFollowed } from './followed.ts'
+import type { LeaseChange, StoredLeases } from './leases.ts'
+import { MAX_PAIRS_PER_WRITE } from './limits.ts'
+import type { RevisionNotes } from './revision-notes.ts'
+import { revisionCompacted, revisionInFuture } from './revisions.ts'
+import type { Slice, Work } from './slice.ts'
+import { CHANGE_STEPS } from './slice.ts'
+import { countLost, takeAlone, takeJobs } from './take.ts'
+import { checkLease, runTransaction } from './transaction.ts'
+import type { StoreParts } from './unfinished.ts'
+import type { WrittenChange } from './write.ts'
+import { Write } from './write.ts'
+
+/** A validated request that changes the store. */
+export type MvccOperation =
+  | { readonly type: 'put'; readonly request: PutRequest }
+  | { readonly type: 'deleteRange'; readonly request: DeleteRangeRequest }
+  | { readonly type: 'txn'; readonly request: TxnRequest }
+  /** A transaction that may contain Skein's `take` operation. `timeMs` is the cluster time, or 0 if not yet known. */
+  | { readonly type: 'do'; readonly request: TxnRequest; readonly timeMs: number }
+  | { readonly type: 'compact'; readonly request: CompactionRequest }
+  | { readonly type: 'leaseGrant'; readonly request: LeaseGrantRequest }
+  | { readonly type: 'leaseRevoke'; readonly request: LeaseRevokeRequest }
+  /** Revokes expired leases. The caller must have checked that the entry's term is that of the proposing leader. */
+  | { readonly type: 'leaseExpiry'; readonly request: LeaseExpiry }
+  | { readonly type: 'leaseCheckpoints'; readonly request: LeaseCheckpoints }
+  /** Records which revision is current at `timeMs`, the cluster time (0 if not yet known). */
+  | { readonly type: 'clock'; readonly request: ClockNote; readonly timeMs: number }
+  /** Changes mirrored from the upstream etcd that this cluster follows. */
+  | { readonly type: 'followed'; readonly request: FollowNews }
+
+type FollowNews = Extract<FollowEntry, { type: 'news' }>
+
+/** An encoded response without its header, and the store's revision after the request. */
+export type Answered = { readonly body: Uint8Array; readonly revision: number }
+
+export type StoreOptions = {
+  /** Called inside `apply`, in order, with the changes of each write that creates a revision. */
+  /** The engine holds part of a backup (loading.ts), so the store opens at revision 1. */
+  readonly isLoading?: boolean
+  readonly onWritten?: (changes: readonly WrittenChange[]) => void
+  /** Called from inside `apply` with each change of a lease. */
+  readonly onLease?: (change: LeaseChange) => void
+  /** Called instead of `onWritten` after a write that spanned several time slices; read its changes from the store. */
+  readonly onManyWritten?: () => void
+  /** Called inside `apply` whenever an indexed queue gains an unclaimed or delayed job. */
+  readonly onJob?: () => void
+  /** Replaces MAX_PAIRS_PER_WRITE in tests. It must be equal on all replicas, or their states differ. */
+  readonly maxPairsPerWrite?: number
+  /** Overrides `MAX_INDEXED` in tests. Must be equal on all replicas. */
+  readonly maxIndexed?: number
+  /** Test override: maximum key-value pairs per batch that a shard split transfers. */
+  readonly maxPairsHanded?: number
+}
+
+/** Everything that the store of a space keeps in memory. The keys themselves are in the engine. */
+export type StoreState = StoreParts & {
+  readonly options: StoreOptions
+  readonly leases: StoredLeases
+  readonly notes: RevisionNotes
+  revision: number
+  compactedRevision: number
+  /** Progress of removing compacted versions. */
+  compaction: CompactionState
+  /** Undefined if an older version created the store and did not count its keys. */
+  keyCount: number | undefined
+  addedBytes: number
+  /** Revision of an incomplete write found when the store was opened. Cleared once it is rolled back. */
+  leftover: number | undefined
+  /** Work budget and engine writer of the current turn. Set on every apply. */
+  slice: Slice | undefined
+  /** The write in progress, if it spans several time slices. */
+  running: { readonly type: MvccOperation['type']; readonly work: Work<Result<Answered>> } | undefined
+}
+
+/** Returns undefined if the request is not finished. Then the next call must have the same operation. */
+export function applySlice(state: StoreState, operation: MvccOperation, slice: Slice): Result<Answered> | undefined {
+  invariant(state.leftover === undefined, 'leftovers-taken-back')
+  state.slice = slice
+  if (state.running === undefined) {
+    const started = start(state, operation)
+    if ('ok' in started) return started
+    state.running = { type: operation.type, work: started }
+  }
+  const { type, work } = state.running
+  invariant(type === operation.type, 'same-operation-again', () => `${operation.type}, not ${type}`)
+  const step = work.next()
+  if (step.done !== true) return undefined
+  state.running = undefined
+  return step.value
+}
+
+/**
+ * Starts a request. Returns the result of a request that needs one turn, or the work of one that may need several.
+ */
+function start(state: StoreState, operation: MvccOperation): Result<Answered> | Work<Result<Answered>> {
+  switch (operation.type) {
+    case 'put':
+      return put(state, operation.request)
+    case 'deleteRange':
+      return change(state, (write) => write.deleteRange(operation.request))
+    case 'txn':
+      return change(state, (write) => runTransaction(write, operation.request, state, state.leases))
+    case 'do':
+      return carryOut(state, operation.request, operation.timeMs)
+    case 'compact':
+      return compact(state, operation.request.revision)
+    case 'leaseGrant':
+      return grant(state, operation.request)
+    case 'leaseRevoke':
+      return revoke(state, operation.request.id)
+    case 'leaseExpiry':
+      return expire(state, operation.request)
+    case 'leaseCheckpoints':
+      return checkpoint(state, operation.request)
+    case 'clock':
+      state.notes.noteTime(state.revision, operation.timeMs, sliceOf(state).writer)
+      return ok({ body: EMPTY, revision: state.revision })
+    case 'followed':
+      return follow(state, operation.request)
+    default:
+      return operation satisfies never
+  }
+}
+
+function begin(state: StoreState): Write {
+  const { revision, options } = state
+  return new Write(state, () => sliceOf(state), revision, options.maxPairsPerWrite ?? MAX_PAIRS_PER_WRITE, true)
+}
+
+function sliceOf({ slice }: StoreState): Slice {
+  return slice as Slice
+}
+
+/** Publishes a completed write: advances the revision and notifies listeners. */
+function finish(state: StoreState, write: Write): void {
+  write.finish()
+  if (write.revision === state.revision) return
+  state.revision = write.revision
+  state.notes.made(state.revision, sliceOf(state))
+  state.addedBytes += write.addedBytes
+  if (state.keyCount !== undefined) state.keyCount += write.keysAdded
+  if (write.changes === undefined) state.options.onManyWritten?.()
+  else state.options.onWritten?.(write.changes)
+}
+
+function put(state: StoreState, request: PutRequest): Result<Answered> {
+  const problem = checkLease(request, state.leases)
+  if (problem !== undefined) return err(problem)
+  const write = begin(state)
+  const body = write.put(request)
+  if (!body.ok) return body
+  finish(state, write)
+  return ok({ body: body.value, revision: state.revision })
+}
+
+function* change(state: StoreState, make: (write: Write) => Work<Result<Uint8Array>>): Work<Result<Answered>> {
+  const write = begin(state)
+  const body = yield* make(write)
+  if (!body.ok) {
+    yield* write.undo()
+    return body
+  }
+  finish(state, write)
+  return ok({ body: body.value, revision: state.revision })
+}
+
+function* carryOut(state: StoreState, request: TxnRequest, timeMs: number): Work<Result<Answered>> {
+  const { leases, queues } = state
+  // Leases granted for `take` outlive a failed transaction and simply expire.
+  for (const op of request.success) {
+    if (op.type !== 'take' || op.take.ttl === 0 || leases.has(op.take.lease)) continue
+    const granted = grant(state, { id: op.take.lease, ttl: BigInt(op.take.ttl) })
+    if (!granted.ok) return granted
+  }
+  const alone = takeAlone(request)
+  // Only a lone `take` backfills the queue index: in a larger transaction that would delay the other operations, so
+  // those see the queue as not ready.
+  if (alone !== undefined && timeMs > 0) yield* queues.prepare(alone.queue, state.revision, () => sliceOf(state))
+  const take = (write: Write, asked: TakeRequest): Result<Uint8Array> => takeJobs(write, queues, asked, timeMs)
+  return yield* change(state, (write) => runTransaction(write, request, state, leases, take))
+}
+
+function grant(state: StoreState, { id, ttl, name = '' }: LeaseGrantRequest): Result<Answered> {
+  const granted = state.leases.grant({ id, ttl: Number(ttl), holder: name }, sliceOf(state).writer)
+  if (!granted.ok) return granted
+  state.options.onLease?.({ type: 'granted', lease: granted.value })
+  return ok({ body: encodeLeaseGrantResponse({ id, ttl: granted.value.ttl, error: '' }), revision: state.revision })
+}
+
+/** Deletes the keys of a lease and then the lease itself. */
+function* revoke(state: StoreState, id: bigint): Work<Result<Answered>> {
+  const { leases, queues } = state
+  if (!leases.has(id)) return err(failure('lease-not-found', `there is no lease ${id}`, { etcd: 'ErrLeaseNotFound' }))
+  const write = begin(state)
+  let last: Uint8Array | undefined
+  for (;;) {
+    const keys: Uint8Array[] = []
+    const most = Math.max(1, Math.ceil(sliceOf(state).left / CHANGE_STEPS))
+    const mayBeMore = leases.visitKeys(id, last, most, (key) => keys.push(key))
+    const deleted = write.deleteKeys(keys)
+    for (const key of keys.slice(0, deleted)) countLost(write, queues, key)
+    if (deleted === keys.length && !mayBeMore) break
+    last = keys[deleted - 1]
+    yield* write.pause()
+  }
+  finish(state, write)
+  leases.remove(id, sliceOf(state).writer)
+  state.options.onLease?.({ type: 'revoked', id })
+  return ok({ body: EMPTY, revision: state.revision })
+}
+
+function* expire(state: StoreState, { ids }: LeaseExpiry): Work<Result<Answered>> {
+  for (const id of ids) {
+    if (sliceOf(state).left <= 0) yield
+    // A missing lease is not an error: it was revoked meanwhile, or this expiry is being replayed.
+    yield* revoke(state, id)
+  }
+  return ok({ body: EMPTY, revision: state.revision })
+}
+
+/** Applies changes from the upstream etcd. Skips revisions already applied: the mirroring may have restarted. */
+function* follow(state: StoreState, { revisions, granted, gone }: FollowNews): Work<Result<Answered>> {
+  const { leases } = state
+  for (const { id, ttl } of granted) {
+    const problem = leases.has(id) ? undefined : grant(state, { id, ttl: BigInt(ttl) })
+    if (problem?.ok === false) return problem
+  }
+  for (const revision of revisions) {
+    if (revision.main <= state.revision) continue
+    if (revision.main !== state.revision + 1)
+      return err(failure('invalid-request', `revision ${revision.main} does not follow ${state.revision}`))
+    const made = yield* change(state, (write) => makeFollowed(write, revision, () => sliceOf(state).left))
+    if (!made.ok) return made
+  }
+  for (const id of gone) {
+    if (!leases.has(id)) continue
+    // The upstream etcd's deletions of the lease's keys arrive as ordinary changes.
+    leases.remove(id, sliceOf(state).writer)
+    state.options.onLease?.({ type: 'revoked', id })
+  }
+  return ok({ body: EMPTY, revision: state.revision })
+}
+
+function checkpoint(state: StoreState, { checkpoints }: LeaseCheckpoints): Result<Answered> {
+  for (const { id, remaining } of checkpoints)
+    if (state.leases.checkpoint(id, remaining, sliceOf(state).writer))
+      state.options.onLease?.({ type: 'checkpointed', id, remaining })
+  return ok({ body: EMPTY, revision: state.revision })
+}
+
+function compact(state: StoreState, asked: number): Result<Answered> {
+  const { reader, space, compaction, compactedRevision } = state
+  if (asked <= compactedRevision) return err(revisionCompacted(asked, compactedRevision))
+  if (asked > state.revision) return err(revisionInFuture(asked, state.revision))
+  state.compaction = { ...compaction, compacted: asked }
+  state.compactedRevision = asked
+  // Use the removal progress stored in the engine, which may lag `compaction`: versions discarded since then may still
+  // be there, so the record must not claim they are gone.
+  writeCompaction(sliceOf(state).writer, space, { ...readCompaction(reader, space), compacted: asked })
+  return ok({ body: EMPTY, revision: state.revision })
+}

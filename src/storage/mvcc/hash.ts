@@ -1,0 +1,159 @@
+/**
+ * Computes, in time slices, a hash of a space's keys at one revision and of all changes since the compacted revision.
+ * Replicas with the same compacted revision agree, however many old versions each has removed.
+ *
+ * For each key, in order, it covers all versions above the compacted revision (newest first, tombstones included) and
+ * the newest one at or below it, unless that is a tombstone. Versions are immutable, so each slice resumes where the
+ * last stopped. A compaction restarts the hash.
+ *
+ * The result differs from etcd's, which depends on etcd's file format. Source: etcd 3.4 `mvcc/hash.go`,
+ * `mvcc/kvstore.go`.
+ */
+import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
+import { EMPTY, err, invariant, ok } from '../../platform/base/index.ts'
+import type { EngineReader } from '../engine/index.ts'
+import { isSuperseded, supersededFrom, supersededKey, versionsAfter, versionsEnd, versionsStart } from './keys.ts'
+import type { RevisionView } from './range-cursor.ts'
+import { revisionCompacted, revisionInFuture } from './revisions.ts'
+import { isTombstone, stepsOf, storedMain, storedSub } from './stored.ts'
+
+/** The hash fails after compactions have restarted it this many times. */
+const MAX_RESTARTS = 3
+
+export type Checksum = (bytes: Uint8Array, seed?: number) => number
+
+/** `own` is the hash that members compare. `etcd` matches etcd's HashKV and is slower. */
+export type HashKind = 'own' | 'etcd'
+
+export type KeysHash = {
+  readonly hash: number
+  /** The checksum describes the state at this revision. */
+  readonly revision: number
+  readonly compactedRevision: number
+}
+
+/** Limits a hash to the keys that a shard keeps after a split: each replica deletes the others at its own pace. */
+export type HashScope = {
+  /** Revisions up to this one can no longer be hashed. */
+  readonly after: number
+  /** Exclusive end of the hashed keys; empty means unbounded. */
+  readonly end: Uint8Array
+}
+
+export interface HashCursor {
+  /**
+   * Reads up to `maxRecords` records, at least one, and fewer if they are large. Returns true once the result is
+   * available.
+   */
+  step(maxRecords: number): boolean
+  /** The result; call it only after `step` has returned true. Failures: compacted, future-revision. */
+  result(): Result<KeysHash>
+}
+
+/**
+ * The last record that the checksum covers. `newest` is the record key of its key's newest version, and `isDone` says
+ * that no older version of this key counts.
+ */
+type HashPosition = {
+  readonly newest: Uint8Array
+  readonly main: number
+  readonly sub: number
+  readonly isDone: boolean
+}
+
+/**
+ * Starts the checksum at revision `asked`, or at the store's newest revision if `asked` is 0. `scope` may change while
+ * the checksum is being computed.
+ */
+export function openHash(
+  reader: EngineReader,
+  space: SpaceId,
+  store: RevisionView,
+  {
+    asked,
+    scope = () => undefined,
+  }: { readonly asked: number; readonly scope?: (() => HashScope | undefined) | undefined },
+  checksum: Checksum,
+): HashCursor {
+  let main = asked > 0 ? asked : store.revision
+  let compacted = store.compactedRevision
+  let hash = 0
+  let position: HashPosition | undefined
+  let isOver = false
+  let restarts = 0
+  let problem: Failure | undefined = main > store.revision ? revisionInFuture(main, store.revision) : undefined
+
+  const begin = (): void => {
+    compacted = store.compactedRevision
+    if (asked === 0) main = store.revision
+    if (main < compacted || restarts++ > MAX_RESTARTS) problem = revisionCompacted(main, compacted)
+    hash = 0
+    position = undefined
+  }
+
+  /**
+   * The next slice starts here. Between slices a newer version may have superseded the last record, which moves it to
+   * another record key, so the position is computed from its revision.
+   */
+  const from = (): Uint8Array => {
+    if (position === undefined) return versionsStart(space, EMPTY)
+    if (position.isDone) return versionsAfter(position.newest)
+    return supersededKey(position.newest, position.main, position.sub)
+  }
+
+  const isAt = (stored: Uint8Array): boolean =>
+    storedMain(stored) === position?.main && storedSub(stored) === position.sub
+
+  const slice = (maxRecords: number): void => {
+    const end = scope()?.end ?? EMPTY
+    const cursor = reader.scan(from(), end.length === 0 ? versionsEnd(space) : versionsStart(space, end))
+    let newest = position?.newest
+    let found = cursor.next()
+    // The record was its key's newest version when the last slice read it, and has been superseded since. It must not
+    // count twice.
+    if (found && newest !== undefined && isSuperseded(cursor.key, newest) && isAt(cursor.value)) found = cursor.next()
+    let looked = 0
+    while (found && looked < maxRecords) {
+      const { key, value } = cursor
+      if (newest === undefined || !isSuperseded(key, newest)) newest = key
+      const of = newest
+      const at = { main: storedMain(value), sub: storedSub(value) }
+      if (at.main > main) {
+        // Newer than the hashed revision. The version may belong to an incomplete write and be rolled back, so the next
+        // slice must not resume from it.
+        found = key === of ? cursor.seek(supersededFrom(of, main)) : cursor.next()
+        if (found && isSuperseded(cursor.key, of)) continue
+        position = { newest: of, main: at.main, sub: at.sub, isDone: true }
+        looked += stepsOf(value)
+        continue
+      }
+      looked += stepsOf(value)
+      // Only the newest version at or below the compacted revision counts. Replicas may have removed the older ones
+      // already.
+      const isDone = at.main <= compacted
+      if (!(isDone && isTombstone(value))) hash = checksum(value, checksum(of, hash))
+      position = { newest: of, main: at.main, sub: at.sub, isDone }
+      found = isDone ? cursor.seek(versionsAfter(of)) : cursor.next()
+    }
+    cursor.close()
+    isOver = !found
+  }
+
+  begin()
+  return {
+    step(maxRecords) {
+      if (problem === undefined && !isOver) {
+        if (compacted !== store.compactedRevision) begin()
+        // A shard split since the hash began has moved keys that the hash may already cover.
+        const { after = -1 } = scope() ?? {}
+        if (main <= after) problem ??= revisionCompacted(main, after)
+        if (problem === undefined) slice(Math.max(1, maxRecords))
+      }
+      return problem !== undefined || isOver
+    },
+    result() {
+      invariant(problem !== undefined || isOver, 'hash-finished')
+      return problem === undefined ? ok({ hash, revision: main, compactedRevision: compacted }) : err(problem)
+    },
+  }
+}

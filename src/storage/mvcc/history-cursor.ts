@@ -1,0 +1,104 @@
+/**
+ * Reads past changes with their timestamps and users, in time slices. It scans the revision index of all keys, so a
+ * response stops after a bounded number of records, even if none matched.
+ */
+import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
+import { compareBytes, EMPTY, err, invariant, ok } from '../../platform/base/index.ts'
+import type { EngineReader } from '../engine/index.ts'
+import type { HistoryChange, HistoryRequest } from '../../protocol/wire/index.ts'
+import { encodeHistoryResponse } from '../../protocol/wire/index.ts'
+import { revisionKey, revisionMain, revisionSub } from './keys.ts'
+import type { RangeCursor, RevisionView } from './range-cursor.ts'
+import type { RevisionNotes } from './revision-notes.ts'
+import { revisionCompacted } from './revisions.ts'
+import { isTombstone, stepsOf, storedKeyValue } from './stored.ts'
+import { versionAt } from './versions.ts'
+
+/** Limits of one history response: changes, bytes, and revision index records scanned. */
+const MOST_CHANGES = 1_000
+const MOST_BYTES = 1024 * 1024
+const MOST_LOOKS = 100_000
+/** Finding a version, its time and its user takes about as long as reading this many records of the index. */
+const LOOKS_PER_CHANGE = 10
+
+/** `nowMs` is the cluster time, reported for recent changes that the leader has not timestamped yet. */
+export type HistoryQuery = HistoryRequest & { readonly nowMs: number }
+
+type Position = { readonly main: number; readonly sub: number }
+
+export function openHistory(
+  reader: EngineReader,
+  space: SpaceId,
+  store: RevisionView & { readonly notes: Pick<RevisionNotes, 'timeOf' | 'userOf' | 'firstAfter'> },
+  request: HistoryQuery,
+): RangeCursor {
+  const { notes, revision } = store
+  const { key: first, rangeEnd, nowMs } = request
+  const afterMs = Math.max(request.afterMs, request.withinMs === 0 ? 0 : nowMs - request.withinMs)
+  // Changes without a timestamp happened by `nowMs`, so none matches a future start time.
+  const firstAsked = afterMs > nowMs ? revision + 1 : notes.firstAfter(afterMs)
+  const asked = request.revision > 0 ? request.revision : firstAsked
+  // The first change of a space has revision 2.
+  const isCut = request.revision === 0 && Math.max(asked, 2) < store.compactedRevision
+  const changes: HistoryChange[] = []
+  let next: Position | undefined = isCut ? { main: store.compactedRevision, sub: 0 } : { main: asked, sub: request.sub }
+  let looks = 0
+  let sizeBytes = 0
+  let problem: Failure | undefined
+
+  const isAsked = (key: Uint8Array): boolean => {
+    if (rangeEnd.length === 0) return compareBytes(key, first) === 0
+    if (compareBytes(key, first) < 0) return false
+    return (rangeEnd.length === 1 && rangeEnd[0] === 0) || compareBytes(key, rangeEnd) < 0
+  }
+
+  const add = (key: Uint8Array, { main, sub }: Position): void => {
+    const stored = versionAt(reader, space, key, main, sub)
+    // A concurrent compaction may have removed the change. The next response reports the gap.
+    if (stored === undefined) return
+    looks += LOOKS_PER_CHANGE + stepsOf(stored)
+    const noted = notes.timeOf(main)
+    const isDeletion = isTombstone(stored)
+    const timeMs = noted === undefined ? nowMs : noted.isKnown ? noted.timeMs : 0
+    const kv = isDeletion ? { ...DELETED, key, modRevision: main } : storedKeyValue(stored)
+    changes.push({ kv, isDeletion, timeMs, user: notes.userOf(main) })
+    sizeBytes += key.length + stored.length
+  }
+
+  const isFull = (): boolean => changes.length >= MOST_CHANGES || sizeBytes >= MOST_BYTES || looks >= MOST_LOOKS
+
+  /** Scans changes until the response is full or the time slice is used up. Returns the resume position. */
+  const visit = ({ main, sub }: Position, mostLooks: number): Position | undefined => {
+    const cursor = reader.scan(revisionKey(space, main, sub), revisionKey(space, revision + 1, 0))
+    const until = looks + mostLooks
+    let isMore = cursor.next()
+    while (isMore && looks < until && !isFull()) {
+      looks++
+      const key = cursor.value.subarray(1)
+      if (isAsked(key)) add(key, { main: revisionMain(cursor.key), sub: revisionSub(cursor.key) })
+      isMore = cursor.next()
+    }
+    const rest = isMore ? { main: revisionMain(cursor.key), sub: revisionSub(cursor.key) } : undefined
+    cursor.close()
+    return rest
+  }
+
+  return {
+    sizeBytes: () => sizeBytes,
+    step(maxRecords) {
+      if (next !== undefined && next.main < store.compactedRevision)
+        problem ??= revisionCompacted(next.main, store.compactedRevision)
+      if (problem !== undefined || next === undefined || isFull()) return true
+      next = visit(next, maxRecords)
+      return next === undefined || isFull()
+    },
+    result(): Result<{ readonly body: Uint8Array; readonly revision: number }> {
+      if (problem !== undefined) return err(problem)
+      invariant(next === undefined || isFull(), 'history-finished')
+      const body = encodeHistoryResponse({ changes, nextRevision: next?.main ?? 0, nextSub: next?.sub ?? 0, isCut })
+      return ok({ body, revision })
+    },
+  }
+}
+
+const DELETED = { value: EMPTY, createRevision: 0, version: 0, lease: 0n } as const

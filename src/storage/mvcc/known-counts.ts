@@ -1,0 +1,32 @@
+/**
+ * Caches the key counts of recently read ranges. etcd's range response counts all matching keys, so paginating would
+ * recount the remainder for every page; instead each page caches the count for the next. A count at a revision never
+ * changes, so there is no invalidation, only FIFO eviction.
+ */
+import { latin1 } from '../../platform/base/index.ts'
+
+/** Maximum cache entries. Each holds two keys, up to 4 kB. */
+const MOST = 256
+/** Smaller counts are not cached: recounting is cheap. */
+const FEWEST_KEYS = 1_000
+
+export interface KnownCounts {
+  /** Returns the number of keys in `[key, rangeEnd)` at the revision `main`, or undefined if it is not known. */
+  get(key: Uint8Array, rangeEnd: Uint8Array, main: number): number | undefined
+  note(key: Uint8Array, rangeEnd: Uint8Array, main: number, count: number): void
+}
+
+export function createKnownCounts(): KnownCounts {
+  const counts = new Map<string, number>()
+  const nameOf = (key: Uint8Array, rangeEnd: Uint8Array, main: number): string =>
+    `${main} ${key.length} ${latin1(key)}${latin1(rangeEnd)}`
+  return {
+    get: (key, rangeEnd, main) => (counts.size === 0 ? undefined : counts.get(nameOf(key, rangeEnd, main))),
+    note(key, rangeEnd, main, count) {
+      if (count < FEWEST_KEYS) return
+      counts.set(nameOf(key, rangeEnd, main), count)
+      const [oldest] = counts.keys()
+      if (counts.size > MOST && oldest !== undefined) counts.delete(oldest)
+    },
+  }
+}

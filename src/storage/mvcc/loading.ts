@@ -1,0 +1,133 @@
+/**
+ * Loads the records of a backup into an unused store. They come from a client, so each is validated, and indexes and
+ * counts are derived here instead of trusted. The store stays at revision 1, which hides them, until it is reopened
+ * after `finish`. The queue index is rebuilt by the first `take`.
+ */
+import type { SpaceId } from '../../platform/base/index.ts'
+import { EMPTY, equalBytes, startsWith, writeU32 } from '../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../engine/index.ts'
+import { decodeKeyValue, encodeKeyValue } from '../../protocol/etcd/index.ts'
+import type { BackupPair } from '../../protocol/wire/index.ts'
+import type { StoreState } from './apply.ts'
+import { NEVER_COMPACTED, recompacted } from './compaction.ts'
+import {
+  attachedKey,
+  holderKey,
+  isNewestKey,
+  keyCountRecord,
+  keyFits,
+  kindInterval,
+  leaseCountKey,
+  leaseIdOf,
+  leaseKey,
+  newestKey,
+  newestOfSuperseded,
+  noteKey,
+  noteMain,
+  recordKindOf,
+  revisionKey,
+  revisionValue,
+  supersededKey,
+  userKeyOf,
+} from './keys.ts'
+import { decodeLease, LEASE_RECORD_BYTES } from './leases.ts'
+import { MAX_LEASE_TTL } from './limits.ts'
+import { TIME_NOTE_BYTES } from './revision-notes.ts'
+import { encodedKeyValue, isTombstone, STORED_LEAD, storedLease, storedMain, storedSub } from './stored.ts'
+
+export type LoadedCounts = { readonly keys: number; readonly leases: number }
+
+export interface Loading {
+  /** Whether the store has no history, lease or registered queue that would mix with the backup's. */
+  isUnused(): boolean
+  begin(writer: EngineWriter): void
+  /** `previous` is the key of the record before it, and `revision` that of the backup. */
+  isValid(record: BackupPair, previous: Uint8Array, revision: number): boolean
+  /** Stores a valid record, and returns what it adds to the counts. */
+  add(record: BackupPair, writer: EngineWriter): LoadedCounts
+  finish(counts: LoadedCounts, compactedRevision: number | undefined, writer: EngineWriter): void
+}
+
+const LOADED: ReadonlySet<ReturnType<typeof recordKindOf>> = new Set(['version', 'lease', 'holder', 'time', 'user'])
+
+/** Whether a restore needs this record of a store. All others are derived. */
+export const isLoadedRecord = (key: Uint8Array): boolean => LOADED.has(recordKindOf(key))
+
+export function createLoading(state: StoreState): Loading {
+  const { reader, space } = state
+  return {
+    isUnused: () =>
+      state.revision === 1 &&
+      state.compactedRevision === NEVER_COMPACTED &&
+      state.leases.count === 0 &&
+      !hasQueues(reader, space),
+    begin(writer) {
+      // The leader notes the time of revision 1 in every new space, and that is later than the backup's times.
+      const note = noteKey(space, 'time', 1)
+      if (reader.get(note) !== undefined) writer.remove(note)
+    },
+    isValid: (record, previous, revision) => isValid(space, record, previous, revision),
+    add({ key, value }, writer) {
+      // The entry's buffer is much larger than one record, and the engine may keep what it is given.
+      writer.put(key, value.slice())
+      state.addedBytes += key.length + value.length
+      const kind = recordKindOf(key)
+      if (kind !== 'version') return { keys: 0, leases: kind === 'lease' ? 1 : 0 }
+      const isNewest = isNewestKey(key)
+      const userKey = userKeyOf(isNewest ? key : newestOfSuperseded(key))
+      writer.put(revisionKey(space, storedMain(value), storedSub(value)), revisionValue(userKey, isTombstone(value)))
+      if (!isNewest || isTombstone(value)) return { keys: 0, leases: 0 }
+      const lease = storedLease(value)
+      if (lease !== 0n) writer.put(attachedKey(space, lease, userKey), EMPTY)
+      return { keys: 1, leases: 0 }
+    },
+    finish({ keys, leases }, compactedRevision, writer) {
+      const leaseCount = new Uint8Array(4)
+      writeU32(leaseCount, 0, leases)
+      const records = [keyCountRecord(space, keys), { key: leaseCountKey(space), value: leaseCount }]
+      // Removal of compacted versions starts over, because the backup may have been taken in the middle of it.
+      if (compactedRevision !== undefined) records.push(recompacted(space, undefined, compactedRevision))
+      for (const { key, value } of records) writer.put(key, value)
+    },
+  }
+}
+
+function hasQueues(reader: EngineReader, space: SpaceId): boolean {
+  const { start, end } = kindInterval(space, 'queue', 'queue')
+  const cursor = reader.scan(start, end, { keysOnly: true })
+  const found = cursor.next()
+  cursor.close()
+  return found
+}
+
+function isValid(space: SpaceId, record: BackupPair, previous: Uint8Array, revision: number): boolean {
+  const { key, value } = record
+  const kind = recordKindOf(key)
+  if (kind === 'version') return isValidVersion(space, record, previous, revision)
+  if (kind === 'holder') return key.length === holderKey(space, 0n).length
+  if (kind === 'time' || kind === 'user') {
+    if (key.length !== noteKey(space, kind, 0).length || noteMain(key) > revision) return false
+    return kind === 'user' || value.length === TIME_NOTE_BYTES
+  }
+  if (kind !== 'lease' || key.length !== leaseKey(space, 0n).length || value.length !== LEASE_RECORD_BYTES) return false
+  const { id, ttl, remaining } = decodeLease(leaseIdOf(key), value)
+  return id !== 0n && [ttl, remaining].every((seconds) => seconds >= 0 && seconds <= MAX_LEASE_TTL)
+}
+
+function isValidVersion(space: SpaceId, { key, value }: BackupPair, previous: Uint8Array, revision: number): boolean {
+  if (value.length < STORED_LEAD) return false
+  const main = storedMain(value)
+  if (main < 2 || main > revision) return false
+  const isNewest = isNewestKey(key)
+  const newest = isNewest ? key : newestOfSuperseded(key)
+  const userKey = userKeyOf(newest)
+  if (userKey.length === 0 || !keyFits(userKey) || !equalBytes(newest, newestKey(space, userKey))) return false
+  if (!isNewest && !(startsWith(previous, newest) && equalBytes(key, supersededKey(newest, main, storedSub(value)))))
+    return false
+  if (isTombstone(value)) return true
+  const encoded = encodedKeyValue(value)
+  const kv = decodeKeyValue(encoded)
+  if (!kv.ok || kv.value.modRevision !== main || !equalBytes(kv.value.key, userKey)) return false
+  // Reads find fields by their position, so only the canonical encoding is safe.
+  return equalBytes(encodeKeyValue(kv.value), encoded)
+}

@@ -1,0 +1,164 @@
+/**
+ * Reads a range at one revision, in time slices. The result is consistent across turns because versions are immutable.
+ * If compaction passes the revision, a read at an explicit revision fails and a read of the latest restarts. No engine
+ * cursor stays open between slices, so the caller can simply drop the read.
+ */
+import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
+import { concatBytes, err, invariant, ok } from '../../platform/base/index.ts'
+import type { EngineReader } from '../engine/index.ts'
+import type { RangeRequest } from '../../protocol/etcd/index.ts'
+import { SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
+import type { Interval } from './keys.ts'
+import { newestKey, versionsAfter } from './keys.ts'
+import type { KnownCounts } from './known-counts.ts'
+import { answerPoint, createCollector } from './range.ts'
+import { revisionCompacted, revisionInFuture } from './revisions.ts'
+import { storedKey } from './stored.ts'
+import { countLive, liveVersion, versionInterval, visitLive } from './versions.ts'
+
+/** How many times compaction may restart a read of the latest revision before the read fails. */
+export const MAX_RESTARTS = 3
+
+const ZERO: Uint8Array = new Uint8Array(1)
+
+export interface RangeCursor {
+  /**
+   * Reads up to `maxRecords` records, at least one and fewer if they are large, or sorts as many. Returns true once the
+   * result is available.
+   */
+  step(maxRecords: number): boolean
+  sizeBytes(): number
+  /** The response without its header and the store's revision for it, after `step` has returned true. */
+  result(): Result<{ readonly body: Uint8Array; readonly revision: number }>
+}
+
+/** A live view of the store's current and compacted revisions. */
+export type RevisionView = { readonly revision: number; readonly compactedRevision: number }
+
+/** Whether the response is in key order; only then does its last key determine the next page. */
+function isInKeyOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
+  return sortOrder === SORT_ORDER.none && sortTarget === SORT_TARGET.key
+}
+
+export function openRange(
+  reader: EngineReader,
+  space: SpaceId,
+  store: RevisionView,
+  request: RangeRequest,
+  counts: KnownCounts,
+): RangeCursor {
+  // Most reads concern a single key, which takes one lookup and no collector.
+  if (request.rangeEnd.length === 0) return new PointCursor(reader, space, store, request)
+  let revision = store.revision
+  let main = request.revision > 0 ? request.revision : revision
+  let interval: Interval | undefined
+  let collector = createCollector(request)
+  let restarts = 0
+  let isSettled = false
+  let problem: Failure | undefined
+  /** The number of pairs so far, and the key at which the next page begins. */
+  let taken = 0
+  let nextPage: Uint8Array | undefined
+  if (main > revision) problem = revisionInFuture(main, revision)
+  else interval = versionInterval(space, request.key, request.rangeEnd)
+
+  const begin = (): void => {
+    revision = main = store.revision
+    taken = 0
+    nextPage = undefined
+    collector = createCollector(request)
+    interval = versionInterval(space, request.key, request.rangeEnd)
+  }
+
+  /**
+   * Reads pairs into the collector. Returns the rest of the interval, or undefined if nothing is left to read or count.
+   */
+  const collect = ({ start, end }: Interval, budget: { left: number }): Interval | undefined => {
+    let last: Uint8Array | undefined
+    const rest = visitLive(reader, { start, end }, main, budget, (stored) => {
+      if (!collector.add(stored)) return false
+      last = stored
+      if (++taken === request.limit && isInKeyOrder(request)) nextPage = concatBytes([storedKey(stored), ZERO])
+      return !collector.isFull()
+    })
+    if (rest !== undefined) return { start: rest, end }
+    if (last === undefined || !collector.isFull()) return undefined
+    return { start: versionsAfter(newestKey(space, storedKey(last))), end }
+  }
+  const count = ({ start, end }: Interval, budget: { left: number }): Interval | undefined => {
+    if (request.withoutCount === true) return undefined
+    const known = counts.get(request.key, request.rangeEnd, main)
+    if (known !== undefined) {
+      collector.addCount(known - collector.count())
+      remember()
+      return undefined
+    }
+    const counted = countLive(reader, { start, end }, main, budget)
+    collector.addCount(counted.count)
+    if (counted.rest !== undefined) return { start: counted.rest, end }
+    remember()
+    return undefined
+  }
+  /** Caches the key count of this range, and of the remainder for the next page's request. */
+  const remember = (): void => {
+    counts.note(request.key, request.rangeEnd, main, collector.count())
+    if (nextPage !== undefined) counts.note(nextPage, request.rangeEnd, main, collector.count() - request.limit)
+  }
+
+  return {
+    sizeBytes: () => collector.sizeBytes(),
+    step(maxRecords) {
+      if (problem !== undefined) return true
+      const budget = { left: maxRecords }
+      if (interval === undefined) return (isSettled ||= collector.settle(budget))
+      if (main < store.compactedRevision) {
+        if (request.revision > 0 || restarts === MAX_RESTARTS) {
+          problem = revisionCompacted(main, store.compactedRevision)
+          return true
+        }
+        restarts++
+        begin()
+      }
+      interval = collector.isFull() ? count(interval, budget) : collect(interval, budget)
+      return interval === undefined && (isSettled = collector.settle(budget))
+    },
+    result() {
+      invariant(problem !== undefined || isSettled, 'range-finished')
+      if (problem !== undefined) return err(problem)
+      const body = collector.finish()
+      return body.ok ? ok({ body: body.value, revision }) : body
+    },
+  }
+}
+
+class PointCursor implements RangeCursor {
+  readonly #reader: EngineReader
+  readonly #space: SpaceId
+  readonly #store: RevisionView
+  readonly #request: RangeRequest
+
+  constructor(reader: EngineReader, space: SpaceId, store: RevisionView, request: RangeRequest) {
+    this.#reader = reader
+    this.#space = space
+    this.#store = store
+    this.#request = request
+  }
+
+  sizeBytes(): number {
+    return 0
+  }
+
+  step(): boolean {
+    return true
+  }
+
+  result(): Result<{ readonly body: Uint8Array; readonly revision: number }> {
+    const { revision, compactedRevision } = this.#store
+    const asked = this.#request.revision
+    if (asked > revision) return err(revisionInFuture(asked, revision))
+    const main = asked > 0 ? asked : revision
+    if (main < compactedRevision) return err(revisionCompacted(main, compactedRevision))
+    const stored = liveVersion(this.#reader, this.#space, this.#request.key, main)
+    return ok({ body: answerPoint(this.#request, stored), revision })
+  }
+}

@@ -1,0 +1,185 @@
+/**
+ * Makes the response to a range from its pairs. Counting, filtering, sorting and the limit follow etcd exactly:
+ *   - `count` is the number of keys in the range before filters and limit.
+ *   - With a sort order or a filter, all pairs are fetched, then filtered, then sorted, then cut to the limit.
+ *   - Without both, only limit+1 pairs are fetched, so a sort target without an order sorts only these, ascending.
+ *
+ * etcd leaves the order of equal entries to its sort function; here they are in key order. Bounds: MAX_RESPONSE_BYTES
+ * of pairs, and MAX_SORTED_PAIRS while sorting. A range above them fails. With a limit, sorting holds no more pairs
+ * than the limit. Source: etcd 3.4 `applierV3backend.Range` in `etcdserver/apply.go`.
+ */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { compareBytes, err, failure, ok } from '../../platform/base/index.ts'
+import type { KeyValueLayout, RangeRequest } from '../../protocol/etcd/index.ts'
+import { RangeBody, SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
+import { MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS } from './limits.ts'
+import type { Sorter } from './sort.ts'
+import { createSorter } from './sort.ts'
+import { STORED_LEAD, storedLayout, storedValue } from './stored.ts'
+
+/** A stored pair, the value by which it is sorted, and its position in key order. */
+type Entry = { readonly stored: Uint8Array; readonly by: number | Uint8Array; readonly place: number }
+
+export interface RangeCollector {
+  /** Adds the next pair in key order. Returns false if the range has failed. */
+  add(stored: Uint8Array): boolean
+  /** Whether further pairs would only be counted, so that the caller can use `addCount` instead. */
+  isFull(): boolean
+  addCount(pairs: number): void
+  count(): number
+  sizeBytes(): number
+  /**
+   * Sorts and encodes after the last pair, one pair for each step of the budget. Returns true once everything is done.
+   */
+  settle(budget: { left: number }): boolean
+  /** Returns the response without its header, after `settle` has returned true. Failures: request-too-large. */
+  finish(): Result<Uint8Array>
+}
+
+export function createCollector(request: RangeRequest): RangeCollector {
+  const { limit, sortOrder, sortTarget, countOnly, keysOnly } = request
+  const filtered = isFiltered(request)
+  const wanted = limit > 0 ? limit : Number.POSITIVE_INFINITY
+  const fetchLimit = sortOrder === SORT_ORDER.none && !filtered ? wanted + 1 : Number.POSITIVE_INFINITY
+  const order = orderOf(sortOrder, sortTarget)
+  let count = 0
+  let matched = 0
+  let sortedBytes = 0
+  /** Number of sorted pairs already encoded into the response. */
+  let answered = 0
+  let problem: Failure | undefined
+  const body = new RangeBody()
+  const dropped = (entry: Entry): void => {
+    sortedBytes -= entry.stored.length
+  }
+  const sorter: Sorter<Entry> | undefined = order && createSorter(order, wanted, dropped)
+
+  const sort = (stored: Uint8Array): void => {
+    const by = sortedBy(sortTarget, stored, matched)
+    // The value is dropped if it is used neither for sorting nor in the answer.
+    const held = keysOnly && sortTarget !== SORT_TARGET.value ? withoutValue(stored) : stored
+    sortedBytes += held.length
+    sorter?.add({ stored: held, by, place: matched })
+    if (sortedBytes > MAX_RESPONSE_BYTES)
+      problem = tooLarge(`more than ${MAX_RESPONSE_BYTES} bytes`, MAX_RESPONSE_BYTES)
+    if (sorter !== undefined && sorter.size() > MAX_SORTED_PAIRS) {
+      problem = tooLarge(`more than ${MAX_SORTED_PAIRS} pairs to sort`, MAX_SORTED_PAIRS)
+    }
+  }
+
+  const answer = (stored: Uint8Array): void => {
+    addPair(body, stored, keysOnly)
+    if (body.sizeBytes > MAX_RESPONSE_BYTES) {
+      problem = tooLarge(`more than ${MAX_RESPONSE_BYTES} bytes`, MAX_RESPONSE_BYTES)
+    }
+  }
+
+  return {
+    sizeBytes: () => body.sizeBytes + sortedBytes,
+    isFull: () => countOnly || count >= fetchLimit,
+    count: () => count,
+    addCount(pairs) {
+      count += pairs
+    },
+    add(stored) {
+      count++
+      if (countOnly || count > fetchLimit) return true
+      if (filtered && !passes(request, storedLayout(stored))) return true
+      matched++
+      if (sorter !== undefined) sort(stored)
+      else if (matched <= wanted) answer(stored)
+      return problem === undefined
+    },
+    settle(budget) {
+      if (sorter === undefined || problem !== undefined) return true
+      if (!sorter.settle(budget)) return false
+      for (; answered < sorter.size() && budget.left > 0; budget.left--) {
+        answer((sorter.sorted[answered++] as Entry).stored)
+        if (body.sizeBytes > MAX_RESPONSE_BYTES) return true
+      }
+      return answered === sorter.size()
+    },
+    finish() {
+      return problem === undefined ? ok(body.finish(matched > wanted, count)) : err(problem)
+    },
+  }
+}
+
+/** Makes the response's body for a range of one key. */
+export function answerPoint(request: RangeRequest, stored: Uint8Array | undefined): Uint8Array {
+  const body = new RangeBody()
+  if (stored === undefined) return body.finish(false, 0)
+  const shown = !request.countOnly && (!isFiltered(request) || passes(request, storedLayout(stored)))
+  if (shown) addPair(body, stored, request.keysOnly)
+  return body.finish(false, 1)
+}
+
+function addPair(body: RangeBody, stored: Uint8Array, keysOnly: boolean): void {
+  if (!keysOnly) return body.add(stored, STORED_LEAD, stored.length)
+  const { valueFieldFrom, valueEnd } = storedLayout(stored)
+  body.add(stored, STORED_LEAD, stored.length, valueFieldFrom, valueEnd)
+}
+
+function isFiltered(request: RangeRequest): boolean {
+  return (
+    request.minModRevision !== 0 ||
+    request.maxModRevision !== 0 ||
+    request.minCreateRevision !== 0 ||
+    request.maxCreateRevision !== 0
+  )
+}
+
+function passes(request: RangeRequest, kv: KeyValueLayout): boolean {
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request
+  if (maxModRevision !== 0 && kv.modRevision > maxModRevision) return false
+  if (maxCreateRevision !== 0 && kv.createRevision > maxCreateRevision) return false
+  return kv.modRevision >= minModRevision && kv.createRevision >= minCreateRevision
+}
+
+/** Returns the sort order of entries, or undefined if they arrive in the right order. */
+function orderOf(sortOrder: number, sortTarget: number): ((a: Entry, b: Entry) => number) | undefined {
+  const byKey = sortTarget === SORT_TARGET.key
+  if (sortOrder === SORT_ORDER.none ? byKey : sortOrder === SORT_ORDER.ascend && byKey) return undefined
+  switch (sortOrder) {
+    case SORT_ORDER.none:
+    case SORT_ORDER.ascend:
+      return (a, b) => compareEntries(a, b) || a.place - b.place
+    case SORT_ORDER.descend:
+      return (a, b) => compareEntries(b, a) || a.place - b.place
+    default:
+      // For an unknown order etcd fetches everything and does not sort.
+      return undefined
+  }
+}
+
+function compareEntries(a: Entry, b: Entry): number {
+  if (typeof a.by === 'number') return a.by - (b.by as number)
+  return compareBytes(a.by, b.by as Uint8Array)
+}
+
+function sortedBy(sortTarget: number, stored: Uint8Array, place: number): number | Uint8Array {
+  switch (sortTarget) {
+    case SORT_TARGET.version:
+      return storedLayout(stored).version
+    case SORT_TARGET.create:
+      return storedLayout(stored).createRevision
+    case SORT_TARGET.mod:
+      return storedLayout(stored).modRevision
+    case SORT_TARGET.value:
+      return storedValue(stored)
+    default:
+      return place
+  }
+}
+
+function withoutValue(stored: Uint8Array): Uint8Array {
+  const { valueFieldFrom, valueEnd } = storedLayout(stored)
+  const short = new Uint8Array(stored.length - (valueEnd - valueFieldFrom))
+  short.set(stored.subarray(0, valueFieldFrom))
+  short.set(stored.subarray(valueEnd), valueFieldFrom)
+  return short
+}
+
+function tooLarge(what: string, limit: number): Failure {
+  return failure('request-too-large', `the range has ${what}: ask for less, with a limit or in parts`, { limit })
+}

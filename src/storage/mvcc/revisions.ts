@@ -1,0 +1,13 @@
+/** Errors for revisions that cannot be read: those above the store's revision and those below the compacted one. */
+import type { Failure } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+
+export function revisionInFuture(asked: number, current: number): Failure {
+  const text = `revision ${asked} was asked for, the store is at ${current}`
+  return failure('future-revision', text, { etcd: 'ErrFutureRev', revision: current })
+}
+
+export function revisionCompacted(asked: number, compacted: number): Failure {
+  const text = `revision ${asked} was asked for, the store is compacted at ${compacted}`
+  return failure('compacted', text, { etcd: 'ErrCompacted', compacted })
+}

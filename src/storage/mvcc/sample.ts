@@ -1,0 +1,155 @@
+/**
+ * Estimates the size and key distribution of a range from a few hundred sampled records, ignoring old versions.
+ *
+ * Keys cannot be sampled by rank, so it draws a random revision and takes the next one that exists, weighting it by the
+ * inverse of its probability. Sampling is without replacement, so hot keys do not mask the others and a small store is
+ * counted exactly. Recent revisions are oversampled, because hot keys cluster there, after the gaps left by compaction.
+ */
+import { compareBytes, concatBytes } from '../../platform/base/index.ts'
+import type { EngineReader } from '../engine/index.ts'
+import type { StoreState } from './apply.ts'
+import type { HandedKeys } from './handover.ts'
+import { newestKey, revisionKey, revisionMain, revisionSub } from './keys.ts'
+import { isTombstone, storedKeyValue, storedMain, storedSub } from './stored.ts'
+
+export type SampledKey = {
+  readonly key: Uint8Array
+  /** Estimated bytes of the range that this sample represents. */
+  readonly bytes: number
+  /** The key's mod revision. */
+  readonly revision: number
+  /** Whether the key has been written only once (version 1). */
+  readonly isNew: boolean
+}
+
+const MAX_DRAWS = 300
+/** Revisions of this age are sampled half as often as the newest. */
+const HALF_AGE = 10_000
+/** Read budget for one sample, so that large values do not stall the server. */
+const MAX_BYTES = 8 * 1024 * 1024
+
+type Source = Pick<StoreState, 'reader' | 'space' | 'revision'>
+/** An inclusive range of revisions not yet sampled. */
+type Unknown = { readonly from: number; readonly to: number }
+type Drawn = { readonly found: SampledKey | undefined; readonly factor: number }
+
+/** `fraction` returns random numbers from 0 up to, but without, 1. */
+export function sampleKeys(source: Source, keys: HandedKeys, fraction: () => number): readonly SampledKey[] {
+  const drawn: Drawn[] = []
+  let unknown: readonly Unknown[] = [{ from: 0, to: source.revision }]
+  let readBytes = 0
+  const chanceOf = ({ from, to }: Unknown): number => Math.log1p((to - from + 1) / (source.revision - to + HALF_AGE))
+  while (unknown.length > 0 && drawn.length < MAX_DRAWS && readBytes < MAX_BYTES) {
+    const whole = unknown.reduce((sum, one) => sum + chanceOf(one), 0)
+    const { gap, at } = draw(unknown, chanceOf, fraction() * whole)
+    // Inverse of `chanceOf`: the gap's first `steps` revisions have cumulative weight `at`.
+    const steps = Math.floor((source.revision + 1 + HALF_AGE - gap.from) * -Math.expm1(-at))
+    const { before, main } = revisionsAround(source, gap, Math.min(gap.to, gap.from + steps))
+    const rest = [
+      { from: gap.from, to: before },
+      { from: (main ?? gap.to) + 1, to: gap.to },
+    ]
+    unknown = [...unknown.filter((one) => one !== gap), ...rest.filter(({ from, to }) => from <= to)]
+    const found = main === undefined ? undefined : keyOfRevision(source, keys, main, fraction)
+    readBytes += found?.readBytes ?? 0
+    const factor = whole / chanceOf({ from: before + 1, to: main ?? gap.to })
+    drawn.push({ found, factor })
+  }
+  return weighed(drawn, unknown.length === 0)
+}
+
+/**
+ * Samples up to `count` writes after revision `after` and returns one key of each, oldest first. Skips compacted ones.
+ */
+export function sampleWrites(
+  { reader, space, revision }: Source,
+  after: number,
+  count: number,
+  fraction: () => number,
+): readonly Uint8Array[] {
+  const drawn = Array.from({ length: count }, () => after + 1 + Math.floor(fraction() * (revision - after)))
+  return Array.from(new Set(drawn))
+    .sort((a, b) => a - b)
+    .flatMap((main) => reader.get(revisionKey(space, main, 0))?.slice(1) ?? [])
+}
+
+/** Weighted choice: finds the gap at `position` in the cumulative weights, and the offset within it. */
+function draw(
+  unknown: readonly Unknown[],
+  chanceOf: (gap: Unknown) => number,
+  position: number,
+): { readonly gap: Unknown; readonly at: number } {
+  let at = position
+  for (const gap of unknown) {
+    const chance = chanceOf(gap)
+    if (at < chance) return { gap, at }
+    at -= chance
+  }
+  // Floating-point rounding can overshoot the last gap.
+  return { gap: unknown.at(-1) as Unknown, at: 0 }
+}
+
+/**
+ * Each draw estimates the total: the bytes found before, plus the new record divided by its probability. The result is
+ * the mean of these estimates, apportioned among the keys.
+ */
+function weighed(drawn: readonly Drawn[], isAll: boolean): readonly SampledKey[] {
+  return drawn.flatMap(({ found, factor }, at) => {
+    if (found === undefined) return []
+    const share = isAll ? 1 : (drawn.length - 1 - at + factor) / drawn.length
+    return [{ ...found, bytes: found.bytes * share }]
+  })
+}
+
+/** Within the gap, finds the first revision at or after `at` and the last one before it (`from - 1` if none). */
+function revisionsAround(
+  { reader, space }: Source,
+  { from, to }: Unknown,
+  at: number,
+): { readonly before: number; readonly main: number | undefined } {
+  const next = firstIn(reader, revisionKey(space, at, 0), revisionKey(space, to + 1, 0), false)
+  const last = firstIn(reader, revisionKey(space, from, 0), revisionKey(space, at, 0), true)
+  return {
+    before: last === undefined ? from - 1 : revisionMain(last),
+    main: next === undefined ? undefined : revisionMain(next),
+  }
+}
+
+function firstIn(reader: EngineReader, start: Uint8Array, end: Uint8Array, reverse: boolean): Uint8Array | undefined {
+  // With `keysOnly` the engine would read 256 keys at once.
+  const cursor = reader.scan(start, end, { reverse })
+  const key = cursor.next() ? cursor.key.slice() : undefined
+  cursor.close()
+  return key
+}
+
+/** Samples one key that the revision changed, scaling its size by the revision's number of changes. */
+function keyOfRevision(
+  { reader, space }: Source,
+  keys: HandedKeys,
+  main: number,
+  fraction: () => number,
+): (SampledKey & { readonly readBytes: number }) | undefined {
+  const last = firstIn(reader, revisionKey(space, main, 0), revisionKey(space, main + 1, 0), true)
+  const count = last === undefined ? 1 : revisionSub(last) + 1
+  const sub = Math.floor(fraction() * count)
+  const change = revisionKey(space, main, sub)
+  const changed = reader.get(change)
+  const key = changed?.slice(1)
+  if (changed === undefined || key === undefined || !isWithin(keys, key)) return undefined
+  const newest = newestKey(space, key)
+  // Check the header first, to avoid reading a large value for a superseded revision.
+  const heads = reader.scan(newest, concatBytes([newest, new Uint8Array(1)]), { headsOnly: true })
+  const isOld = !heads.next() || storedMain(heads.value) !== main
+  heads.close()
+  const stored = isOld ? undefined : reader.get(newest)
+  const isNewest = stored !== undefined && storedMain(stored) === main && storedSub(stored) === sub
+  if (!isNewest || isTombstone(stored)) return undefined
+  const isNew = storedKeyValue(stored).version === 1
+  const bytes = newest.length + stored.length + change.length + changed.length
+  return { key, revision: main, isNew, bytes: count * bytes, readBytes: stored.length }
+}
+
+function isWithin({ start, end }: HandedKeys, key: Uint8Array): boolean {
+  return compareBytes(key, start) >= 0 && (end.length === 0 || compareBytes(key, end) < 0)
+}

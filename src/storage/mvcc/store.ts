@@ -1,0 +1,266 @@
+/**
+ * The MVCC store of one space, and its read path; `apply.ts` has the write path. All state is in the engine; the few
+ * cached values, such as the current revision, are loaded on open.
+ */
+import type { Result, SpaceId } from '../../platform/base/index.ts'
+import { invariant } from '../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../engine/index.ts'
+import type { RangeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
+import type { Answered, MvccOperation, StoreOptions, StoreState } from './apply.ts'
+import { applySlice } from './apply.ts'
+import { readCompaction } from './compaction.ts'
+import { openEtcdHash } from './etcd-hash.ts'
+import type { Checksum, HashCursor, HashScope } from './hash.ts'
+import { openHash } from './hash.ts'
+import type { HandedKeys, Handover } from './handover.ts'
+import { createHandover } from './handover.ts'
+import type { HistoryQuery } from './history-cursor.ts'
+import { openHistory } from './history-cursor.ts'
+import { keyCountKey, keyCountRecord, revisionKey, revisionMain, revisionSub } from './keys.ts'
+import { createKnownCounts } from './known-counts.ts'
+import type { Leases } from './leases.ts'
+import { openLeases } from './leases.ts'
+import type { Loading } from './loading.ts'
+import { createLoading } from './loading.ts'
+import { createOldVersions } from './old-versions.ts'
+import { QueueIndex } from './queue-index.ts'
+import type { RangeCursor } from './range-cursor.ts'
+import { openRange } from './range-cursor.ts'
+import type { RevisionNotes } from './revision-notes.ts'
+import { openRevisionNotes } from './revision-notes.ts'
+import type { SampledKey } from './sample.ts'
+import { sampleKeys, sampleWrites } from './sample.ts'
+import type { Slice } from './slice.ts'
+import { encodedKeyValue, isTombstone } from './stored.ts'
+import { openReadOnly } from './txn-cursor.ts'
+import { readUnfinished, takeBack, writeUnfinished } from './unfinished.ts'
+import { liveVersion, versionAt } from './versions.ts'
+
+/** Read-only requests, which bypass the Raft log and run in time slices. */
+export type ReadRequest = RangeRequest | TxnRequest | HistoryQuery
+
+/** One change of one key. `kv` is the encoded KeyValue, or undefined for a deletion. */
+export type Change = {
+  readonly main: number
+  readonly sub: number
+  readonly key: Uint8Array
+  readonly kv: Uint8Array | undefined
+}
+
+export interface MvccStore {
+  /** The revision of the newest change. A new store has revision 1. */
+  readonly revision: number
+  /** Revisions below this one cannot be read. It is -1 before the first compaction. */
+  readonly compactedRevision: number
+  /**
+   * Applies a request. The same requests in the same order give the same answers and the same state on every replica.
+   * The request takes one revision if it changes a key; an expiry takes one for each lease that has keys, in the order
+   * of its list. Call this only inside the engine's `applyBatch` and with its writer. A request that fails changes
+   * nothing. Failures: invalid-request (ErrKeyNotFound, or a key that is too long), lease-not-found, lease-exists,
+   * compacted, future-revision, request-too-large, too-many-requests.
+   */
+  apply(operation: MvccOperation, writer: EngineWriter): Result<Answered>
+  /**
+   * Applies as much of a request as the time slice allows. Returns undefined if incomplete: its changes are not yet
+   * visible, and the caller must pass the same operation again, before any other, until it gets a result.
+   */
+  applySlice(operation: MvccOperation, slice: Slice): Result<Answered> | undefined
+  /** False while the engine holds an incomplete write, when a snapshot of it would be inconsistent. */
+  isWhole(): boolean
+  /**
+   * Whether the store was opened with an incomplete write. It must be rolled back before anything is applied; its log
+   * entry is then replayed.
+   */
+  hasLeftovers(): boolean
+  /**
+   * Rolls back the incomplete write as far as the time slice allows. Call only inside `applyBatch`. Not replicated,
+   * because each server crashes at a different point.
+   */
+  takeBackLeftovers(slice: Slice): void
+  /**
+   * Reads a range, a read-only transaction or history, in time slices. Failures: compacted, future-revision,
+   * request-too-large.
+   */
+  read(request: ReadRequest): RangeCursor
+  /** Computes a checksum of the keys at `revision` in slices, or at the newest revision if it is 0: see hash.ts. */
+  hash(revision: number, checksum: Checksum, scope?: () => HashScope | undefined): HashCursor
+  /** Computes the hash that etcd's HashKV returns for the same data: see `etcd-hash.ts`. */
+  etcdHash(revision: number): HashCursor
+  /** The number of keys, or undefined if an older version created the store and did not count them. */
+  readonly keyCount: number | undefined
+  /** Bytes added by writes since the store was opened. Compaction does not reduce this counter. */
+  readonly addedBytes: number
+  /**
+   * Stores the number of keys if it has changed. Call it once at the end of each batch, which is cheaper than with each
+   * write.
+   */
+  saveCount(writer: EngineWriter): void
+  /** Whether compacted versions still await removal. */
+  hasOldVersions(): boolean
+  /** Oldest revision from which all changes can still be visited, including compacted ones not yet removed. */
+  historyStart(): number
+  /** Revision up to which compacted versions have been removed; -1 before the first compaction. */
+  oldVersionsRemovedTo(): number
+  /**
+   * Reads up to `maxRecords` records and removes old versions among them, inside `applyBatch`. Returns true once none
+   * is left. It is not part of the log, so each replica does it at its own pace.
+   */
+  removeOldVersions(maxRecords: number, writer: EngineWriter): boolean
+  /**
+   * Visits the changes from revision `from` to `through`, oldest first, until `visit` returns false. Changes that
+   * compaction has removed are left out without a sign, so `from` must not be below `historyStart()`.
+   */
+  visitChanges(from: number, through: number, visit: (change: Change) => boolean): void
+  /** Estimates a range's size and key distribution by sampling. `fraction` returns random numbers in [0, 1). */
+  sample(keys: HandedKeys, fraction: () => number): readonly SampledKey[]
+  /** Samples up to `count` writes after revision `after` and returns one key of each, oldest first. */
+  sampleWrites(after: number, count: number, fraction: () => number): readonly Uint8Array[]
+  /** Transfers key ranges between stores during a shard split. */
+  readonly handover: Handover
+  /** Takes the records of a backup. */
+  readonly loading: Loading
+  readonly leases: Leases
+  /** When revisions were made, and by whom. */
+  readonly notes: Pick<RevisionNotes, 'newest' | 'timeOf' | 'userOf' | 'firstAfter'>
+  /** The index of unclaimed and delayed queue jobs. */
+  readonly queues: Pick<QueueIndex, 'find' | 'visit' | 'settings'>
+  /** The encoded KeyValue that a key had at `revision`, which must be readable. Undefined if the key did not exist. */
+  valueAt(key: Uint8Array, revision: number): Uint8Array | undefined
+}
+
+/** Opens the store of a space. A space without records becomes a new store at revision 1. */
+export function openStore(engine: EngineReader, space: SpaceId, options: StoreOptions = {}): MvccStore {
+  const compaction = readCompaction(engine, space)
+  const leftover = readUnfinished(engine, space)
+  // Compaction may have removed the newest revision, if that was a deletion.
+  const stored = Math.max(1, newestRevision(engine, space, leftover), compaction.compacted)
+  const newest = options.isLoading === true ? 1 : stored
+  const state: StoreState = {
+    reader: engine,
+    space,
+    options,
+    leases: openLeases(engine, space),
+    notes: openRevisionNotes(engine, space),
+    queues: new QueueIndex(engine, space, options),
+    revision: newest,
+    compactedRevision: compaction.compacted,
+    compaction,
+    keyCount: newest === 1 ? 0 : readKeyCount(engine, space),
+    addedBytes: 0,
+    leftover,
+    slice: undefined,
+    running: undefined,
+  }
+  const { leases, notes, queues } = state
+  const counts = createKnownCounts()
+  const oldVersions = createOldVersions(engine, space)
+  const handover = createHandover(state)
+  // Always save an empty store's count: a child shard without keys inherits its parent's revision, and would otherwise
+  // look uncounted on reopening.
+  let savedCount = newest === 1 ? undefined : state.keyCount
+  const saveCount = (writer: EngineWriter): void => {
+    const { keyCount } = state
+    if (keyCount === savedCount || keyCount === undefined) return
+    const { key, value } = keyCountRecord(space, keyCount)
+    writer.put(key, value)
+    savedCount = keyCount
+  }
+
+  return {
+    get revision() {
+      return state.revision
+    },
+    get compactedRevision() {
+      return state.compactedRevision
+    },
+    get keyCount() {
+      return state.keyCount
+    },
+    get addedBytes() {
+      return state.addedBytes
+    },
+    saveCount,
+    hasOldVersions: () => state.compaction.finished < state.compactedRevision || handover.hasDiscarded(),
+    historyStart: () => state.compaction.target,
+    oldVersionsRemovedTo: () => state.compaction.finished,
+    apply(operation, writer) {
+      const result = applySlice(state, operation, { writer, left: Number.POSITIVE_INFINITY })
+      invariant(result !== undefined, 'unbounded-slice-finishes')
+      return result
+    },
+    applySlice: (operation, slice) => applySlice(state, operation, slice),
+    isWhole: () => state.running === undefined && state.leftover === undefined,
+    hasLeftovers: () => state.leftover !== undefined,
+    takeBackLeftovers(slice) {
+      if (state.leftover === undefined || !takeBack(state, state.leftover, slice)) return
+      writeUnfinished(slice.writer, space, undefined)
+      state.leftover = undefined
+    },
+    sample: (keys, fraction) => sampleKeys(state, keys, fraction),
+    sampleWrites: (after, count, fraction) => sampleWrites(state, after, count, fraction),
+    handover,
+    loading: createLoading(state),
+    leases,
+    notes,
+    queues,
+    read(request) {
+      if ('compare' in request) return openReadOnly(engine, space, state, request)
+      if ('nowMs' in request) return openHistory(engine, space, state, request)
+      return openRange(engine, space, state, request, counts)
+    },
+    hash: (asked, checksum, scope) => openHash(engine, space, state, { asked, scope }, checksum),
+    etcdHash: (asked) => openEtcdHash(engine, space, state, asked),
+    removeOldVersions(maxRecords, writer) {
+      if (!notes.forget(state.compactedRevision, maxRecords, writer)) return false
+      if (state.compaction.finished < state.compactedRevision) {
+        state.compaction = oldVersions.slice(state.compaction, maxRecords, writer)
+        return state.compaction.finished >= state.compactedRevision && !handover.hasDiscarded()
+      }
+      const isDone = handover.removeDiscarded(maxRecords, writer)
+      saveCount(writer)
+      return isDone
+    },
+    visitChanges(from, through, visit) {
+      const cursor = engine.scan(revisionKey(space, from, 0), revisionKey(space, through + 1, 0))
+      while (cursor.next()) {
+        const main = revisionMain(cursor.key)
+        const sub = revisionSub(cursor.key)
+        const key = cursor.value.subarray(1)
+        const stored = versionAt(engine, space, key, main, sub)
+        if (stored === undefined) continue
+        if (!visit({ main, sub, key, kv: isTombstone(stored) ? undefined : encodedKeyValue(stored) })) break
+      }
+      cursor.close()
+    },
+    valueAt(key, at) {
+      const stored = liveVersion(engine, space, key, at)
+      return stored === undefined ? undefined : encodedKeyValue(stored)
+    },
+  }
+}
+
+/** Reads the revisions of a state without opening a store on it, for example of a pinned view. */
+export function revisionsOf(
+  engine: EngineReader,
+  space: SpaceId,
+): { readonly revision: number; readonly compactedRevision: number } {
+  const { compacted } = readCompaction(engine, space)
+  const newest = newestRevision(engine, space, readUnfinished(engine, space))
+  return { revision: Math.max(1, newest, compacted), compactedRevision: compacted }
+}
+
+/** Finds the newest revision in the engine. The revision `unfinished` is always the highest one and does not count. */
+function newestRevision(engine: EngineReader, space: SpaceId, unfinished: number | undefined): number {
+  const end = revisionKey(space, unfinished ?? Number.MAX_SAFE_INTEGER, 0)
+  const cursor = engine.scan(revisionKey(space, 0, 0), end, {
+    reverse: true,
+  })
+  const newest = cursor.next() ? revisionMain(cursor.key) : 0
+  cursor.close()
+  return newest
+}
+
+function readKeyCount(engine: EngineReader, space: SpaceId): number | undefined {
+  const bytes = engine.get(keyCountKey(space))
+  return bytes && new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength).getFloat64(0)
+}

@@ -1,0 +1,156 @@
+/**
+ * Runs a transaction in etcd's order. First all conditions are decided on the state before the transaction, including
+ * those of nested transactions. Then everything that could be refused is checked in the branches that will run. Only
+ * then these branches run. Reading ranges takes as many slices as it needs. Source: etcd 3.4 `applierV3backend.Txn` in
+ * `etcdserver/apply.go`.
+ */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { err, failure, ok } from '../../platform/base/index.ts'
+import type {
+  Compare,
+  EncodedResponseOp,
+  PutRequest,
+  RangeRequest,
+  RequestOp,
+  TakeRequest,
+  TxnRequest,
+} from '../../protocol/etcd/index.ts'
+import { encodeTxnBody, withHeader } from '../../protocol/etcd/index.ts'
+import { holds, holdsForNothing } from './compare.ts'
+import type { RevisionView } from './range-cursor.ts'
+import type { Leases } from './leases.ts'
+import { revisionCompacted, revisionInFuture } from './revisions.ts'
+import { storedKeyValue } from './stored.ts'
+import type { Work } from './slice.ts'
+import { keyNotFound } from './write.ts'
+import type { Write } from './write.ts'
+
+type KnownLeases = Pick<Leases, 'has'>
+
+/**
+ * A transaction whose conditions are decided. `ops` is the branch that will run, and `nested` has the decisions of the
+ * transactions among `ops`, in their order.
+ */
+type Decided = { readonly succeeded: boolean; readonly ops: readonly RequestOp[]; readonly nested: readonly Decided[] }
+
+/** Executes Skein's `take` operation, which claims queue jobs. */
+type Take = (write: Write, request: TakeRequest) => Result<Uint8Array>
+
+/** An etcd transaction never contains `take`: its decoder skips that field. */
+const refuseTake: Take = () => err(failure('internal', 'a plain transaction hands out no jobs'))
+
+/** Runs a transaction and returns the body of its response. After a failure the caller must call `write.undo`. */
+export function* runTransaction(
+  write: Write,
+  request: TxnRequest,
+  store: RevisionView,
+  leases: KnownLeases,
+  take: Take = refuseTake,
+): Work<Result<Uint8Array>> {
+  const decided = yield* decide(write, request)
+  if (!decided.ok) return decided
+  const problem =
+    findProblem(decided.value, (op) => {
+      if (op.type === 'put') return checkPut(write, op.put, leases)
+      return op.type === 'take' ? checkLease(op.take, leases) : undefined
+    }) ?? findProblem(decided.value, (op) => (op.type === 'range' ? checkRange(op.range, store) : undefined))
+  return problem === undefined ? yield* run(write, decided.value, take) : err(problem)
+}
+
+function* decide(write: Write, request: TxnRequest): Work<Result<Decided>> {
+  let succeeded = true
+  for (const compare of request.compare) {
+    const held = yield* compareHolds(write, compare)
+    if (!held.ok) return held
+    succeeded = held.value
+    if (!succeeded) break
+  }
+  const ops = succeeded ? request.success : request.failure
+  const nested: Decided[] = []
+  for (const op of ops) {
+    if (op.type !== 'txn') continue
+    const inner = yield* decide(write, op.txn)
+    if (!inner.ok) return inner
+    nested.push(inner.value)
+  }
+  return ok({ succeeded, ops, nested })
+}
+
+function* compareHolds(write: Write, compare: Compare): Work<Result<boolean>> {
+  let found = false
+  let all = true
+  const problem = yield* write.visitEarlier(compare.key, compare.rangeEnd, (stored) => {
+    found = true
+    all = holds(compare, storedKeyValue(stored))
+    return all
+  })
+  if (problem !== undefined) return err(problem)
+  return ok(found ? all : holdsForNothing(compare))
+}
+
+function findProblem(decided: Decided, check: (op: RequestOp) => Failure | undefined): Failure | undefined {
+  let next = 0
+  for (const op of decided.ops) {
+    const problem = op.type === 'txn' ? findProblem(decided.nested[next++] as Decided, check) : check(op)
+    if (problem !== undefined) return problem
+  }
+  return undefined
+}
+
+function checkPut(write: Write, request: PutRequest, leases: KnownLeases): Failure | undefined {
+  if ((request.ignoreValue || request.ignoreLease) && write.earlier(request.key) === undefined) return keyNotFound()
+  return checkLease(request, leases)
+}
+
+export function checkLease(request: Pick<PutRequest, 'lease'>, leases: KnownLeases): Failure | undefined {
+  if (request.lease === 0n || leases.has(request.lease)) return undefined
+  return failure('lease-not-found', `there is no lease ${request.lease}`, { etcd: 'ErrLeaseNotFound' })
+}
+
+/** Checks the revision of a range. As in etcd, a negative revision counts as a compacted one. */
+function checkRange(request: RangeRequest, store: RevisionView): Failure | undefined {
+  if (request.revision === 0) return undefined
+  if (request.revision > store.revision) return revisionInFuture(request.revision, store.revision)
+  if (request.revision >= store.compactedRevision) return undefined
+  return revisionCompacted(request.revision, store.compactedRevision)
+}
+
+function* run(write: Write, decided: Decided, take: Take): Work<Result<Uint8Array>> {
+  const responses: EncodedResponseOp[] = []
+  let next = 0
+  for (const op of decided.ops) {
+    const body = yield* runOp(write, op, () => decided.nested[next++] as Decided, take)
+    if (!body.ok) return body
+    if (op.type === 'none') continue
+    if (op.type === 'take') {
+      responses.push({ kind: op.type, response: body.value })
+      continue
+    }
+    // Inside a transaction, etcd's headers hold only the revision, and the header of a nested transaction is empty.
+    const revision = op.type === 'txn' ? 0 : write.revision
+    const header = { clusterId: 0n, memberId: 0n, revision, raftTerm: 0 }
+    responses.push({ kind: op.type, response: withHeader(header, body.value) })
+  }
+  return ok(encodeTxnBody(decided.succeeded, responses))
+}
+
+function* runOp(write: Write, op: RequestOp, nested: () => Decided, take: Take): Work<Result<Uint8Array>> {
+  switch (op.type) {
+    case 'range':
+      return yield* write.range(op.range)
+    case 'put':
+      return write.put(op.put)
+    case 'deleteRange':
+      // Fast path: deleting a single key needs no time slicing.
+      if (op.deleteRange.rangeEnd.length === 0) return write.deleteKey(op.deleteRange)
+      return yield* write.deleteRange(op.deleteRange)
+    case 'txn':
+      return yield* run(write, nested(), take)
+    case 'take':
+      return take(write, op.take)
+    case 'none':
+      return err(failure('invalid-request', 'an operation holds no request', { etcd: 'ErrKeyNotFound' }))
+    default:
+      return op satisfies never
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * Rejects the requests that etcd rejects before proposing, by the same rules in the same order; `details.etcd` names
+ * etcd's error. Two limits are stricter: `MAX_KEY_BYTES` for a put, and `MAX_TOTAL_TXN_OPS` for a transaction with its
+ * nested ones. Source: etcd 3.4 `etcdserver/api/v3rpc/key.go`.
+ */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { concatBytes, err, failure, ok, utf8 } from '../../platform/base/index.ts'
+import type {
+  CompactionRequest,
+  DeleteRangeRequest,
+  PutRequest,
+  RangeRequest,
+  RequestOp,
+  TakeRequest,
+  TxnRequest,
+} from '../../protocol/etcd/index.ts'
+import { checkIntervals } from './overlap.ts'
+import { escapedLength, keyFits, MAX_KEY_BYTES } from './keys.ts'
+import { MAX_LEASE_TTL, MAX_TAKEN, MAX_TOTAL_TXN_OPS, MAX_TXN_OPS } from './limits.ts'
+
+export type TxnLimits = { readonly maxTxnOps: number; readonly maxTotalTxnOps: number }
+const LIMITS: TxnLimits = { maxTxnOps: MAX_TXN_OPS, maxTotalTxnOps: MAX_TOTAL_TXN_OPS }
+
+/** Failures: invalid-request (ErrEmptyKey). */
+export function validateRange(request: RangeRequest): Result<void> {
+  return result(checkKey(request.key))
+}
+
+/** Failures: invalid-request (ErrEmptyKey, ErrValueProvided, ErrLeaseProvided, or a key that is too long). */
+export function validatePut(request: PutRequest): Result<void> {
+  return result(checkPut(request))
+}
+
+/** Failures: invalid-request (ErrEmptyKey). */
+export function validateDeleteRange(request: DeleteRangeRequest): Result<void> {
+  return result(checkKey(request.key))
+}
+
+/** Accepts every request, as etcd does. An invalid revision is rejected at apply time. */
+export function validateCompact(_request: CompactionRequest): Result<void> {
+  return ok()
+}
+
+/**
+ * Failures: invalid-request (those of its operations, ErrTooManyOps, ErrDuplicateKey, ErrKeyNotFound for an operation
+ * without a request).
+ */
+export function validateTxn(request: TxnRequest, limits: TxnLimits = LIMITS): Result<void> {
+  const budget = { left: limits.maxTotalTxnOps }
+  return result(checkTxn(request, limits.maxTxnOps, budget) ?? checkIntervals(request))
+}
+
+function result(problem: Failure | undefined): Result<void> {
+  return problem === undefined ? ok() : err(problem)
+}
+
+function checkKey(key: Uint8Array): Failure | undefined {
+  return key.length === 0 ? failure('invalid-request', 'the key is empty', { etcd: 'ErrEmptyKey' }) : undefined
+}
+
+function checkPut(request: PutRequest): Failure | undefined {
+  if (request.key.length === 0) return checkKey(request.key)
+  if (request.ignoreValue && request.value.length > 0) {
+    return failure('invalid-request', 'ignore_value is set and a value is given', { etcd: 'ErrValueProvided' })
+  }
+  if (request.ignoreLease && request.lease !== 0n) {
+    return failure('invalid-request', 'ignore_lease is set and a lease is given', { etcd: 'ErrLeaseProvided' })
+  }
+  return checkKeyLength(request.key)
+}
+
+export function checkKeyLength(key: Uint8Array): Failure | undefined {
+  if (keyFits(key)) return undefined
+  const text = `the key has ${escapedLength(key)} bytes (zero bytes count twice), the limit is ${MAX_KEY_BYTES}`
+  return failure('invalid-request', text, { limit: MAX_KEY_BYTES })
+}
+
+function checkTxn(request: TxnRequest, maxOps: number, budget: { left: number }): Failure | undefined {
+  const ops = Math.max(request.compare.length, request.success.length, request.failure.length)
+  budget.left -= request.compare.length + request.success.length + request.failure.length
+  if (ops > maxOps || budget.left < 0) {
+    const text =
+      ops > maxOps
+        ? `the transaction has ${ops} conditions or operations in one list, and at most ${maxOps} are allowed: split it`
+        : 'the transaction and those nested in it have too many operations: split it'
+    return failure('invalid-request', text, { etcd: 'ErrTooManyOps' })
+  }
+  for (const compare of request.compare) {
+    if (compare.key.length === 0) return checkKey(compare.key)
+  }
+  for (const op of request.success) {
+    const problem = checkOp(op, maxOps - ops, budget)
+    if (problem !== undefined) return problem
+  }
+  for (const op of request.failure) {
+    const problem = checkOp(op, maxOps - ops, budget)
+    if (problem !== undefined) return problem
+  }
+  return undefined
+}
+
+function checkTake({ queue, lease, mark, most, spare, ttl }: TakeRequest): Failure | undefined {
+  if (lease === 0n) return failure('invalid-request', 'jobs are taken for a lease, and none is given')
+  if (!(most >= 0 && spare >= 0 && most + spare <= MAX_TAKEN))
+    return failure('invalid-request', `at most ${MAX_TAKEN} jobs can be taken at once, not ${most + spare}`)
+  if (!(ttl >= 0 && ttl <= MAX_LEASE_TTL)) return failure('invalid-request', `a lease cannot last ${ttl} seconds`)
+  if (!/^[^\s]{1,256}$/u.test(mark))
+    return failure('invalid-request', 'the mark of a claim has 1 to 256 characters, and no spaces')
+  return checkKeyLength(concatBytes([queue, utf8('/claims/')]))
+}
+
+function checkOp(op: RequestOp, maxOps: number, budget: { left: number }): Failure | undefined {
+  switch (op.type) {
+    case 'range':
+      return checkKey(op.range.key)
+    case 'put':
+      return checkPut(op.put)
+    case 'deleteRange':
+      return checkKey(op.deleteRange.key)
+    case 'txn':
+      return checkTxn(op.txn, maxOps, budget)
+    case 'take':
+      return checkTake(op.take)
+    case 'none':
+      // etcd answers an operation without a request with this error.
+      return failure('invalid-request', 'an operation holds no request', { etcd: 'ErrKeyNotFound' })
+    default:
+      return op satisfies never
+  }
+}

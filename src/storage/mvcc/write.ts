@@ -1,0 +1,353 @@
+/**
+ * One write transaction: a request's puts, deletes and ranges, which share a main revision and see earlier changes.
+ * Large operations run in time slices (`unfinished.ts`). A failed put changes nothing; after any other failure the
+ * caller must call `undo`. Source: etcd 3.4 `mvcc/kvstore_txn.go`, `etcdserver/apply.go`.
+ */
+import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, invariant, ok } from '../../platform/base/index.ts'
+import type { EngineReader } from '../engine/index.ts'
+import type { DeleteRangeRequest, KeyValue, PutRequest, RangeRequest } from '../../protocol/etcd/index.ts'
+import { encodeDeleteRangeBody, encodePrevKvs, encodePutBody } from '../../protocol/etcd/index.ts'
+import { newestKey, revisionKey, revisionValue, supersededKey } from './keys.ts'
+import { MAX_RESPONSE_BYTES } from './limits.ts'
+import type { RangeCollector } from './range.ts'
+import { answerPoint, createCollector } from './range.ts'
+import {
+  encodedKeyValue,
+  encodeStored,
+  encodeTombstone,
+  isTombstone,
+  stepsOf,
+  storedKey,
+  storedKeyValue,
+  storedLayout,
+  storedLease,
+  storedMain,
+  storedSub,
+} from './stored.ts'
+import type { StoreParts } from './unfinished.ts'
+import type { Slice, Work } from './slice.ts'
+import { moveLease, takeBack, writeUnfinished } from './unfinished.ts'
+import { CHANGE_STEPS } from './slice.ts'
+import { checkKeyLength } from './validate.ts'
+import { liveVersion, versionInterval, visitLive } from './versions.ts'
+
+/** One change as watchers need it: the version that is stored now and the one before it. */
+export type WrittenChange = {
+  readonly main: number
+  readonly key: Uint8Array
+  readonly stored: Uint8Array
+  readonly before: Uint8Array | undefined
+}
+
+/** Slightly below half a page, the size from which lmdb stores a value in overflow pages. */
+const LARGE_BYTES = 1_900
+
+export class Write {
+  readonly #parts: StoreParts
+  readonly #reader: EngineReader
+  readonly #space: SpaceId
+  readonly #before: number
+  readonly #maxPairs: number
+  readonly #isLogged: boolean
+  readonly #slice: () => Slice
+  /** The number of changes so far, and the changes themselves as long as all were made in one turn. */
+  #count = 0
+  #changes: WrittenChange[] | undefined = []
+  #keysAdded = 0
+  #addedBytes = 0
+  /** Whether the incomplete-write marker has been stored in the engine. */
+  #isMarked = false
+  #pairs = 0
+  #responseBytes = 0
+  /** Collects the range that is being read. */
+  #collector: RangeCollector | undefined
+
+  /**
+   * `slice` returns the current turn's budget. `before` is the revision before the write. `maxPairs` limits the total
+   * pairs read. `isLogged` is false for a read-only transaction, which other replicas do not replay.
+   */
+  constructor(parts: StoreParts, slice: () => Slice, before: number, maxPairs: number, isLogged: boolean) {
+    this.#parts = parts
+    this.#reader = parts.reader
+    this.#slice = slice
+    this.#space = parts.space
+    this.#before = before
+    this.#maxPairs = maxPairs
+    this.#isLogged = isLogged
+  }
+
+  /** The revision that readers inside this write see: the next one as soon as it has changed something. */
+  get revision(): number {
+    return this.#count === 0 ? this.#before : this.#before + 1
+  }
+
+  /** Net change in the number of keys. */
+  get keysAdded(): number {
+    return this.#keysAdded
+  }
+
+  /** Bytes that this write adds to the engine. */
+  get addedBytes(): number {
+    return this.#addedBytes
+  }
+
+  /** The changes in their order. Undefined if they took several turns; then they must be read from the store. */
+  get changes(): readonly WrittenChange[] | undefined {
+    return this.#changes
+  }
+
+  /** Bytes that the answers hold so far, including the range that is being read. */
+  get heldBytes(): number {
+    return this.#responseBytes + (this.#collector?.sizeBytes() ?? 0)
+  }
+
+  /** The newest version of `key`, with the changes that this write has made so far. It may be a deletion. */
+  newest(key: Uint8Array): Uint8Array | undefined {
+    return this.#reader.get(newestKey(this.#space, key))
+  }
+
+  /** Whether this write has changed the key. */
+  hasChanged(key: Uint8Array): boolean {
+    return this.hasMade(this.newest(key))
+  }
+
+  /** Whether this write created the stored version or tombstone. */
+  hasMade(stored: Uint8Array | undefined): boolean {
+    return stored !== undefined && storedMain(stored) > this.#before
+  }
+
+  /** The version of `key` before this write. */
+  earlier(key: Uint8Array): Uint8Array | undefined {
+    return liveVersion(this.#reader, this.#space, key, this.#before)
+  }
+
+  /** Visits the pairs that a range had before this write, until `visit` returns false. */
+  visitEarlier(
+    key: Uint8Array,
+    rangeEnd: Uint8Array,
+    visit: (stored: Uint8Array) => boolean,
+  ): Work<Failure | undefined> {
+    return this.#visit(key, rangeEnd, this.#before, visit)
+  }
+
+  /**
+   * Puts a key and returns the response's body. Failures: invalid-request (ErrKeyNotFound, or a key that is too long),
+   * request-too-large.
+   */
+  put(request: PutRequest): Result<Uint8Array> {
+    const problem = checkKeyLength(request.key)
+    if (problem !== undefined) return err(problem)
+    const main = this.#before + 1
+    const record = newestKey(this.#space, request.key)
+    const before = this.#reader.get(record)
+    const stored = before === undefined || isTombstone(before) ? undefined : before
+    if (stored === undefined && (request.ignoreValue || request.ignoreLease)) return err(keyNotFound())
+    const earlier = stored && storedLayout(stored)
+    const kept = stored && (request.ignoreValue || request.ignoreLease) ? storedKeyValue(stored) : undefined
+    const kv: KeyValue = {
+      key: request.key,
+      createRevision: earlier === undefined ? main : earlier.createRevision,
+      modRevision: main,
+      version: earlier === undefined ? 1 : earlier.version + 1,
+      value: kept !== undefined && request.ignoreValue ? kept.value : request.value,
+      lease: kept !== undefined && request.ignoreLease ? kept.lease : request.lease,
+    }
+    const body = this.response(request.prevKv ? encodePutBody(stored && encodedKeyValue(stored)) : EMPTY)
+    if (!body.ok) return body
+    this.#change(request.key, record, before, encodeStored(kv, this.#count), kv.lease)
+    this.#slice().left -= CHANGE_STEPS
+    return body
+  }
+
+  /** Deletes one key and returns the response's body, which is that of a range. Failures: request-too-large. */
+  deleteKey({ key, prevKv }: Omit<DeleteRangeRequest, 'rangeEnd'>): Result<Uint8Array> {
+    const stored = liveVersion(this.#reader, this.#space, key, this.#before + 1)
+    if (stored === undefined) return this.response(encodeDeleteRangeBody(0, []))
+    if (prevKv && stored.length > MAX_RESPONSE_BYTES) return err(answerTooLarge())
+    this.#delete(storedKey(stored), stored)
+    this.#slice().left -= CHANGE_STEPS
+    return this.response(encodeDeleteRangeBody(1, prevKv ? [encodePrevKvs([encodedKeyValue(stored)])] : []))
+  }
+
+  /** Deletes a range and returns the response's body. Failures: request-too-large. */
+  *deleteRange({ key, rangeEnd, prevKv }: DeleteRangeRequest): Work<Result<Uint8Array>> {
+    if (rangeEnd.length === 0) return this.deleteKey({ key, prevKv })
+    let deleted = 0
+    let found: Uint8Array[] = []
+    const prevKvs: Uint8Array[] = []
+    let sizeBytes = 0
+    const deleteFound = (): void => {
+      for (const stored of found) this.#delete(storedKey(stored), stored)
+      if (prevKv && found.length > 0) prevKvs.push(encodePrevKvs(found.map(encodedKeyValue)))
+      deleted += found.length
+      found = []
+    }
+    const problem = yield* this.#visit(
+      key,
+      rangeEnd,
+      this.#before + 1,
+      (stored) => {
+        found.push(stored)
+        this.#slice().left -= CHANGE_STEPS
+        if (prevKv) sizeBytes += stored.length
+        return sizeBytes <= MAX_RESPONSE_BYTES
+      },
+      deleteFound,
+    )
+    if (problem !== undefined) return err(problem)
+    if (sizeBytes > MAX_RESPONSE_BYTES) return err(answerTooLarge())
+    return this.response(encodeDeleteRangeBody(deleted, prevKvs))
+  }
+
+  /** Deletes existing keys, as many as the slice allows but at least one. Returns how many it has deleted. */
+  deleteKeys(keys: readonly Uint8Array[]): number {
+    const slice = this.#slice()
+    let deleted = 0
+    for (const key of keys) {
+      const stored = this.#reader.get(newestKey(this.#space, key))
+      invariant(stored !== undefined && !isTombstone(stored), 'attached-key-exists')
+      this.#delete(key, stored)
+      deleted++
+      slice.left -= CHANGE_STEPS + stepsOf(stored) - 1
+      if (slice.left <= 0) break
+    }
+    return deleted
+  }
+
+  /**
+   * Reads a range at this write's revision or an earlier one, and returns the response's body. Failures:
+   * request-too-large.
+   */
+  *range(request: RangeRequest): Work<Result<Uint8Array>> {
+    const main = request.revision > 0 ? request.revision : this.revision
+    if (request.rangeEnd.length === 0) {
+      return this.response(answerPoint(request, liveVersion(this.#reader, this.#space, request.key, main)))
+    }
+    const collector = (this.#collector = createCollector(request))
+    // Older servers read every range to its end. A replicated write must do the same, or it could stay below the pair
+    // limit that fails it there, and replicas would diverge.
+    const stopsAtLimit = request.withoutCount === true && !this.#isLogged
+    const take = (stored: Uint8Array): boolean => collector.add(stored) && !(stopsAtLimit && collector.isFull())
+    const problem = yield* this.#visit(request.key, request.rangeEnd, main, take)
+    if (problem !== undefined) return err(problem)
+    while (!collector.settle(this.#slice())) yield* this.pause()
+    const body = collector.finish()
+    this.#collector = undefined
+    return body.ok ? this.response(body.value) : body
+  }
+
+  /**
+   * Yields until the next turn. The first pause after a change stores a marker, so that the write can be rolled back
+   * after a crash.
+   */
+  *pause(): Work<void> {
+    if (this.#count > 0 && !this.#isMarked) {
+      writeUnfinished(this.#slice().writer, this.#space, this.#before + 1)
+      this.#isMarked = true
+    }
+    this.#changes = undefined
+    yield
+  }
+
+  /** Completes the write: clears its incomplete-write marker, if any. */
+  finish(): void {
+    if (this.#isMarked) writeUnfinished(this.#slice().writer, this.#space, undefined)
+    this.#isMarked = false
+  }
+
+  /** Rolls back all changes of this write. */
+  *undo(): Work<void> {
+    if (this.#count > 0) {
+      while (!takeBack(this.#parts, this.#before + 1, this.#slice())) yield* this.pause()
+      this.#count = 0
+    }
+    this.finish()
+  }
+
+  #change(
+    key: Uint8Array,
+    record: Uint8Array,
+    before: Uint8Array | undefined,
+    stored: Uint8Array,
+    /** Undefined for a deletion. */
+    lease: bigint | undefined,
+  ): void {
+    const { writer } = this.#slice()
+    const main = this.#before + 1
+    if (lease === undefined) this.#keysAdded--
+    else if (before === undefined || isTombstone(before)) this.#keysAdded++
+    const index = revisionKey(this.#space, main, this.#count++)
+    this.#changes?.push({ main, key, stored, before })
+    moveLease(writer, this.#space, key, before === undefined ? 0n : storedLease(before), lease ?? 0n)
+    const value = revisionValue(key, lease === undefined)
+    // Keep the previous version under a superseded record key.
+    const kept = before && supersededKey(record, storedMain(before), storedSub(before))
+    if (before !== undefined && kept !== undefined) writer.put(kept, before)
+    this.#addedBytes += (kept ?? record).length + stored.length + index.length + value.length
+    // If a small value replaced a large one in the same commit, lmdb would give it the large one's pages. The removal
+    // prevents that.
+    if (before !== undefined && isLarge(before) && stored.length < before.length / 2) writer.remove(record)
+    writer.put(record, stored)
+    writer.put(index, value)
+    this.#parts.queues.follow(writer, key, before, stored)
+  }
+
+  #delete(key: Uint8Array, stored: Uint8Array): void {
+    const tombstone = encodeTombstone(this.#before + 1, this.#count)
+    this.#change(key, newestKey(this.#space, key), stored, tombstone, undefined)
+  }
+
+  /**
+   * Visits the pairs at the revision `main` until `visit` returns false. `each` is called at the end of each turn, the
+   * last one included.
+   */
+  *#visit(
+    key: Uint8Array,
+    rangeEnd: Uint8Array,
+    main: number,
+    visit: (stored: Uint8Array) => boolean,
+    each?: () => void,
+  ): Work<Failure | undefined> {
+    if (rangeEnd.length === 0) {
+      const stored = liveVersion(this.#reader, this.#space, key, main)
+      if (stored !== undefined) visit(stored)
+      each?.()
+      return undefined
+    }
+    let { start, end } = versionInterval(this.#space, key, rangeEnd)
+    for (;;) {
+      // Only visible pairs count. The number of old versions between them differs from replica to replica, and the
+      // result must not.
+      const look = (stored: Uint8Array): boolean => ++this.#pairs <= this.#maxPairs && visit(stored)
+      const rest = visitLive(this.#reader, { start, end }, main, this.#slice(), look)
+      each?.()
+      if (this.#pairs > this.#maxPairs) return tooLarge(`write looks at more than ${this.#maxPairs} pairs`)
+      if (rest === undefined) return undefined
+      start = rest
+      yield* this.pause()
+    }
+  }
+
+  /** Counts one operation's response against `MAX_RESPONSE_BYTES`. Failures: request-too-large. */
+  response(body: Uint8Array): Result<Uint8Array> {
+    this.#responseBytes += body.length
+    if (this.#responseBytes <= MAX_RESPONSE_BYTES) return ok(body)
+    return err(answerTooLarge())
+  }
+}
+
+function isLarge(stored: Uint8Array): boolean {
+  return stored.length > LARGE_BYTES
+}
+
+export function keyNotFound(): Failure {
+  const text = 'ignore_value or ignore_lease is set and the key does not exist'
+  return failure('invalid-request', text, { etcd: 'ErrKeyNotFound' })
+}
+
+const answerTooLarge = (): Failure => tooLarge(`answer has more than ${MAX_RESPONSE_BYTES} bytes`)
+
+function tooLarge(what: string): Failure {
+  return failure('request-too-large', `the ${what}: do it in parts`)
+}

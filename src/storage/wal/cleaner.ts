@@ -1,0 +1,123 @@
+/**
+ * The WAL cleaner: relocates live entries of idle groups out of the oldest segment, so that it can be deleted. It runs
+ * when more than half of the WAL, and at least a few segments, is garbage, and piggybacks on regular batches. Each pass
+ * frees more than it writes, so write amplification stays below about 2.
+ */
+import type { GroupId } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { GroupLog, LogPart, Segment } from './group-log.ts'
+import { readPlace } from './reading.ts'
+import { type LogRecord, recordBytes } from './records.ts'
+import type { Segments } from './segments.ts'
+import type { LogEntry } from './types.ts'
+
+/** Maximum relocated bytes per batch. The first extent may exceed it. */
+const CHUNK_BYTES = 256 * 1024
+/** Minimum garbage, in segments, before cleaning starts. */
+const SPARE_SEGMENTS = 4
+
+type Piece = { readonly log: GroupLog; readonly place: LogPart; readonly entries: readonly LogEntry[] }
+
+export class Cleaner {
+  private readonly world: World
+  private readonly segments: Segments
+  private readonly groups: ReadonlyMap<GroupId, GroupLog>
+  private readonly segmentBytes: number
+  private readonly onReady: () => void
+  private isReading = false
+  private isBroken = false
+  private target: Segment | undefined
+  private places: { readonly log: GroupLog; readonly place: LogPart }[] = []
+  private chunk: Piece[] = []
+
+  constructor(
+    world: World,
+    segments: Segments,
+    groups: ReadonlyMap<GroupId, GroupLog>,
+    segmentBytes: number,
+    onReady: () => void,
+  ) {
+    this.world = world
+    this.segments = segments
+    this.groups = groups
+    this.segmentBytes = segmentBytes
+    this.onReady = onReady
+  }
+
+  /** Runs after each batch. Starts to read entries if the oldest segment should be cleaned. */
+  step(): void {
+    if (this.isReading || this.isBroken || this.chunk.length > 0) return
+    const oldest = this.segments.list[0]
+    if (oldest === undefined || oldest === this.segments.last || oldest.liveBytes === 0 || !this.isWorthIt()) return
+    if (this.target !== oldest || this.places.length === 0) this.choose(oldest)
+    this.isReading = true
+    this.read(0)
+  }
+
+  private isWorthIt(): boolean {
+    const { list, sizeBytes, liveBytes } = this.segments
+    return list.length > SPARE_SEGMENTS && sizeBytes > 2 * liveBytes + SPARE_SEGMENTS * this.segmentBytes
+  }
+
+  private choose(segment: Segment): void {
+    this.target = segment
+    this.places = []
+    for (const log of this.groups.values())
+      for (const place of log.places) if (place.segment === segment) this.places.push({ log, place })
+    // Extents are popped from the end, so descending order reads the file sequentially.
+    this.places.sort((a, b) => b.place.offset - a.place.offset)
+  }
+
+  private read(bytes: number): void {
+    let next = bytes < CHUNK_BYTES ? this.places.pop() : undefined
+    while (next !== undefined && !this.isLive(next)) next = this.places.pop()
+    if (next === undefined) {
+      this.isReading = false
+      if (this.chunk.length > 0) this.onReady()
+      return
+    }
+    const chosen = next
+    const { log, place } = chosen
+    readPlace(this.world, this.segments, log.group, place, (read) => {
+      if (read.ok) {
+        this.chunk.push({ log, place, entries: read.value })
+        return this.read(bytes + place.liveBytes)
+      }
+      if (this.isLive(chosen)) {
+        // Live entries are unreadable. Keep the segment; later readers of those entries get the error too.
+        this.isBroken = true
+        this.world.diagnostics.log('error', 'log-not-cleaned', { message: read.error.message })
+      }
+      this.read(bytes)
+    })
+  }
+
+  private isLive({ log, place }: { readonly log: GroupLog; readonly place: LogPart }): boolean {
+    return this.groups.get(log.group) === log && log.placeOf(place.last) === place
+  }
+
+  get isReady(): boolean {
+    return !this.isReading && this.chunk.length > 0
+  }
+
+  /**
+   * Returns the records to relocate, minus entries that became garbage since they were read. The caller must put them
+   * at the front of its current batch.
+   */
+  take(): { readonly records: LogRecord[]; readonly sizeBytes: number } {
+    const records: LogRecord[] = []
+    let sizeBytes = 0
+    if (!this.isReady) return { records, sizeBytes }
+    for (const piece of this.chunk) {
+      if (!this.isLive(piece)) continue
+      const { log, place, entries } = piece
+      const live = entries.filter(({ index }) => index > log.base.index && index >= place.first && index <= place.last)
+      if (live.length === 0) continue
+      const record: LogRecord = { type: 'moved', group: log.group, entries: live }
+      records.push(record)
+      sizeBytes += recordBytes(record)
+    }
+    this.chunk = []
+    return { records, sizeBytes }
+  }
+}

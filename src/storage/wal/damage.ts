@@ -1,0 +1,11 @@
+/** The error for a damaged log, with file and offset. */
+import type { Failure } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+
+export function damaged(file: string, offset: number, why: string): Failure {
+  return failure(
+    'log-damaged',
+    `${file} at offset ${offset}: ${why}; what this server acknowledged may be lost, so it stays out`,
+    { file, offset },
+  )
+}

@@ -1,0 +1,134 @@
+/** The layers and modules of `src/`, and which may import which. ARCHITECTURE.md draws the same map. */
+
+/** From the bottom up. A layer imports only itself and earlier layers. `''` is the package's entry points. */
+export const LAYERS: readonly string[] = [
+  'platform',
+  'raft',
+  'protocol',
+  'storage',
+  'replication',
+  'cluster',
+  'api',
+  'client',
+  'objects',
+  'ops',
+  'server',
+  'lab',
+  '',
+  'cli',
+]
+
+const PROTOCOL = ['protocol/http', 'protocol/etcd', 'protocol/wire'] as const
+const TASKS = 'platform/tasks'
+const LOG_AND_ENGINE = ['storage/wal', 'storage/engine'] as const
+const REPLICATION = ['replication/replica', 'replication/crdt', 'replication/transport'] as const
+const API = ['api/listener', 'api/etcd'] as const
+export const NODE_WORLD = 'platform/world/node'
+export const WEB_WORLD = 'platform/world/web'
+
+/** What each module may import besides `platform/base` and `platform/world`. `any` is whatever the layers allow. */
+export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
+  'platform/base': [],
+  'platform/world': [],
+  [NODE_WORLD]: [],
+  [WEB_WORLD]: [],
+  [TASKS]: [],
+  raft: [],
+  'protocol/http': [],
+  'protocol/etcd': ['protocol/http'],
+  'protocol/wire': ['raft', ...PROTOCOL],
+  'storage/wal': [],
+  'storage/engine': [],
+  'storage/mvcc': ['storage/engine', ...PROTOCOL],
+  'storage/blobs': [],
+  'replication/replica': [TASKS, 'raft', 'storage/mvcc', ...LOG_AND_ENGINE, ...PROTOCOL],
+  'replication/crdt': [...LOG_AND_ENGINE, ...PROTOCOL],
+  'replication/transport': PROTOCOL,
+  'cluster/member': [TASKS, 'raft', ...REPLICATION, ...LOG_AND_ENGINE, ...PROTOCOL],
+  'cluster/placement': ['replication/replica', 'protocol/wire'],
+  'cluster/spaces': [TASKS, 'cluster/placement', 'cluster/member', ...REPLICATION, ...LOG_AND_ENGINE, ...PROTOCOL],
+  'api/listener': PROTOCOL,
+  'api/etcd': [TASKS, ...API, 'cluster/member', 'cluster/spaces', 'storage/mvcc', 'replication/crdt', ...PROTOCOL],
+  client: PROTOCOL,
+  // Browsers and phones load as little as possible.
+  'client/offline': [],
+  'objects/metadata': [TASKS, 'storage/blobs', 'api/etcd', 'client', ...PROTOCOL],
+  'objects/s3': [TASKS, 'storage/blobs', ...API, 'client', 'objects/metadata', ...PROTOCOL],
+  'objects/placement-groups': [
+    TASKS,
+    'cluster/placement',
+    'storage/blobs',
+    'objects/metadata',
+    ...API,
+    'client',
+    ...PROTOCOL,
+  ],
+  // The console bundles this module for browsers.
+  'ops/health': ['client', ...PROTOCOL],
+  'ops/backup': [
+    'client',
+    'replication/replica',
+    'storage/mvcc',
+    'storage/blobs',
+    'storage/engine',
+    'objects/metadata',
+    'objects/s3',
+    ...PROTOCOL,
+  ],
+  'ops/proof': [],
+  'ops/notary': ['client', 'ops/proof'],
+  'ops/migration': ['client'],
+  server: [
+    TASKS,
+    'ops/health',
+    'cluster/member',
+    'cluster/spaces',
+    'replication/transport',
+    ...API,
+    'client',
+    'storage/blobs',
+    'objects/metadata',
+    'objects/s3',
+    'objects/placement-groups',
+    ...PROTOCOL,
+  ],
+  'server/embedded': ['server', 'cluster/member', 'client', NODE_WORLD],
+  'lab/checkers': ['client', ...PROTOCOL],
+  lab: 'any',
+  'lab/real': ['lab', 'lab/checkers', 'client', NODE_WORLD, ...PROTOCOL],
+  'lab/sandbox': ['lab', 'lab/checkers', NODE_WORLD],
+  '': [
+    'client',
+    'client/offline',
+    'cluster/member',
+    'server/embedded',
+    'ops/proof',
+    'lab/sandbox',
+    NODE_WORLD,
+    WEB_WORLD,
+  ],
+  cli: 'any',
+}
+
+/** These may use Node.js or the browser directly. Everything else goes through `World`. */
+export const IMPURE_MODULES: readonly string[] = [NODE_WORLD, WEB_WORLD, 'lab/real', 'lab/sandbox', 'cli']
+
+/** Returns the innermost module that contains a file, `''` for an entry point, and undefined outside `src/`. */
+export function moduleOf(path: string): string | undefined {
+  const [top, ...folders] = path.split('/').slice(0, -1)
+  if (top !== 'src') return undefined
+  const candidates = folders.map((_, i) => folders.slice(0, folders.length - i).join('/'))
+  return candidates.find((name) => name in MODULES) ?? folders.slice(0, 2).join('/')
+}
+
+export const layerOf = (module: string): string => module.split('/')[0] ?? ''
+
+export function mayImport(from: string, to: string): boolean {
+  if (from === to) return true
+  const allowed = MODULES[from]
+  if (allowed === undefined || LAYERS.indexOf(layerOf(to)) > LAYERS.indexOf(layerOf(from))) return false
+  if (to === 'platform/base' || to === 'platform/world') return true
+  if (allowed !== 'any') return allowed.includes(to)
+  // The simulator also runs in a browser, so it cannot depend on Node.js.
+  return from === 'cli' || !(IMPURE_MODULES.includes(to) || to === 'server/embedded')
+}

@@ -1,0 +1,404 @@
+/**
+ * The rules of the design that a program can check. Each is a function from the sources to its violations. They scan text
+ * and not types, so they are quick, and an exception is a line here with its reason.
+ */
+import { importsOf, isTest, lineOf, resolvePath, type Source } from './sources.ts'
+import { IMPURE_MODULES, layerOf, mayImport, moduleOf, NODE_WORLD } from './layers.ts'
+
+export type Violation = { readonly path: string; readonly line: number; readonly what: string }
+
+export type Rule = {
+  readonly name: string
+  /** What to do about a violation. */
+  readonly fix: string
+  check(sources: readonly Source[]): Violation[]
+}
+
+/**
+ * The features of the client, and which others each may import. All stand on the client's core, which knows none of
+ * them: the folder `calls`, and the files beside it that are not named here.
+ */
+const FEATURES: Readonly<Record<string, readonly string[]>> = {
+  leases: [],
+  keys: ['leases'],
+  watches: ['leases', 'keys'],
+  'store-calls.ts': ['keys', 'watches'],
+  available: [],
+  wide: ['leases', 'keys', 'watches'],
+  locks: ['leases', 'keys', 'store-calls.ts'],
+  shared: ['leases', 'keys', 'watches', 'store-calls.ts'],
+  queue: ['leases', 'keys', 'watches', 'store-calls.ts', 'locks', 'shared'],
+}
+/** The files that join the features to one client. No others import them. */
+const JOINS: readonly string[] = ['client.ts', 'coordination-calls.ts', 'index.ts', 'interface.ts', 'option-table.ts']
+
+/**
+ * Checks signatures and asks notaries by functions that browsers and Node.js share. `proof` is for programs without a
+ * World, so nobody could pass them in.
+ */
+const WEB = 'src/ops/proof/web.ts'
+
+/** Observes the process's exit to stop worker threads safely, and calls `process.exit` only inside those. */
+const THREADS = 'src/platform/world/node/threads.ts'
+
+/** Layers that run inside a server, where results arrive by callback. */
+const CALLBACK_LAYERS: readonly string[] = ['raft', 'protocol', 'storage', 'replication', 'cluster', 'api', 'objects']
+const usesCallbacks = (module = ''): boolean => module === 'platform/tasks' || CALLBACK_LAYERS.includes(layerOf(module))
+
+const MAX_FILE_LINES = 600
+const MAX_DEPTH = 4
+
+/** The files of the lmdb engine: the one library that does its own I/O, and answers with promises. */
+function isLmdb(path: string): boolean {
+  return /^src\/storage\/engine\/lmdb(?:-[a-z-]+)?\.ts$/.test(path)
+}
+
+function touchesWorld(path: string): boolean {
+  return isTest(path) || path.startsWith('bench/') || IMPURE_MODULES.includes(moduleOf(path) ?? '')
+}
+
+function violation(source: Source, at: number, what: string): Violation {
+  return { path: source.path, line: lineOf(source.text, at), what }
+}
+
+/**
+ * Returns a violation for every match of `pattern` in the files that `applies` chooses. It looks at their code, or at
+ * their whole text.
+ */
+function scan(
+  sources: readonly Source[],
+  applies: (path: string) => boolean,
+  pattern: RegExp,
+  field: 'code' | 'text' = 'code',
+): Violation[] {
+  const found: Violation[] = []
+  for (const source of sources) {
+    if (!applies(source.path)) continue
+    for (const match of source[field].matchAll(pattern)) found.push(violation(source, match.index, match[0].trim()))
+  }
+  return found
+}
+
+/** The folder of the client in which a file is, or its own name if it is in none. Undefined if it is not the client's. */
+function featureOf(path: string): string | undefined {
+  return moduleOf(path) === 'client' ? path.split('/')[2] : undefined
+}
+
+function mayDependOn(part: string, target: string): boolean {
+  const isCore = !(target in FEATURES) && !JOINS.includes(target)
+  return isCore || part === target || JOINS.includes(part) || FEATURES[part]?.includes(target) === true
+}
+
+/** Returns where the value that begins at `at` ends, which is the bracket that matches its first one. */
+function endOfValue(code: string, at: number): number {
+  let depth = 0
+  for (let i = at; i < code.length; i++) {
+    const character = code[i] ?? ''
+    if ('([{'.includes(character)) depth++
+    else if (')]}'.includes(character) && --depth === 0) return i + 1
+  }
+  return code.length
+}
+
+function mutableModuleState(source: Source): Violation[] {
+  const found: Violation[] = []
+  for (const match of source.code.matchAll(/^(?:export )?(?:let|var) \w+/gm)) {
+    found.push(violation(source, match.index, match[0]))
+  }
+  const constant =
+    /^(?:export )?const (\w+)(?:: ([^=]*(?:=>[^=]*)*?))? = (new (?:Map|Set|WeakMap|WeakSet|Array)\b|\[|\{)/gm
+  for (const match of source.code.matchAll(constant)) {
+    const [whole, name, type = '', value = ''] = match
+    if (/readonly|Readonly/.test(type)) continue
+    // A named type decides for itself, and Map and the like are mutable by name.
+    if (value === '{' && type !== '' && !/^(?:Record|Partial|object)\b|^\{/.test(type.trim())) continue
+    const end = endOfValue(source.code, match.index + whole.length - (value.length === 1 ? 1 : 0))
+    if (/^\s*(?:as const|satisfies)\b/.test(source.code.slice(end))) continue
+    found.push(violation(source, match.index, `const ${name} = ${value}`))
+  }
+  return found
+}
+
+const isSource = (path: string): boolean => path.startsWith('src/') && !isTest(path)
+
+/** Types that each file may have for itself: they mean the same everywhere, and differ only in what the file is about. */
+const OWN_TYPES: ReadonlySet<string> = new Set(['Props', 'RowProps', 'State', 'Kinds'])
+
+function typesOfTwoFiles(sources: readonly Source[]): Violation[] {
+  const first = new Map<string, string>()
+  const found: Violation[] = []
+  for (const source of sources) {
+    const module = isPage(source.path) ? 'console' : moduleOf(source.path)
+    // The files directly in `src/` are faces for different places, so they have the same names.
+    if (isTest(source.path) || module === undefined || module === '') continue
+    for (const { index, 1: name = '' } of source.code.matchAll(/^(?:export )?(?:type|interface) (\w+)/gm)) {
+      const other = first.get(`${module} ${name}`) ?? source.path
+      first.set(`${module} ${name}`, other)
+      if (other !== source.path && !OWN_TYPES.has(name))
+        found.push(violation(source, index, `${name} is in ${other} too`))
+    }
+  }
+  return found
+}
+
+/** Globals that could differ between two runs. The lookbehind ignores properties of the same name. */
+const WORLDLY = new RegExp(
+  [
+    String.raw`(?<![.\w])(?:setTimeout|setInterval|setImmediate|clearTimeout|clearInterval|clearImmediate)\b`,
+    String.raw`(?<![.\w])(?:queueMicrotask|require)\s*\(|\bglobalThis\.fetch\b|\bawait fetch\s*\(`,
+    String.raw`(?<![.\w])new Date\b|(?<![.\w])Date\s*\(|(?<![.\w])Date\.\w+`,
+    String.raw`\bMath\.random\b|\bAbortSignal\.timeout\b`,
+    String.raw`(?<![.\w])process\.(?:env|argv|pid|ppid|hrtime|nextTick|exit|exitCode|abort|on|once|cwd|memoryUsage|platform|stdin|stdout|stderr|versions?|uptime|cpuUsage|kill|arch|execPath)\b`,
+    String.raw`(?<![.\w])performance\.\w+`,
+    String.raw`(?<![.\w])crypto\.(?:getRandomValues|randomUUID|randomBytes|subtle)\b`,
+    String.raw`(?<![.\w])(?:console|Intl)\.\w+|\.(?:toLocale\w+|localeCompare)\s*\(`,
+    String.raw`(?<![.\w])(?:new WeakRef|new FinalizationRegistry|new Worker|new MessageChannel|Atomics\.\w+)\b`,
+  ].join('|'),
+  'g',
+)
+
+/** Whether a file belongs to the page that servers serve. */
+function isPage(path: string): boolean {
+  return path.startsWith('web/console/')
+}
+
+/** Returns whether a file may import this package. */
+function mayUsePackage(path: string, name: string): boolean {
+  if (touchesWorld(path) && !path.startsWith('src/')) return true
+  if (isTest(path)) return true
+  if (path.startsWith('web/')) return name === 'preact'
+  if (name === 'lmdb') return isLmdb(path)
+  if (name === 'bcryptjs') return moduleOf(path) === NODE_WORLD
+  // Optional peer dependencies, which are loaded on use.
+  if (name === 'ioredis' || name === 'pg') return path === 'src/cli/migration/drivers.ts'
+  return name === '@noble/hashes'
+}
+
+export const RULES: readonly Rule[] = [
+  {
+    name: 'imports between modules point downwards',
+    fix: 'move the code to the module that may know both, or pass what is needed as an argument',
+    check: (sources) =>
+      sources.flatMap((source) => {
+        const module = moduleOf(source.path)
+        if (module === undefined || isTest(source.path)) return []
+        return importsOf(source).flatMap(({ specifier, at }) => {
+          if (!specifier.startsWith('.')) return []
+          const target = resolvePath(source.path, specifier)
+          const to = moduleOf(target)
+          if (to === undefined) return [violation(source, at, `src must not import ${target}`)]
+          return mayImport(module, to)
+            ? []
+            : [violation(source, at, `${module === '' ? 'src' : module} must not import ${to || target}`)]
+        })
+      }),
+  },
+  {
+    name: "a module's index.ts is its only entry point",
+    fix: "import from the module's index.ts, and export there what others need",
+    check: (sources) =>
+      sources.flatMap((source) => {
+        const module = moduleOf(source.path)
+        if ((module === undefined && !isPage(source.path)) || isTest(source.path)) return []
+        return importsOf(source).flatMap(({ specifier, at }) => {
+          if (!specifier.startsWith('.')) return []
+          const target = resolvePath(source.path, specifier)
+          const to = moduleOf(target)
+          if (to === undefined || to === module || to === '' || target === `src/${to}/index.ts`) return []
+          return [violation(source, at, `${target} is inside ${to}`)]
+        })
+      }),
+  },
+  {
+    name: "the client's features depend on its core, never the reverse",
+    fix: 'move what the core needs into it, or join the features in client.ts',
+    check: (sources) =>
+      sources.flatMap((source) => {
+        const part = featureOf(source.path)
+        if (part === undefined || isTest(source.path)) return []
+        return importsOf(source).flatMap(({ specifier, at }) => {
+          const target = featureOf(resolvePath(source.path, specifier))
+          const isAllowed = target === undefined || mayDependOn(part, target)
+          return isAllowed ? [] : [violation(source, at, `${part} must not import ${target}`)]
+        })
+      }),
+  },
+  {
+    name: 'node:* only where the world is touched (rule 1)',
+    fix: 'go through an interface of World, or move the code to world/node, cli, bench, a test, lab/real or lab/sandbox',
+    check: (sources) =>
+      sources.flatMap((source) =>
+        touchesWorld(source.path)
+          ? []
+          : importsOf(source)
+              .filter(({ specifier }) => specifier.startsWith('node:'))
+              .map(({ specifier, at }) => violation(source, at, specifier)),
+      ),
+  },
+  {
+    name: 'packages only where they belong (rule 1)',
+    fix: 'the library may use @noble/hashes anywhere, lmdb in engine/lmdb*.ts, bcryptjs in world/node and drivers in cli/migration/drivers.ts; do without others',
+    check: (sources) =>
+      sources.flatMap((source) =>
+        importsOf(source).flatMap(({ specifier, at }) => {
+          if (specifier.startsWith('.') || specifier.startsWith('node:')) return []
+          const name = specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/')
+          return mayUsePackage(source.path, name) ? [] : [violation(source, at, specifier)]
+        }),
+      ),
+  },
+  {
+    name: 'no clock, randomness, timer or process outside of the world (rule 1)',
+    fix: 'take it from World: clock, random, endOfTurn, diagnostics',
+    check: (sources) => scan(sources, (path) => isSource(path) && !touchesWorld(path) && path !== WEB, WORLDLY),
+  },
+  {
+    name: 'connections wait by timers that no test runner can fake (rule 1)',
+    fix: 'take them from time() of world/node/time.ts',
+    check: (sources) =>
+      scan(
+        sources,
+        (path) =>
+          isSource(path) && path.startsWith('src/platform/world/node/') && path !== 'src/platform/world/node/time.ts',
+        /(?<![.\w])(?:(?:set|clear)(?:Timeout|Interval|Immediate)\s*\(|performance\.now\b|Date\.now\b|new Date\(\))/g,
+      ),
+  },
+  {
+    name: 'no mutable state at module level (rule 1)',
+    fix: 'hold it in what createX() returns; a constant says so: `as const`, readonly T[], ReadonlyMap, ReadonlySet',
+    // Signals reach the whole process, so the files to remove on one are listed once for it.
+    check: (sources) =>
+      sources.filter(({ path }) => isSource(path) && path !== 'src/cli/temporary.ts').flatMap(mutableModuleState),
+  },
+  {
+    name: 'servers complete by callback (rule 3)',
+    fix: 'give the result to a callback; promises are for client, the entry points, cli, lab and tests',
+    check: (sources) =>
+      scan(
+        sources,
+        (path) => isSource(path) && usesCallbacks(moduleOf(path)) && !isLmdb(path),
+        // `import('./x.ts').then(a, b)` takes callbacks: loading on demand has no other form.
+        /(?<![.\w])(?:async|await|Promise)\b(?!\s*:)|(?<!\bimport\('[^']*'\))\.then\s*\(/g,
+      ),
+  },
+  {
+    name: 'the same code, real or simulated (rule 5)',
+    fix: 'give the simulator another World; the code must not import',
+    check: (sources) =>
+      scan(
+        sources,
+        (path) => isSource(path) && !['lab', 'cli'].includes(layerOf(moduleOf(path) ?? '')),
+        /\b(?:is|in|when|if)?_?[sS]imulat(?:ed|ion|or|ing)\b/g,
+      ),
+  },
+  {
+    name: 'the library never exits its host or handles its signals (rule 8)',
+    fix: 'call world.fail, or return a Failure; only cli decides about the process',
+    check: (sources) =>
+      scan(
+        sources,
+        (path) => isSource(path) && moduleOf(path) !== 'cli' && path !== THREADS,
+        /(?<![.\w])process\.(?:exit|abort|exitCode|on|once|addListener|prependListener)\b/g,
+      ),
+  },
+  {
+    name: 'the console makes no markup of data (rule 9)',
+    fix: 'draw elements with Preact, which makes text nodes of texts',
+    check: (sources) =>
+      scan(
+        sources,
+        isPage,
+        /\b(?:(?:inner|outer)HTML|dangerouslySetInnerHTML|insertAdjacentHTML|setHTMLUnsafe|createContextualFragment|DOMParser|srcdoc)\b/g,
+        'text',
+      ),
+  },
+  {
+    name: 'Buffer only where Node.js is at home (rule 10)',
+    fix: 'use Uint8Array and the helpers of base/bytes.ts',
+    check: (sources) =>
+      scan(
+        sources,
+        (path) => isSource(path) && !touchesWorld(path) && path !== 'src/platform/base/bytes.ts' && !isLmdb(path),
+        /(?<![.\w'"])Buffer\b/g,
+      ),
+  },
+  {
+    name: 'folders at most four deep',
+    fix: 'src/layer/module/folder/file.ts is the limit: split the module',
+    check: (sources) =>
+      sources
+        .filter(({ path }) => path.split('/').length - 1 > MAX_DEPTH)
+        .map(({ path }) => ({ path, line: 1, what: 'too deep' })),
+  },
+  {
+    name: `no file over ${MAX_FILE_LINES} lines`,
+    fix: 'one noun per file: split it',
+    check: (sources) =>
+      sources.flatMap(({ path, text }) => {
+        const lines = text.split('\n').length - 1
+        return lines > MAX_FILE_LINES ? [{ path, line: MAX_FILE_LINES + 1, what: `${lines} lines` }] : []
+      }),
+  },
+  {
+    name: 'every module states its guarantees',
+    fix: "open the module's index.ts with what it is for, `Begin with …`, `Promises: (1) …`, `Never: …` and `Source: …`",
+    check(sources) {
+      const modules = new Map<string, string[]>()
+      for (const { path } of sources) {
+        const module = moduleOf(path)
+        // A module that has only types does not need a face yet.
+        if (module === undefined || module === '' || isTest(path) || /(?:^|[/-])types\.ts$/.test(path)) continue
+        modules.set(module, [...(modules.get(module) ?? []), path])
+      }
+      const found: Violation[] = []
+      for (const module of modules.keys()) {
+        const path = `src/${module}/index.ts`
+        const entry = sources.find((source) => source.path === path)
+        const opening = entry === undefined ? undefined : /^\/\*\*[\s\S]*?\*\//.exec(entry.text)?.[0]
+        if (opening === undefined)
+          found.push({ path, line: 1, what: entry === undefined ? 'missing' : 'no doc comment' })
+        else if (!/(?:Promises|Guarantees):\s[\s\S]*\(1\)/.test(opening))
+          found.push({ path, line: 1, what: 'no numbered Promises' })
+        else if (!opening.includes('Never:')) found.push({ path, line: 1, what: 'no Never' })
+        else if (!/\b(?:Begin|Start) with\b/.test(opening)) found.push({ path, line: 1, what: 'no file to begin with' })
+      }
+      return found
+    },
+  },
+  {
+    name: 'every source file opens with its purpose',
+    fix: 'open it with two to ten lines of comment: what for, what it promises, what it never does',
+    check: (sources) =>
+      sources
+        .filter(({ path, text }) => !path.endsWith('.test.ts') && !/^(?:#!.*\n)?(?:\/\*\*|\/\/ )/.test(text))
+        .map(({ path }) => ({ path, line: 1, what: 'no opening comment' })),
+  },
+  {
+    name: 'nothing is left for later in a comment',
+    fix: 'do it, or write it where open work is kept',
+    check: (sources) => scan(sources, () => true, /\b(?:[T]ODO|[F]IXME|[X]XX)\b/g, 'text'),
+  },
+  {
+    name: 'no path of one machine',
+    fix: 'use os.tmpdir(), or a path relative to the repository',
+    check: (sources) => scan(sources, () => true, /(?<![\w.\]*)])\/(?:work|home|root|Users|tmp)\//g, 'text'),
+  },
+  {
+    name: 'no test is skipped silently',
+    fix: "run it, or say why not: { skip: 'reason' }",
+    check: (sources) => scan(sources, isTest, /\.(?:only|skip|todo)\s*\(|(?<![.\w])(?:only|skip|todo):\s*true\b/g),
+  },
+  {
+    name: 'a type name has one meaning in a module',
+    fix: 'name each by a noun that says what it is, or import the one that is there',
+    check: typesOfTwoFiles,
+  },
+  {
+    name: 'the type checker is not silenced',
+    fix: 'describe the type; where it cannot be described, `unknown` and a check',
+    check: (sources) => [
+      ...scan(sources, () => true, /\bas any\b|<any>/g),
+      ...scan(sources, () => true, /@ts-(?:ignore|nocheck)\b/g, 'text'),
+    ],
+  },
+]

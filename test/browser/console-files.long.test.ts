@@ -1,0 +1,88 @@
+/** Looks into buckets with the console, and downloads a file that would act for the visitor if a browser showed it. */
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { describe, test } from 'node:test'
+import type { Client } from '../../src/client/index.ts'
+import { percentEncoded, signedFields } from '../../src/objects/s3/index.ts'
+import { utf8 } from '../../src/platform/base/index.ts'
+import { consoleStage, isSound, shows } from './console.testkit.ts'
+import { missing } from '../compatibility/etcd/etcd.testkit.ts'
+
+const BUCKET = 'photos'
+const NAME = '<script>alert(1)<script> ü.html'
+/** It asks the server of the console for its data, which it could send anywhere. */
+const PAGE = `<script>fetch('/metrics').then((answer) => answer.text()).then((all) => { document.title = all })</script>`
+
+/** Stores a file, or deletes it if there is no body. */
+async function change(client: Client, endpoint: string, key: string, body?: string): Promise<void> {
+  const signer = await client.accessKeys.create()
+  const path = `/${BUCKET}/${percentEncoded(utf8(key), true)}`
+  const method = body === undefined ? 'DELETE' : 'PUT'
+  const fields = new Map([
+    ['host', endpoint],
+    ['content-type', 'text/html'],
+  ])
+  const headers = Object.fromEntries(signedFields({ method, path, fields }, signer, Date.now()))
+  const answer = await fetch(`http://${endpoint}${path}`, { method, headers, ...(body !== undefined && { body }) })
+  assert.ok(answer.ok, await answer.text())
+}
+
+describe('files in the console', { skip: missing('chromium') }, () => {
+  const stage = consoleStage()
+
+  test('a stored page is downloaded, and never shown', async () => {
+    const [endpoint = ''] = stage.servers.endpoints
+    await stage.client.buckets.create(BUCKET)
+    await change(stage.client, endpoint, `2026/${NAME}`, PAGE)
+    const tab = await stage.opened('#files')
+    const { page } = tab
+    await shows(page, `${PAGE.length} B in 1 file`)
+    await page.getByRole('link', { name: BUCKET }).click()
+    await page.getByRole('link', { name: '2026/' }).click()
+    await shows(page, NAME)
+    const [download] = await Promise.all([
+      page.waitForEvent('download'),
+      page.getByRole('button', { name: 'Download' }).click(),
+    ])
+    assert.equal(readFileSync(await download.path(), 'utf8'), PAGE)
+    assert.match(download.suggestedFilename(), / ü\.html$/)
+    assert.match(page.url(), /#files/)
+    // Somebody may get the address and open it.
+    const other = await stage.opened('#files')
+    const [again] = await Promise.all([
+      other.page.waitForEvent('download'),
+      other.page.goto(download.url()).catch(() => undefined),
+    ])
+    assert.equal(readFileSync(await again.path(), 'utf8'), PAGE)
+    assert.equal(await other.page.title(), 'Skein')
+    await other.page.close()
+    await isSound(tab)
+  })
+
+  test('a deleted file is put back, and the bucket says who may use it', async () => {
+    const [endpoint = ''] = stage.servers.endpoints
+    const { client } = stage
+    await client.buckets.create(BUCKET)
+    await client.buckets.keepVersions(BUCKET, { days: 30 })
+    for (const key of ['notes', 'notes.txt', 'list']) {
+      await change(client, endpoint, key, key)
+      await change(client, endpoint, key)
+    }
+    const tab = await stage.opened(`#files//${BUCKET}`)
+    const { page } = tab
+    await shows(page, 'is kept for 30 days')
+    await shows(page, 'No user has a right to it')
+    await page.getByRole('button', { name: 'hour' }).click()
+    const row = (name: string) => page.locator('tr', { has: page.getByRole('rowheader', { name, exact: true }) })
+    await row('list').getByRole('button', { name: 'Put back' }).click()
+    await row('list').getByRole('button', { name: 'Download' }).waitFor()
+    // Another name begins with this one, so both would come back.
+    await row('notes').getByRole('button', { name: 'Put back' }).click()
+    await shows(page, 'Put back 2 files?')
+    await page.getByRole('dialog').getByRole('button', { name: 'Put back' }).click()
+    await row('notes.txt').getByRole('button', { name: 'Download' }).waitFor()
+    await page.getByRole('button', { name: 'Look for damaged files' }).click()
+    await shows(page, 'Every file can be read whole.')
+    await isSound(tab)
+  })
+})

@@ -1,0 +1,83 @@
+/**
+ * Opens each view of the console with a real amount of data. Nothing may be cut off on a telephone, and a view must not
+ * keep people waiting. With SKEIN_PICTURES it also takes a picture of each view in that directory, to be looked at.
+ */
+import assert from 'node:assert/strict'
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import type { Page } from 'playwright-core'
+import { connectClient } from '../../src/client/index.ts'
+import { openNodeWorld, readPageFiles } from '../../src/platform/world/node/index.ts'
+import { openBrowser, openTab } from './browser.testkit.ts'
+import { startCluster } from '../support/cluster.testkit.ts'
+import { shows } from './console.testkit.ts'
+import { missing } from '../compatibility/etcd/etcd.testkit.ts'
+import { fillLarge, LARGE } from './large.testkit.ts'
+
+/** The views by their address, with words that are there once the view is. */
+const VIEWS: Readonly<Record<string, readonly [hash: string, words: string]>> = {
+  overview: ['', 'more server'],
+  data: ['#data', 'orders/'],
+  folder: ['#data/default/orders%2F', '2026-000000'],
+  value: ['#data/default/orders%2F/orders%2F2026-000007', 'written 1 time'],
+  history: ['#history/default/orders%2F', 'created'],
+  queues: ['#queues', 'mails'],
+  queue: ['#queues/default/mails', 'Retry these'],
+  locks: ['#locks', 'deploy/shop-00'],
+  values: ['#values/carts-4', 'book-1'],
+  changes: ['#changes/default/config', 'Nothing has changed'],
+}
+const WIDTHS = [360, 1_600] as const
+/** All servers share this machine's processors with the browser, so this is far more than people would wait. */
+const LONGEST_MS = 30_000
+const { SKEIN_PICTURES: pictures } = process.env
+
+const scrollWidth = async (page: Page): Promise<number> =>
+  page.locator('html').evaluate((html) => (html as unknown as { scrollWidth: number }).scrollWidth)
+
+test('each view is there and readable with much data', { skip: missing('chromium') }, async (t) => {
+  // In one process they need much less memory and time than in twelve.
+  const servers = await startCluster(
+    LARGE.servers,
+    { electionTimeoutMs: 5_000 },
+    readPageFiles(new URL('../../src/server/embedded/embedded.js', import.meta.url).href),
+  )
+  const client = connectClient(openNodeWorld({ onFail: assert.fail }), {
+    endpoints: servers.endpoints,
+    timeoutMs: 60_000,
+  })
+  const browser = await openBrowser()
+  t.after(async () => {
+    client.close()
+    await browser.close()
+    await servers.close()
+  })
+  await fillLarge(client)
+  if (pictures !== undefined) mkdirSync(pictures, { recursive: true })
+
+  for (const [name, [hash, words]] of Object.entries(VIEWS)) {
+    const { page, complaints } = await openTab(
+      browser,
+      { viewport: { width: 1_600, height: 1_000 } },
+      servers.endpoints,
+    )
+    const beganMs = performance.now()
+    await page.goto(`http://${servers.endpoints[0]}/console/${hash}`)
+    await shows(page, words)
+    const tookMs = performance.now() - beganMs
+    t.diagnostic(`${name}: ${tookMs.toFixed(0)} ms`)
+    assert.ok(tookMs < LONGEST_MS, `${name} took ${tookMs} ms`)
+    for (const width of WIDTHS) {
+      await page.setViewportSize({ width, height: 1_000 })
+      assert.equal(await scrollWidth(page), width, `${name}: nothing sticks out of the window`)
+      if (pictures === undefined) continue
+      for (const colorScheme of ['light', 'dark'] as const) {
+        await page.emulateMedia({ colorScheme })
+        await page.screenshot({ path: join(pictures, `${name}-${width}-${colorScheme}.png`) })
+      }
+    }
+    assert.deepEqual(complaints, [], name)
+    await page.close()
+  }
+})

@@ -1,0 +1,299 @@
+/**
+ * Uses the console as people do, in Chromium, on three real servers. Names and values of strangers must stay text in
+ * every view, and the browser must have nothing to complain about.
+ */
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { text } from '../../src/platform/base/index.ts'
+import { connectClient } from '../../src/client/index.ts'
+import { openNodeWorld } from '../../src/platform/world/node/index.ts'
+import { consoleStage, isSound, shows } from './console.testkit.ts'
+import { missing } from '../compatibility/etcd/etcd.testkit.ts'
+
+const MARKUP = '<img src=x onerror=alert(1)>'
+const HOSTILE: readonly string[] = [
+  MARKUP,
+  '<script>alert(1)</script>',
+  'a\nb',
+  "it's; rm -rf $HOME",
+  '--help',
+  '\u202egnp.exe',
+  'nul\0',
+  'n'.repeat(1_800),
+]
+/** Chromium says so itself when a server is gone. */
+const LOST = /WebSocket connection to|ERR_CONNECTION_REFUSED/
+
+describe('the console', { skip: missing('chromium') }, () => {
+  const stage = consoleStage()
+  const { opened } = stage
+
+  test('the first view names servers and spaces', async () => {
+    const tab = await opened('')
+    await shows(tab.page, 'One more server can fail')
+    const [leads, follows] = [/^leads$/, /^follows$/].map((hasText) =>
+      tab.page.locator('td[data-title=State]', { hasText }),
+    )
+    assert.ok(leads && follows)
+    // A server that is slow to answer for once is there in the next look.
+    await follows.nth(1).waitFor()
+    assert.deepEqual([await leads.count(), await follows.count()], [1, 2])
+    await isSound(tab)
+  })
+
+  test('hostile names and values stay text, in folders, as a value, in history and in live changes', async () => {
+    const { client } = stage
+    const watching = await opened('#changes/default/hostile%2F')
+    await shows(watching.page, 'Nothing has changed')
+    for (const name of HOSTILE) await client.put(`hostile/${name}`, MARKUP)
+    await client.put(Uint8Array.of(...Buffer.from('hostile/'), 0xff), Uint8Array.of(0xff, 0))
+    await shows(watching.page, '0x')
+    await shows(watching.page, MARKUP)
+    await isSound(watching)
+
+    const folder = await opened('#data/default/hostile%2F')
+    await shows(folder.page, MARKUP)
+    await shows(folder.page, String.raw`a\nb`)
+    await shows(folder.page, String.raw`\u{202e}gnp.exe`)
+    assert.equal(await folder.page.locator('.names li').count(), HOSTILE.length + 1)
+    await folder.page.getByRole('link', { name: '--help' }).click()
+    await shows(folder.page, 'skein get hostile/--help')
+    await isSound(folder)
+
+    const past = await opened('#history/default/hostile%2F')
+    await shows(past.page, MARKUP)
+    await isSound(past)
+  })
+
+  test('a value is changed only if nobody else has changed it', async () => {
+    const { client } = stage
+    await client.put('edit/me', 'one\ntwo')
+    const tab = await opened('#data/default/edit%2F/edit%2Fme')
+    const { page } = tab
+    await page.getByRole('button', { name: 'Edit' }).click()
+    await page.getByLabel('Value').fill('one\nthree')
+    await shows(page, '+ three')
+    await client.put('edit/me', 'four')
+    await shows(page, 'Somebody else has changed this key')
+    assert.ok(await page.getByRole('button', { name: 'Save' }).isDisabled())
+    await page.getByRole('button', { name: 'Compare with the new value' }).click()
+    await page.getByRole('button', { name: 'Save' }).click()
+    await page.getByRole('button', { name: 'Edit' }).waitFor()
+    assert.equal(text((await client.get('edit/me'))?.value ?? new Uint8Array()), 'one\nthree')
+    await isSound(tab)
+  })
+
+  test('the history of a key leaves out keys whose names begin like it', async () => {
+    const { client } = stage
+    await client.put('shop/1', 'open')
+    await client.put('shop/12', 'closed')
+    const tab = await opened('#data/default/shop%2F/shop%2F1')
+    const { page } = tab
+    await page.locator('.value').getByRole('link', { name: 'History' }).click()
+    await shows(page, 'created')
+    assert.deepEqual(await page.locator('summary .key').allInnerTexts(), ['shop/1'])
+    await shows(page, 'skein log shop/1')
+    await isSound(tab)
+  })
+
+  test('a deleted folder comes back as it was', async () => {
+    const { client } = stage
+    await client.put('album/a', '1')
+    await client.put('album/b', '2')
+    await client.deleteRange({ prefix: 'album/' })
+    await client.put('album/c', '3')
+    const tab = await opened('#history/default/album%2F')
+    const { page } = tab
+    await page.locator('summary', { hasText: 'deleted' }).first().click()
+    await page.getByRole('button', { name: 'Put back everything here' }).click()
+    await page.getByRole('button', { name: 'Put back 3 keys' }).click()
+    await shows(page, '3 of 3 keys are back')
+    const { kvs } = await client.range({ prefix: 'album/' })
+    assert.deepEqual(
+      kvs.map(({ key, value }) => `${text(key)}=${text(value)}`),
+      ['album/a=1', 'album/b=2'],
+    )
+    await isSound(tab)
+  })
+
+  test('a key with a lease comes back only if its box is ticked', async () => {
+    const { client } = stage
+    await client.put('rooms/1', 'free')
+    const { id } = await client.grantLease(600)
+    await client.put('rooms/2', 'ours', { lease: id })
+    await client.deleteRange({ prefix: 'rooms/' })
+    const tab = await opened('#history/default/rooms%2F')
+    const { page } = tab
+    await page.locator('summary', { hasText: 'deleted' }).first().click()
+    await page.getByRole('button', { name: 'Put back everything here' }).click()
+    await page.getByRole('button', { name: 'Put back 1 key' }).waitFor()
+    await page.getByLabel('Also 1 key with a lease').check()
+    await page.getByRole('button', { name: 'Put back 2 keys' }).click()
+    await shows(page, '2 of 2 keys are back')
+    const { kvs } = await client.range({ prefix: 'rooms/' })
+    assert.deepEqual(
+      kvs.map(({ value, lease }) => [text(value), lease]),
+      [
+        ['free', 0n],
+        ['ours', 0n],
+      ],
+    )
+    await isSound(tab)
+  })
+
+  test('no question takes the place of another one, which would get its answer', async () => {
+    const { client } = stage
+    await client.put('twice/a', 'old')
+    await client.put('twice/a', 'new')
+    const tab = await opened('#history/default/twice%2F')
+    const { page } = tab
+    await page.locator('summary', { hasText: 'created' }).click()
+    const buttons = page.getByRole('button', { name: /^Put back (?:this|everything)/ })
+    await buttons.nth(1).waitFor()
+    await buttons.evaluateAll((all) => {
+      for (const one of all) (one as unknown as { click(): void }).click()
+    })
+    await shows(page, 'Another question was open')
+    await page.getByRole('button', { name: 'Cancel' }).click()
+    assert.equal(text((await client.get('twice/a'))?.value ?? new Uint8Array()), 'new')
+    await isSound(tab)
+  })
+
+  test('a value is not saved over that of a space which was made anew', async () => {
+    const { client } = stage
+    const remake = async (value: string): Promise<void> => {
+      await client.spaces.create('anew', { copies: 3 })
+      const space = client.space('anew')
+      while (
+        !(await space.put('key', value).then(
+          () => true,
+          () => false,
+        ))
+      )
+        continue
+    }
+    await remake('first')
+    const { page } = await opened('#data/anew//key')
+    await shows(page, 'first')
+    await page.getByRole('button', { name: 'Edit' }).click()
+    await page.getByLabel('Value').fill('mine')
+    await client.spaces.delete('anew')
+    await remake('second')
+    await shows(page, 'Somebody else has changed this key')
+    assert.ok(await page.getByRole('button', { name: 'Save' }).isDisabled())
+    await client.spaces.delete('anew')
+    await page.close()
+  })
+
+  test('users log in, and see no buttons for what they may not do', async () => {
+    const { client, servers } = stage
+    await client.put('board/news', 'all read this')
+    const { users } = client
+    await users.add('root', 'a long password')
+    await users.grant('root', 'root')
+    await users.add('ann', 'another password')
+    await users.roles.add('reader')
+    await users.roles.allow('reader', 'read', { prefix: 'board/' })
+    await users.grant('ann', 'reader')
+    await users.enable()
+    const root = connectClient(openNodeWorld({ onFail: assert.fail }), {
+      endpoints: servers.endpoints,
+      auth: { username: 'root', password: 'a long password' },
+    })
+    try {
+      const tab = await opened('#data/default/board%2F/board%2Fnews')
+      const { page } = tab
+      const logIn = async (name: string, password: string): Promise<void> => {
+        await page.getByLabel('User').fill(name)
+        await page.getByLabel('Password').fill(password)
+        await page.getByRole('button', { name: 'Log in' }).click()
+      }
+      await logIn('ann', 'wrong')
+      await page.getByRole('alert').waitFor()
+      await logIn('ann', 'another password')
+      await shows(page, 'all read this')
+      await page.getByRole('button', { name: 'Edit' }).waitFor({ state: 'detached' })
+      assert.equal(await page.getByRole('button', { name: 'Delete' }).count(), 0)
+      await page.getByRole('button', { name: 'Log ann out' }).click()
+      await logIn('root', 'a long password')
+      await page.getByRole('button', { name: 'Edit' }).waitFor()
+      await page.getByRole('link', { name: 'Overview' }).click()
+      await shows(page, 'One more server can fail')
+      await isSound(tab)
+    } finally {
+      await root.users.disable()
+      root.close()
+    }
+  })
+
+  test('without a majority nothing is saved, and the page says why', async () => {
+    const { client, servers } = stage
+    await client.put('held', 'old')
+    const tab = await opened('#data/default//held')
+    const { page } = tab
+    await page.getByRole('button', { name: 'Edit' }).click()
+    await page.getByLabel('Value').fill('new')
+    for (const i of [1, 2]) servers.signal(i, 'SIGSTOP')
+    await page.getByRole('button', { name: 'Save' }).click()
+    await shows(page, 'No quorum of this space has answered')
+    await page.getByRole('alert').waitFor()
+    assert.ok(await page.getByRole('button', { name: 'Save' }).isDisabled())
+    for (const i of [1, 2]) servers.signal(i, 'SIGCONT')
+    await page.getByText('No quorum of this space').waitFor({ state: 'detached' })
+    // The first attempt may have been carried out once the servers went on.
+    await page
+      .locator('button:enabled', { hasText: /^(?:Save|Close)$/ })
+      .first()
+      .click()
+    const [closing, editing] = ['Close', 'Edit'].map((name) => page.getByRole('button', { name, exact: true }))
+    assert.ok(closing && editing)
+    // Saving once more finds out that the first attempt counts.
+    await closing.or(editing).first().waitFor()
+    if (await closing.isVisible()) await closing.click()
+    await editing.waitFor()
+    assert.equal(text((await client.get('held'))?.value ?? new Uint8Array()), 'new')
+  })
+
+  test('servers that are slow are called busy, and the page keeps what it had', async () => {
+    const { servers } = stage
+    const { page } = await opened('')
+    await shows(page, 'One more server can fail')
+    for (const i of [0, 1, 2]) servers.signal(i, 'SIGSTOP')
+    try {
+      await shows(page, 'No server has answered in time')
+      await shows(page, 'Below is what was there at')
+      await shows(page, 'One more server can fail')
+    } finally {
+      for (const i of [0, 1, 2]) servers.signal(i, 'SIGCONT')
+    }
+    await page.getByText('No server has answered in time').waitFor({ state: 'detached' })
+    await page.close()
+  })
+
+  test('a page goes on at another server if its own is lost before it has answered a call', async () => {
+    const { client, servers } = stage
+    await client.put('early', 'still here')
+    const { page } = await opened('', 2)
+    const own = servers.endpoints[2] as string
+    await page.routeWebSocket(new RegExp(`^ws://${own}/`), (socket) => socket.close())
+    await page.goto(`http://${own}/console/#data/default//early`)
+    await page.reload()
+    await shows(page, 'still here')
+    await page.close()
+  })
+
+  test('when its server is killed, the page goes on at another one, and it says what is wrong', async () => {
+    const { client, servers } = stage
+    await client.put('kept', 'still here')
+    const [overview, data] = [await opened('', 2), await opened('#data/default//kept', 2)]
+    await shows(overview.page, 'One more server can fail')
+    await shows(data.page, 'still here')
+    await servers.kill(2)
+    await shows(overview.page, 'S3 does not answer')
+    await shows(overview.page, 'If one more server fails, nothing can be written.')
+    await client.put('kept', 'new value')
+    await shows(data.page, 'new value')
+    const left = [...overview.complaints, ...data.complaints].filter((one) => !LOST.test(one))
+    assert.deepEqual(left, [])
+  })
+})

@@ -1,0 +1,58 @@
+/**
+ * What the console tells of the past. Two of three real servers are killed and come back, and people read when, why and
+ * for how long nothing could be written.
+ */
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { consoleStage, isSound, shows } from './console.testkit.ts'
+import { missing } from '../compatibility/etcd/etcd.testkit.ts'
+
+/** Chromium says so itself when a server is gone. */
+const LOST = /WebSocket connection to|ERR_CONNECTION_REFUSED/
+
+describe('the past in the console', { skip: missing('chromium') }, () => {
+  const stage = consoleStage()
+  const { opened } = stage
+
+  test('two of three servers are killed and come back, and the page tells it', async () => {
+    const { client, servers } = stage
+    await client.put('before', 'the outage')
+    const tab = await opened('')
+    const { page } = tab
+    await shows(page, 'No server was away, and every space took writes all the time.')
+    await Promise.all([servers.kill(1), servers.kill(2)])
+    await page.getByText(/^Since \d\d:\d\d:\d\d\. Nothing can be written to default now\.$/).waitFor()
+    await shows(page, 'until now nothing could be written to default')
+    await shows(page, 'S2 and S3 have sent no history, so this is what S1 knows.')
+
+    for (const i of [1, 2]) servers.start(i)
+    for (const i of [1, 2]) await servers.healthy(i)
+    await client.put('after', 'the outage')
+    const sentence = page.locator('.told li', {
+      hasText: /^(?!.*until now).* nothing could be written to default, because S[23] and S[23] were killed/,
+    })
+    await sentence.waitFor()
+    assert.match(await sentence.innerText(), /and 2 of 3 servers are needed/)
+    // The sentence has the number that stands above the outage in the picture.
+    const number = await sentence.locator('b').innerText()
+    assert.equal(await page.locator('.strip text.outage').first().textContent(), number)
+
+    const moment = page.getByRole('slider', { name: 'Moment' })
+    await moment.focus()
+    const said = async (): Promise<string | null> => moment.getAttribute('aria-valuetext')
+    // The arrow keys go back in time until the outage is reached.
+    for (let i = 0; i < 360 && !/outage 1.*S2 is down/.test((await said()) ?? ''); i++)
+      await page.keyboard.press('ArrowLeft')
+    assert.match((await said()) ?? '', /^\d\d:\d\d:\d\d: outage 1, Writes \S+\sper second, .*S2 is down, S3 is down$/)
+    // Each plot is also a sentence.
+    await page.getByRole('img', { name: /^Writes: most \S+\s\/s at \d\d:\d\d:\d\d$/ }).waitFor()
+    // The percentage is rounded down, and one of the last 90 days has an outage.
+    const days = page.locator('td[data-title="90 days"]').first()
+    await days.getByText(/^\d\d?(?:\.\d+)?\s%$/).waitFor()
+    assert.equal(await days.locator('rect.outage').count(), 1)
+    await page.getByRole('img', { name: /^S1 (?:leads|has a copy), S2 (?:leads|has a copy), S3/ }).waitFor()
+    const left = tab.complaints.filter((one) => !LOST.test(one))
+    assert.deepEqual(left, [])
+    await isSound({ page, complaints: left })
+  })
+})

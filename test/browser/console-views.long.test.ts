@@ -1,0 +1,182 @@
+/** Looks after queues and locks with the console as people do, in Chromium, on three real servers. */
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { codecs } from '../../src/client/index.ts'
+import { consoleStage, isSound, shows } from './console.testkit.ts'
+import { missing } from '../compatibility/etcd/etcd.testkit.ts'
+
+const MARKUP = '<script>alert(1)</script>'
+
+describe("the console's views of what applications share", { skip: missing('chromium') }, () => {
+  const stage = consoleStage()
+
+  test('an empty queue is there, with its idle workers and what is repeated', async () => {
+    const { client, opened } = stage
+    const queue = client.queue(`idle ${MARKUP}`, codecs.text)
+    const repetition = queue.repeat(MARKUP, { cron: '0 9 1 1 *', zone: 'Europe/Berlin' }, 'x')
+    const worker = queue.work(async () => undefined)
+    const all = await opened('#queues')
+    await shows(all.page, `idle ${MARKUP}`)
+    await shows(all.page, '(idle)')
+    await isSound(all)
+    const tab = await opened(`#queues/default/${encodeURIComponent(`idle ${MARKUP}`)}`)
+    await shows(tab.page, 'not added so far')
+    await shows(tab.page, 'next at')
+    await shows(tab.page, '(idle)')
+    await isSound(tab)
+    repetition.stop()
+    await worker.stop()
+  })
+
+  test('queues tell who works, and why a job is not done', async () => {
+    const { client, opened } = stage
+    const queue = client.queue(MARKUP, codecs.text)
+    const dead = await queue.push('to nobody', { attempts: 1 })
+    await (await queue.take()).fail(new Error(MARKUP))
+    const worked = await queue.push('slow')
+    const job = await queue.take()
+    await queue.push('later', { id: 'tomorrow', delayMs: 86_400_000 })
+    const last = [await queue.push('next'), await queue.push('last')][1] ?? ''
+    const [{ worker = '' } = {}] = await queue.active()
+
+    const all = await opened('#queues')
+    await shows(all.page, MARKUP)
+    await shows(all.page, worker)
+    await isSound(all)
+
+    const tab = await opened(`#queues/default/${encodeURIComponent(MARKUP)}`)
+    const { page } = tab
+    const ask = async (id: string, answer: string): Promise<void> => {
+      await page.getByLabel('The id of a job').fill(id)
+      await page.getByRole('button', { name: 'Why is it not done?' }).click()
+      await shows(page, `${id}: ${answer}`)
+    }
+    await ask(dead, `It is dead after 1 attempt: ${MARKUP}`)
+    await ask(worked, `${worker} has it, attempt 1 of 10.`)
+    await ask(last, 'It waits behind 1 job.')
+    await ask('tomorrow', 'Its time is at')
+    await ask('nothing', 'No such job is here')
+    await page.getByRole('button', { name: 'Pause' }).click()
+    await shows(page, 'Paused: nobody is given a job.')
+    assert.equal((await queue.settings()).paused, true)
+    await ask(last, 'It waits, because the queue is paused.')
+    await page.getByRole('button', { name: 'Resume' }).click()
+    await page.getByRole('button', { name: 'Pause' }).waitFor()
+    assert.equal((await queue.settings()).paused, false)
+
+    await page.locator('summary').click()
+    await shows(page, `--retry=${dead}`)
+    await page.getByRole('button', { name: 'Retry', exact: true }).click()
+    await page.locator('summary').waitFor({ state: 'detached' })
+    assert.deepEqual(await queue.counts(), { waiting: 3, active: 1, delayed: 1, dead: 0 })
+    await job.complete()
+    await isSound(tab)
+  })
+
+  test('a dead job is tried again with other data, and several are chosen by their boxes', async () => {
+    const { client, opened } = stage
+    const queue = client.queue('parcels', codecs.text)
+    const ids: string[] = []
+    for (const value of ['to Anne', 'to Bob', 'to Cleo', 'to Dan']) {
+      ids.push(await queue.push(value, { attempts: 1 }))
+      await (await queue.take()).fail(new Error('no such address'))
+    }
+    const tab = await opened('#queues/default/parcels')
+    const { page } = tab
+    await page.locator('summary').first().click()
+    await page.getByRole('button', { name: 'Change and retry' }).click()
+    await page.getByLabel('New value').fill('to Ann')
+    await shows(page, `skein queue --retry=${ids[0]} '--value=to Ann' parcels`)
+    await page.getByRole('button', { name: 'Retry with this value' }).click()
+    await page.getByRole('button', { name: 'Retry these 3 jobs' }).waitFor()
+    const job = await queue.take()
+    assert.deepEqual([job.id, job.value], [ids[0], 'to Ann'])
+    await job.complete()
+
+    for (const id of ids.slice(1, 3)) await page.getByLabel(`Choose ${id}`).check()
+    await page.getByRole('button', { name: 'Forget the chosen 2 jobs' }).click()
+    await page.getByRole('button', { name: 'Forget 2 jobs' }).click()
+    await page.getByLabel(`Choose ${ids[1]}`).waitFor({ state: 'detached' })
+    const left: string[] = []
+    for await (const { value } of queue.dead.list()) left.push(value)
+    assert.deepEqual(left, ['to Dan'])
+    await isSound(tab)
+  })
+
+  test('somebody new finds out by clicks what holds things up', async () => {
+    const { client, opened } = stage
+    const queue = client.queue('letters', codecs.text)
+    const id = await queue.push('to nobody', { attempts: 1 })
+    await (await queue.take()).fail(new Error('the address is unknown'))
+    const lock = await client.lock('deploy')
+    await client.put('config/colour', 'green')
+    const tab = await opened('')
+    const { page } = tab
+    const go = async (view: string): Promise<void> =>
+      page.getByRole('navigation').getByRole('link', { name: view }).click()
+
+    await go('Queues')
+    await page.getByRole('link', { name: 'letters' }).click()
+    await page.getByLabel('The id of a job').fill(id)
+    await page.keyboard.press('Enter')
+    await shows(page, 'It is dead after 1 attempt: the address is unknown')
+    await go('Locks')
+    const row = page.getByRole('row').filter({ hasText: 'deploy' })
+    await row.getByText(`(pid ${process.pid})`).waitFor()
+    await go('History')
+    await page.locator('summary .key').first().waitFor()
+    assert.equal(await page.locator('summary .key').first().innerText(), 'config/colour')
+    await isSound(tab)
+    await lock.release()
+  })
+
+  test('dead jobs are forgotten only after a question', async () => {
+    const { client, opened } = stage
+    const queue = client.queue('mails', codecs.text)
+    for (const value of ['a', 'b', 'c']) {
+      await queue.push(value, { attempts: 1 })
+      await (await queue.take()).fail(new Error(`no such address: ${value}`))
+    }
+    const tab = await opened('#queues/default/mails')
+    const { page } = tab
+    await page.getByRole('button', { name: 'Forget these 3 jobs' }).press('Enter')
+    await page.locator('[value=no]:focus').waitFor()
+    await page.keyboard.press('Enter')
+    await page.locator('dialog').waitFor({ state: 'detached' })
+    assert.equal((await queue.counts()).dead, 3)
+    await page.locator('summary').first().click()
+    await page.getByRole('button', { name: 'Forget', exact: true }).click()
+    await page.getByRole('button', { name: 'Forget it' }).click()
+    await page.getByRole('button', { name: 'Forget these 2 jobs' }).click()
+    await page.getByRole('button', { name: 'Forget 2 jobs' }).click()
+    await page.locator('summary').first().waitFor({ state: 'detached' })
+    assert.equal((await queue.counts()).dead, 0)
+    await isSound(tab)
+  })
+
+  test('a lock is freed after a question that names what else ends with it', async () => {
+    const { client, opened } = stage
+    const lock = await client.lock(MARKUP)
+    await client.put('beside', 'the lock', { lease: lock.lease })
+    const waits = client.election(MARKUP).campaign(MARKUP)
+    const tab = await opened('#locks')
+    const { page } = tab
+    await shows(page, `token ${lock.token}`)
+    await shows(page, 'Waiting')
+    await page.getByRole('button', { name: 'Free', exact: true }).click()
+    await shows(page, 'This also deletes 1 other key of the same lease')
+    await shows(page, 'beside')
+    await client.put('another', 'one', { lease: lock.lease })
+    await page.getByRole('button', { name: 'Free it' }).click()
+    await shows(page, 'have changed since you were asked')
+    assert.equal(lock.signal.aborted, false)
+    await page.getByRole('button', { name: 'Free', exact: true }).click()
+    await shows(page, 'This also deletes 2 other keys')
+    await page.getByRole('button', { name: 'Free it' }).click()
+    const leadership = await waits
+    await shows(page, `token ${leadership.token}`)
+    assert.equal(await client.get('beside'), undefined)
+    await isSound(tab)
+    await leadership.release()
+  })
+})

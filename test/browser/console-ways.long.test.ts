@@ -1,0 +1,143 @@
+/**
+ * Reaches the console as it is reached outside of a laptop: by TLS, behind a proxy that has it under another path, and
+ * from a tab that nobody has looked at for long.
+ */
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test, type TestContext } from 'node:test'
+import type { Browser, Page } from 'playwright-core'
+import { type Client, connectClient } from '../../src/client/index.ts'
+import { freePorts, openNodeWorld } from '../../src/platform/world/node/index.ts'
+import { openBrowser, openTab } from './browser.testkit.ts'
+import { createAuthority } from '../support/certificates.testkit.ts'
+import { isSound, shows } from './console.testkit.ts'
+import { missing } from '../compatibility/etcd/etcd.testkit.ts'
+import { pause, serverProcesses, type ServerProcesses } from '../support/processes.testkit.ts'
+
+type Stage = { readonly servers: ServerProcesses; readonly client: Client; readonly browser: Browser }
+
+async function begin(t: TestContext, options: readonly string[] = [], ca?: string): Promise<Stage> {
+  const servers = await serverProcesses(3, options)
+  t.after(async () => servers.close())
+  const client = connectClient(openNodeWorld({ onFail: assert.fail }), {
+    endpoints: servers.endpoints,
+    ...(ca !== undefined && { tls: { ca } }),
+  })
+  t.after(() => client.close())
+  for (const i of servers.endpoints.keys()) servers.start(i)
+  const browser = await openBrowser()
+  t.after(async () => browser.close())
+  // A put is answered once there is a leader.
+  while (
+    !(await client.put('greeting', 'hello').then(
+      () => true,
+      () => false,
+    ))
+  )
+    await pause(50)
+  return { servers, client, browser }
+}
+
+test('by TLS', { skip: missing('chromium') || missing('openssl') }, async (t) => {
+  const authority = createAuthority(t)
+  const { cert, key } = authority.issue('server')
+  const options = ['--tls-cert', cert, '--tls-key', key, '--tls-ca', authority.ca]
+  const { servers, browser } = await begin(t, options, readFileSync(authority.ca, 'utf8'))
+  // The browser does not know the authority of this test.
+  const tab = await openTab(browser, { ignoreHTTPSErrors: true }, servers.endpoints)
+  await tab.page.goto(`https://${servers.endpoints[0]}/console/`)
+  await shows(tab.page, 'One more server can fail')
+  await tab.page.goto(`https://${servers.endpoints[0]}/console/#data/default//greeting`)
+  await shows(tab.page, 'hello')
+  await isSound(tab)
+})
+
+test('behind a proxy under another path', { skip: missing('chromium') || missing('haproxy') }, async (t) => {
+  const [port] = (await freePorts(1)) as [number]
+  const own = `127.0.0.1:${port}`
+  const { servers, browser } = await begin(t, [`--cors=http://${own}`])
+  const file = join(servers.directory, 'haproxy.cfg')
+  const lines = [
+    'global',
+    ' maxconn 100',
+    'defaults',
+    ' mode http',
+    ' timeout connect 2s',
+    ' timeout client 5m',
+    ' timeout server 5m',
+    'frontend people',
+    ` bind ${own}`,
+    String.raw` http-request replace-path /tools/skein/(.*) /\1`,
+    ' default_backend skein',
+    'backend skein',
+    ` server S1 ${servers.endpoints[0]}`,
+  ]
+  writeFileSync(file, `${lines.join('\n')}\n`)
+  const proxy = spawn('haproxy', ['-db', '-q', '-f', file], { stdio: 'ignore' })
+  t.after(() => proxy.kill('SIGKILL'))
+  const address = `http://${own}/tools/skein/console/`
+  while (
+    !(await fetch(address).then(
+      ({ ok }) => ok,
+      () => false,
+    ))
+  )
+    await pause(50)
+
+  const tab = await openTab(browser, {}, [own, ...servers.endpoints])
+  await tab.page.goto(address)
+  await shows(tab.page, 'One more server can fail')
+  // A server that is slow to answer for once is there in the next look.
+  await tab.page.getByText('not reachable from here').first().waitFor({ state: 'detached' })
+  await tab.page.goto(`${address}#data/default//greeting`)
+  await shows(tab.page, 'hello')
+  await isSound(tab)
+})
+
+/** Browsers without a window call every tab seen, so the page is told otherwise. */
+async function setHidden(page: Page, isHidden: boolean): Promise<void> {
+  await page.evaluate(`
+    Object.defineProperty(document, 'hidden', { configurable: true, get: () => ${isHidden} })
+    document.dispatchEvent(new Event('visibilitychange'))
+  `)
+}
+
+test('a hidden tab asks nothing, and goes on when it is seen again', { skip: missing('chromium') }, async (t) => {
+  const { servers, client, browser } = await begin(t)
+  for (const view of ['', '#data/default//greeting', '#queues', '#locks', '#history', '#changes']) {
+    const { page } = await openTab(browser)
+    let sent = 0
+    page.on('websocket', (socket) => socket.on('framesent', () => void sent++))
+    await page.goto(`http://${servers.endpoints[2]}/console/${view}`)
+    await page.locator('h1').first().waitFor()
+    await setHidden(page, true)
+    // What was under way may still end, and a busy machine takes a while for it. A page that asks now and then is
+    // never still.
+    for (let looks = 0, before = -1; sent !== before && looks < 10; looks++) {
+      before = sent
+      await pause(1_500)
+    }
+    sent = 0
+    await pause(5_000)
+    assert.equal(sent, 0, view)
+    await page.close()
+  }
+
+  const { page } = await openTab(browser)
+  await page.goto(`http://${servers.endpoints[2]}/console/#data/default//greeting`)
+  await shows(page, 'hello')
+  await setHidden(page, true)
+  // After some minutes browsers stop a hidden page altogether. Meanwhile its server was started anew.
+  const session = await page.context().newCDPSession(page)
+  await session.send('Page.setWebLifecycleState', { state: 'frozen' })
+  await servers.kill(2)
+  await client.put('greeting', 'good morning')
+  servers.start(2)
+  await servers.healthy(2)
+  await session.send('Page.setWebLifecycleState', { state: 'active' })
+  await setHidden(page, false)
+  await shows(page, 'good morning')
+  assert.equal(await page.getByText('No server answers').count(), 0)
+})

@@ -1,0 +1,65 @@
+/** Three real servers and a browser that looks at their console, for stories of its views. */
+import assert from 'node:assert/strict'
+import { after, before } from 'node:test'
+import type { Browser, Page } from 'playwright-core'
+import { type Client, connectClient } from '../../src/client/index.ts'
+import { openNodeWorld } from '../../src/platform/world/node/index.ts'
+import { accessibilityProblems, openBrowser, openTab, type Tab } from './browser.testkit.ts'
+import { serverProcesses, type ServerProcesses } from '../support/processes.testkit.ts'
+
+export type ConsoleStage = {
+  readonly servers: ServerProcesses
+  readonly client: Client
+  /** Opens a view by the part of its address that begins with `#`, at one of the servers. */
+  readonly opened: (view: string, at?: number) => Promise<Tab>
+}
+
+/** Call it inside `describe`. What it returns can be used once the tests run. */
+export function consoleStage(): ConsoleStage {
+  let browser: Browser
+  let servers: ServerProcesses
+  let client: Client
+  before(async () => {
+    servers = await serverProcesses(3)
+    for (let i = 0; i < 3; i++) servers.start(i)
+    browser = await openBrowser()
+    for (let i = 0; i < 3; i++) await servers.healthy(i)
+    client = connectClient(openNodeWorld({ onFail: assert.fail }), { endpoints: servers.endpoints })
+  })
+  after(async () => {
+    client?.close()
+    await browser?.close()
+    await servers?.close()
+  })
+  return {
+    get servers() {
+      return servers
+    },
+    get client() {
+      return client
+    },
+    async opened(view, at = 0) {
+      const tab = await openTab(browser, { viewport: { width: 1280, height: 800 } }, servers.endpoints)
+      await tab.page.goto(`http://${servers.endpoints[at]}/console/${view}`)
+      return tab
+    },
+  }
+}
+
+export async function shows(page: Page, words: string): Promise<void> {
+  await page.getByText(words, { exact: false }).first().waitFor()
+}
+
+/** Nothing was made of what strangers have written, and everybody can use the page. Closes it. */
+export async function isSound({ page, complaints }: Tab): Promise<void> {
+  assert.equal(await page.locator('img, body script, body style, iframe').count(), 0)
+  for (const colorScheme of ['light', 'dark'] as const) {
+    await page.emulateMedia({ colorScheme })
+    assert.deepEqual(await accessibilityProblems(page), [], colorScheme)
+  }
+  await page.setViewportSize({ width: 360, height: 800 })
+  const width = await page.locator('html').evaluate((html) => (html as unknown as { scrollWidth: number }).scrollWidth)
+  assert.equal(width, 360, 'nothing sticks out of a narrow window')
+  assert.deepEqual(complaints, [])
+  await page.close()
+}

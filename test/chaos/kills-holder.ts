@@ -1,0 +1,66 @@
+/**
+ * A process that takes a lock and releases it, again and again. The test kills or pauses it while it holds the lock. It
+ * tells its parent which locks it got, and what it wrote under them.
+ */
+import { SkeinError, utf8 } from '../../src/platform/base/index.ts'
+import { connectClient } from '../../src/client/index.ts'
+import { PUT_DEFAULTS } from '../../src/protocol/etcd/index.ts'
+import { openNodeWorld } from '../../src/platform/world/node/index.ts'
+import { pause } from '../support/processes.testkit.ts'
+
+export const LOCK = 'lock'
+export const GUARDED = 'guarded'
+/**
+ * The shortest time to live that servers grant at the usual election timeout. If a holder is killed, the others wait
+ * this long.
+ */
+const TTL_SECONDS = 2
+const LONGEST_MS = 150
+
+export type HolderReport =
+  | { readonly type: 'held'; readonly token: number }
+  /** `revision` is that of the write to the guarded key. */
+  | { readonly type: 'wrote'; readonly token: number; readonly revision: number }
+  /** The store refused the write, because the lock is not held any more. */
+  | { readonly type: 'fenced'; readonly token: number }
+
+async function holdForEver(space: string, endpoints: readonly string[]): Promise<never> {
+  const world = openNodeWorld({
+    onFail: (violation) => {
+      throw violation
+    },
+  })
+  const connected = connectClient(world, { endpoints, timeoutMs: 5_000 })
+  const client = space === '' ? connected : connected.space(space)
+  const tell = (report: HolderReport): void => void process.send?.(report)
+  for (;;) {
+    try {
+      const lock = await client.lock(LOCK, { ttlSeconds: TTL_SECONDS })
+      const { token } = lock
+      tell({ type: 'held', token })
+      const put = { ...PUT_DEFAULTS, key: utf8(GUARDED), value: utf8(String(token)) }
+      try {
+        for (let i = 1 + Math.floor(Math.random() * 4); i > 0; i--) {
+          // The holder ignores the signal that the lock is lost, because only the store can tell for certain.
+          await pause(Math.random() * LONGEST_MS)
+          const request = { compare: [lock.held.compare], success: [{ type: 'put', put } as const], failure: [] }
+          const { succeeded, header } = await client.txn(request)
+          if (succeeded) tell({ type: 'wrote', token, revision: header?.revision ?? 0 })
+          else tell({ type: 'fenced', token })
+        }
+      } finally {
+        await lock.release()
+      }
+    } catch (error) {
+      if (!(error instanceof SkeinError)) throw error
+      await pause(50)
+    }
+  }
+}
+
+const [space, ...endpoints] = process.argv.slice(2)
+if (process.send !== undefined && space !== undefined) {
+  // The parent has ended, so nobody needs this process any more.
+  process.on('disconnect', () => process.exit(0))
+  await holdForEver(space, endpoints)
+}

@@ -1,0 +1,45 @@
+/** Judges what is in the store after the kills, by what the writers were told. The other judges are the lab's. */
+import { strictText } from '../../src/platform/base/index.ts'
+import {
+  type FencedWrite,
+  judgeOrder,
+  judgeTurns,
+  problemsOf,
+  type LineChange,
+  type WatchSegment,
+} from '../../src/lab/checkers/index.ts'
+
+/** What one server holds at the end, by key. */
+export type Contents = { readonly endpoint: string; readonly found: ReadonlyMap<string, string> }
+
+/** Checks that every server holds every acknowledged write, and nothing that was certainly refused. */
+export function judgeContents(
+  contents: readonly Contents[],
+  acknowledged: ReadonlyMap<string, string>,
+  refused: ReadonlySet<string>,
+): string[] {
+  const problems: string[] = []
+  for (const { endpoint, found } of contents) {
+    for (const [key, value] of acknowledged)
+      if (found.get(key) !== value)
+        problems.push(`missing: ${key}=${value} was acknowledged, and ${endpoint} has ${found.get(key) ?? 'nothing'}`)
+    for (const key of refused)
+      if (found.has(key)) problems.push(`refused: ${key} was refused for certain, and ${endpoint} has it`)
+  }
+  return problems
+}
+
+/**
+ * Judges the lock by the store's own history: by the keys of those who stood in line, and by the key that holders write
+ * under their tokens.
+ */
+export function judgeLock(line: WatchSegment, guarded: WatchSegment, guardedKey: string): readonly string[] {
+  const changes = line.events.map(({ type, kv }): LineChange => {
+    return { revision: kv.modRevision, key: strictText(kv.key) ?? '', isThere: type === 'put' }
+  })
+  const writes = guarded.events
+    .filter(({ kv }) => strictText(kv.key) === guardedKey)
+    .map(({ kv }): FencedWrite => ({ revision: kv.modRevision, token: Number(strictText(kv.value)) }))
+  const tokens = writes.map(({ token }) => token)
+  return problemsOf([...judgeOrder(`the key ${guardedKey}`, tokens), ...judgeTurns(changes, writes)])
+}

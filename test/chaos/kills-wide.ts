@@ -1,0 +1,166 @@
+/**
+ * `npm run kills -- --wide --kills 100` does what `kills.ts` does with one wide space: it kills servers with SIGKILL
+ * while clients write, read, scan and watch the space, while its parts are cut, and while their copies move. The judge
+ * finds each write that is lost, repeated or shown too late.
+ */
+import { SkeinError } from '../../src/platform/base/index.ts'
+import type { Client, SpaceInfo } from '../../src/client/index.ts'
+import type { Draws } from '../../src/lab/index.ts'
+import { drawsOf } from '../../src/lab/index.ts'
+import { openNodeWorld } from '../../src/platform/world/node/index.ts'
+import { killInTurn } from './kills-turns.ts'
+import { createWideJudge } from './kills-wide-judge.ts'
+import { folderOf, FOLDERS, SPACE, startWideLoad } from './kills-wide-load.ts'
+import { pause, serverProcesses } from '../support/processes.testkit.ts'
+
+export type WideKillOptions = {
+  readonly kills: number
+  readonly seed: number
+  readonly servers?: number
+  readonly electionTimeoutMs?: number
+  /** Fewer servers are killed if it takes longer than this. */
+  readonly longestMs?: number
+}
+
+export type WideKillReport = {
+  readonly kills: number
+  readonly cuts: number
+  readonly moves: number
+  readonly acknowledged: number
+  readonly events: number
+  readonly scans: number
+  /** What went wrong, one line each. The list must be empty. */
+  readonly problems: readonly string[]
+}
+
+/** Each cluster is judged after so many kills, because parts are never joined again and a machine has room for few. */
+const KILLS_OF_A_ROUND = 20
+/** The pauses after a cut or a move that the cluster has agreed to, and after one that it has refused. */
+const CHANGE_PAUSE_MS = 1_500
+const REFUSED_PAUSE_MS = 300
+const KILLS_OF_A_LINE = 5
+/** All cuts must end, and the watch must have told everything, within this time after the last kill. */
+const SETTLE_MS = 120_000
+
+export async function killWide(options: WideKillOptions, tell: (line: string) => void): Promise<WideKillReport> {
+  const { seed, servers: count = 5, electionTimeoutMs = 1_000 } = options
+  const servers = await serverProcesses(count, ['--election-timeout-ms', `${electionTimeoutMs}`])
+  const world = openNodeWorld({
+    onFail: (violation) => {
+      throw violation
+    },
+  })
+  const judge = createWideJudge()
+  const done = { cuts: 0, moves: 0 }
+  const state = { isChanging: true }
+  let load: Awaited<ReturnType<typeof startWideLoad>> | undefined
+  try {
+    for (let i = 0; i < count; i++) servers.start(i)
+    for (let i = 0; i < count; i++) await servers.healthy(i)
+    const running = await startWideLoad({ world, endpoints: servers.endpoints, seed }, judge)
+    load = running
+    tell(`${count} servers have the space ${SPACE}, and all clients work`)
+    const change = async (what: 'cuts' | 'moves', ask: Change): Promise<void> => {
+      const draws = drawsOf(seed, 'wide', what)
+      for (let n = 0; state.isChanging; n++) {
+        const isAgreed = await agreed(async () => ask(running.client, draws, 4 * n))
+        if (isAgreed) done[what]++
+        await pause(isAgreed ? CHANGE_PAUSE_MS : REFUSED_PAUSE_MS)
+      }
+    }
+    const changes = [change('cuts', cutPart), change('moves', moveCopy)]
+    const tellKills = (_draws: Draws, _item: number, killsNow: number): void => {
+      if (killsNow % KILLS_OF_A_LINE > 0) return
+      tell(`${killsNow} kills, ${done.cuts} cuts, ${done.moves} moves, ${judge.acknowledged} writes acknowledged`)
+    }
+    const killed = await killInTurn(servers, { ...options, before: () => undefined, after: tellKills })
+    state.isChanging = false
+    await Promise.all(changes)
+    for (let i = 0; i < count; i++) await servers.healthy(i)
+    await running.stop()
+    const late = (what: string): void => judge.report(`alive: ${what} within ${SETTLE_MS / 1_000} s`)
+    if (!(await comesTrue(async () => isCut(running.client)))) late('not all cuts have ended')
+    await running.scan()
+    if (!(await comesTrue(async () => Promise.resolve(judge.untold().length === 0))))
+      late(`the watch has not told the last write of ${judge.untold().slice(0, 5).join(', ')}`)
+    const { scans, events } = running
+    return { kills: killed, ...done, acknowledged: judge.acknowledged, events, scans, problems: judge.problems }
+  } finally {
+    state.isChanging = false
+    load?.close()
+    await servers.close()
+    world.stop()
+  }
+}
+
+async function comesTrue(look: () => Promise<boolean>): Promise<boolean> {
+  const endMs = performance.now() + SETTLE_MS
+  while (performance.now() < endMs) {
+    if (await look()) return true
+    await pause(100)
+  }
+  return false
+}
+
+const partsOf = async (client: Client): Promise<readonly SpaceInfo[]> =>
+  (await client.spaces.list({ timeoutMs: 20_000 })).filter(({ part }) => part?.of === SPACE)
+
+const isCut = async (client: Client): Promise<boolean> =>
+  (await partsOf(client)).every(({ part }) => part?.cutFrom === undefined)
+
+/** Asks for a change. Returns false if there is none to ask for. */
+type Change = (client: Client, draws: Draws, item: number) => Promise<boolean>
+
+const cutPart: Change = async (client, draws, item) => {
+  await client.spaces.cut(SPACE, folderOf(draws.integer(item, FOLDERS)))
+  return true
+}
+
+const moveCopy: Change = async (client, draws, item) => {
+  const [home, ...spaces] = await client.spaces.list()
+  const parts = spaces.filter(({ part }) => part?.of === SPACE)
+  const part = parts[draws.integer(item, parts.length)]
+  const others = home?.copies.filter(({ memberId }) => part?.copies.every((copy) => copy.memberId !== memberId)) ?? []
+  const from = part?.copies[draws.integer(item + 1, part.copies.length)]
+  const to = others[draws.integer(item + 2, others.length)]
+  if (part === undefined || from === undefined || to === undefined) return false
+  await client.spaces.move(part.name, from.memberId, to.memberId)
+  return true
+}
+
+/** A part refuses both while it is being cut or its copies move. */
+async function agreed(ask: () => Promise<boolean>): Promise<boolean> {
+  try {
+    return await ask()
+  } catch (error) {
+    if (error instanceof SkeinError) return false
+    throw error
+  }
+}
+
+export function wideSummaryOf(report: WideKillReport): string {
+  const { kills, cuts, moves, acknowledged, events, scans, problems } = report
+  const verdict = problems.length === 0 ? 'nothing is wrong' : `${problems.length} things are wrong`
+  return (
+    `${kills} kills of servers, ${cuts} cuts, ${moves} moves of copies: ${acknowledged} writes acknowledged, ${events} events told, ` +
+    `${scans} scans; ${verdict}`
+  )
+}
+
+/** Prints what happens. Returns whether everything was right. */
+export async function killWideInRounds({ kills, seed: first, ...options }: WideKillOptions): Promise<boolean> {
+  const reports: WideKillReport[] = []
+  for (let done = 0, seed = first; done < kills; done += KILLS_OF_A_ROUND, seed++) {
+    const round = { ...options, kills: Math.min(KILLS_OF_A_ROUND, kills - done), seed }
+    const report = await killWide(round, (line) => console.error(`seed ${seed}: ${line}`))
+    console.log(`seed ${seed}: ${wideSummaryOf(report)}`)
+    for (const problem of report.problems.slice(0, 20)) console.log(`  seed ${seed}: ${problem}`)
+    reports.push(report)
+  }
+  const total = (of: Exclude<keyof WideKillReport, 'problems'>): number =>
+    reports.reduce((sum, report) => sum + report[of], 0)
+  const problems = reports.flatMap((report) => report.problems)
+  const sum = { cuts: total('cuts'), moves: total('moves'), events: total('events'), scans: total('scans') }
+  console.log(`all: ${wideSummaryOf({ kills: total('kills'), ...sum, acknowledged: total('acknowledged'), problems })}`)
+  return problems.length === 0
+}

@@ -1,0 +1,211 @@
+/**
+ * `npm run kills -- --kills 100` puts load on five real servers. It kills one after another with SIGKILL, at random
+ * moments, and starts them again. At most two are down at once, not counting servers that are hit while they recover.
+ * Meanwhile it also kills and pauses clients that hold a lock.
+ *
+ * At the end it judges what clients were told. Every server must have every acknowledged write, and nothing that was
+ * certainly refused. Registers must be linearizable, and no client may read backwards. Watchers must have missed
+ * nothing, and have been told nothing twice. Nobody may write under the lock out of turn. Exits with 1 if anything is
+ * wrong.
+ *
+ * `--servers 6 --spaces 6` puts the load on six spaces instead, moves their copies meanwhile, and judges each space.
+ * `--wide` kills servers of one wide space, as `kills-wide.ts` says, and with `--minutes 2` each cluster is judged
+ * after two minutes. `--election-timeout-ms 5000` is for a machine that other programs keep busy.
+ */
+import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
+import { SkeinError } from '../../src/platform/base/index.ts'
+import { type Client, connectClient } from '../../src/client/index.ts'
+import type { Draws } from '../../src/lab/index.ts'
+import type { World } from '../../src/platform/world/index.ts'
+import { openNodeWorld } from '../../src/platform/world/node/index.ts'
+import { type Load, type LoadOptions, SMALL_LOAD, startLoad, WHOLE_LOAD } from './kills-load.ts'
+import { judgeLoad, type LoadReport, sumOf } from './kills-report.ts'
+import { killInTurn } from './kills-turns.ts'
+import { killWideInRounds } from './kills-wide.ts'
+import { pause, type ServerProcesses, serverProcesses } from '../support/processes.testkit.ts'
+
+/**
+ * A cluster is judged after this many kills, and a new one follows, because everything that clients were told is kept
+ * in memory until then.
+ */
+const KILLS_OF_A_ROUND = 100
+const KILLS_OF_AN_EPOCH = 10
+const HOLDER_PAUSE_MS = 3_500
+/** How often the copy of a space is moved, for each server that is killed. */
+const MOVES_OF_A_KILL = 0.4
+/** The first space can only be made once all servers have found each other, which may take this long. */
+const FIRST_MS = 60_000
+
+export type KillReport = LoadReport & { readonly kills: number; readonly moves: number }
+
+export type KillOptions = {
+  readonly kills: number
+  readonly seed: number
+  readonly servers?: number
+  /** The load goes to this many new spaces. If the number is 0, it goes to the space `default`. */
+  readonly spaces?: number
+  /**
+   * Must be longer than usual if other programs keep the machine busy. Otherwise servers elect new leaders all the
+   * time.
+   */
+  readonly electionTimeoutMs?: number
+}
+
+type Told = (line: string) => void
+
+/** Runs one cluster from its first start until it is judged. */
+export async function killServers(options: KillOptions, report: Told): Promise<KillReport> {
+  const { kills, seed, servers: count = 5, spaces = 0, electionTimeoutMs = 1_000 } = options
+  const servers = await serverProcesses(count, ['--election-timeout-ms', `${electionTimeoutMs}`])
+  for (let i = 0; i < count; i++) servers.start(i)
+  const loads = Array.from({ length: spaces }, (_, i): LoadOptions => ({ ...SMALL_LOAD, space: `space-${i + 1}` }))
+  let moves = 0
+  const disturb = async (running: readonly Load[]): Promise<void> => {
+    moves = await killAll(servers, running, { kills, seed }, report)
+  }
+  const judged = await judgeUnderLoad(servers, seed, disturb, spaces === 0 ? [WHOLE_LOAD] : loads)
+  return { ...judged, kills, moves }
+}
+
+/**
+ * Puts load on servers that have been started, lets `disturb` do what it wants with them, and judges everything that
+ * the clients were told. `disturb` must leave all servers running. They are closed at the end.
+ */
+export async function judgeUnderLoad(
+  servers: ServerProcesses,
+  seed: number,
+  disturb: (loads: readonly Load[]) => Promise<void>,
+  wanted: readonly LoadOptions[] = [WHOLE_LOAD],
+): Promise<LoadReport> {
+  const world = openNodeWorld({
+    onFail: (violation) => {
+      throw violation
+    },
+  })
+  const { endpoints } = servers
+  const loads: Load[] = []
+  try {
+    await makeSpaces(world, servers, wanted)
+    for (const options of wanted) loads.push(startLoad(world, servers, seed, options))
+    while (loads.some(({ acknowledged }) => acknowledged.size === 0)) await pause(50)
+    await disturb(loads)
+    for (let i = 0; i < endpoints.length; i++) await servers.healthy(i)
+    for (const load of loads) await load.stop()
+    const reports: LoadReport[] = []
+    for (const load of loads) reports.push(await judgeLoad(endpoints, load))
+    return sumOf(reports)
+  } finally {
+    for (const load of loads) load.close()
+    await servers.close()
+    world.stop()
+  }
+}
+
+async function makeSpaces(world: World, servers: ServerProcesses, loads: readonly LoadOptions[]): Promise<void> {
+  const names = loads.flatMap(({ space }) => space ?? [])
+  if (names.length === 0) return
+  for (const i of servers.endpoints.keys()) await servers.healthy(i)
+  const client = connectClient(world, { endpoints: servers.endpoints, timeoutMs: FIRST_MS })
+  for (const name of names) await client.spaces.create(name)
+  client.close()
+}
+
+/** Kills servers, and returns how many moves of copies the cluster has agreed to. */
+async function killAll(
+  servers: ServerProcesses,
+  loads: readonly Load[],
+  { kills, seed }: Pick<KillOptions, 'kills' | 'seed'>,
+  report: Told,
+): Promise<number> {
+  const client = loads[0]?.connect(servers.endpoints)
+  let moves = 0
+  await killInTurn(servers, {
+    kills,
+    seed,
+    before(draws, item) {
+      const load = loads[draws.integer(item, loads.length)] as Load
+      if (client !== undefined && load.name !== '' && draws.fraction(item + 1) < MOVES_OF_A_KILL)
+        void moveCopy(client, load.name, draws, item + 2).then((isAsked) => (moves += isAsked ? 1 : 0))
+    },
+    after(draws, item, count) {
+      const load = loads[draws.integer(item + 7, loads.length)] as Load
+      if (draws.fraction(item) < 0.2) load.killHolder(draws.integer(item + 1, 16))
+      else if (draws.fraction(item + 2) < 0.1) load.pauseHolder(draws.integer(item + 3, 16), HOLDER_PAUSE_MS)
+      if (count % KILLS_OF_AN_EPOCH > 0) return
+      for (const one of loads) one.turnOver()
+      const acknowledged = loads.reduce((sum, one) => sum + one.acknowledged.size, 0)
+      const holds = loads.reduce((sum, one) => sum + one.holds.length, 0)
+      report(`${count} kills, ${acknowledged} writes acknowledged, ${holds} lock holds`)
+    },
+  })
+  return moves
+}
+
+/** Asks the cluster to move one copy of the space to a server that has none. Returns whether the cluster has agreed. */
+async function moveCopy(client: Client, name: string, draws: Draws, item: number): Promise<boolean> {
+  try {
+    const [home, ...spaces] = await client.spaces.list()
+    const copies = spaces.find((space) => space.name === name)?.copies ?? []
+    const others = home?.copies.filter(({ memberId }) => copies.every((copy) => copy.memberId !== memberId)) ?? []
+    const [from, to] = [copies[draws.integer(item, copies.length)], others[draws.integer(item + 1, others.length)]]
+    if (from === undefined || to === undefined) return false
+    await client.spaces.move(name, from.memberId, to.memberId)
+    return true
+  } catch (error) {
+    if (error instanceof SkeinError) return false
+    throw error
+  }
+}
+
+export function summaryOf(report: KillReport): string {
+  const { kills, moves, holderKills, acknowledged, refused, unknown, reads, events, holds, fenced, problems } = report
+  const verdict = problems.length === 0 ? 'nothing is wrong' : `${problems.length} things are wrong`
+  return (
+    `${kills} kills of servers, ${holderKills} of lock holders, ${moves} moves of copies: ${acknowledged} writes ` +
+    `acknowledged (${refused} refused, ${unknown} unknown), ${reads} reads checked, ${events} events told, ${holds} lock ` +
+    `holds (${fenced} writes fenced); ${verdict}`
+  )
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  const number = (value: string): { type: 'string'; default: string } => ({ type: 'string', default: value })
+  const { values } = parseArgs({
+    options: {
+      kills: number('100'),
+      seed: number('1'),
+      servers: number('5'),
+      spaces: number('0'),
+      'election-timeout-ms': number('1000'),
+      wide: { type: 'boolean', default: false },
+      minutes: number('Infinity'),
+    },
+  })
+  const reports: KillReport[] = []
+  const kills = Number(values.kills)
+  if (!(kills >= 1)) throw new Error('--kills is how often a server is killed, at least 1')
+  if (values.wide) {
+    const [seed, servers] = [Number(values.seed), Number(values.servers)]
+    const electionTimeoutMs = Number(values['election-timeout-ms'])
+    const longestMs = Number(values.minutes) * 60_000
+    process.exit((await killWideInRounds({ kills, seed, servers, electionTimeoutMs, longestMs })) ? 0 : 1)
+  }
+  for (let done = 0, seed = Number(values.seed); done < kills; done += KILLS_OF_A_ROUND, seed++) {
+    const round = Math.min(KILLS_OF_A_ROUND, kills - done)
+    const options = {
+      kills: round,
+      seed,
+      servers: Number(values.servers),
+      spaces: Number(values.spaces),
+      electionTimeoutMs: Number(values['election-timeout-ms']),
+    }
+    const report = await killServers(options, (line) => console.error(`seed ${seed}: ${line}`))
+    if (round < kills) console.log(`seed ${seed}: ${summaryOf(report)}`)
+    for (const problem of report.problems.slice(0, 20)) console.log(`  seed ${seed}: ${problem}`)
+    reports.push(report)
+  }
+  const moves = reports.reduce((sum, report) => sum + report.moves, 0)
+  const sum = { ...sumOf(reports), kills, moves }
+  console.log(summaryOf(sum))
+  process.exit(sum.problems.length === 0 ? 0 : 1)
+}

@@ -1,0 +1,139 @@
+/**
+ * Finds the calls that Debian's etcd 3.4.23 lets through, and the latest 3.5 refuses. For each of them it asks 3.4.23
+ * simpler questions, which need the same rights and change nothing. If 3.4.23 refuses one, that refusal is the expected
+ * answer.
+ * Source: etcd 3.5 `server/etcdserver/apply_auth.go`, `server/etcdserver/v3_server.go`.
+ */
+import type { Refusal } from './etcd-server.testkit.ts'
+import type { Question, Side, Who } from './etcd-side.testkit.ts'
+import { LEASES } from '../../support/mvcc-operations.testkit.ts'
+
+type Keys = { readonly key?: Buffer | undefined; readonly rangeEnd?: Buffer }
+type Put = Keys & { readonly prevKv?: boolean; readonly lease?: string }
+type Op = {
+  readonly requestRange?: Keys
+  readonly requestPut?: Put
+  readonly requestDeleteRange?: Keys & { readonly prevKv?: boolean }
+  readonly requestTxn?: Txn
+}
+type Txn = { readonly compare?: readonly Keys[]; readonly success?: readonly Op[]; readonly failure?: readonly Op[] }
+
+const LIMITS_OF_USERS = /permission denied|user name is empty|invalid auth token|revision in header is old/
+/** No test grants this lease. So a put with it always fails, but only after etcd has checked the user's rights. */
+const NO_LEASE = '987654321'
+
+const ANY_KEY = Buffer.from('a')
+
+const kv = (method: string, request: Question['request']): Question => ({ service: 'KV', method, request })
+const rangeOf = ({ key, rangeEnd }: Keys): Keys => ({ ...(key && { key }), ...(rangeEnd && { rangeEnd }) })
+const mayRead = (keys: Keys): Question => kv('Range', { ...rangeOf(keys), countOnly: true })
+const mayWrite = ({ key }: Keys): Question => kv('Put', { ...rangeOf({ key }), lease: NO_LEASE })
+const mayDelete = (keys: Keys): Question =>
+  kv('Txn', {
+    success: [{ requestPut: { ...rangeOf({ key: keys.key }), lease: NO_LEASE } }],
+    failure: [{ requestDeleteRange: rangeOf(keys) }],
+  })
+const IS_ROOT: Question = { service: 'Auth', method: 'UserList', request: {} }
+const isUser = (who: Who): Question => ({ service: 'Auth', method: 'UserGet', request: { name: who } })
+
+/**
+ * Returns how 3.5 refuses a call if authentication is enabled, or undefined if 3.4.23 answers in the same way. `keysOf`
+ * returns the keys of a lease.
+ */
+export async function laterRefusal(
+  etcd: Side,
+  who: Who,
+  question: Question,
+  keysOf: (lease: string) => Promise<readonly Buffer[]>,
+): Promise<Refusal | undefined> {
+  if (await isMalformed(etcd, question)) return undefined
+  for await (const need of needsOf(who, question, keysOf)) {
+    const answer = await etcd.ask(who, need)
+    if ('refusal' in answer && LIMITS_OF_USERS.test(answer.refusal.message)) return answer.refusal
+  }
+  return undefined
+}
+
+/**
+ * Returns how 3.5 refuses a permission for no key. 3.4.23 accepts one for an empty range, and panics if the call has no
+ * permission at all.
+ */
+export function refusalOfPermission({ method, request }: Question): Refusal | undefined {
+  if (method !== 'RoleGrantPermission') return undefined
+  if (request['perm'] === undefined) return { code: 3, message: 'etcdserver: permission not given' }
+  const { key, rangeEnd = Buffer.of() } = request['perm'] as Keys
+  const isSound = key !== undefined && key.length > 0 && (isOpen(rangeEnd) || key.compare(rangeEnd) < 0)
+  return isSound ? undefined : { code: 3, message: 'etcdserver: invalid auth management' }
+}
+
+function isOpen(rangeEnd: Buffer): boolean {
+  return rangeEnd.length === 0 || (rangeEnd.length === 1 && rangeEnd[0] === 0)
+}
+
+/** Returns whether a transaction is malformed. etcd checks that before it checks the user's rights. */
+async function isMalformed(etcd: Side, { method, request }: Question): Promise<boolean> {
+  if (method !== 'Txn') return false
+  const compare = (request as Txn).compare ?? []
+  const answer = await etcd.ask(
+    'nobody',
+    kv(method, { ...request, compare: compare.length > 0 ? compare : [{ key: ANY_KEY }] }),
+  )
+  return !('refusal' in answer && LIMITS_OF_USERS.test(answer.refusal.message))
+}
+
+async function* needsOf(
+  who: Who,
+  { method, request }: Question,
+  keysOf: (lease: string) => Promise<readonly Buffer[]>,
+): AsyncGenerator<Question> {
+  const ofLease = async (lease: string, may: (keys: Keys) => Question): Promise<Question[]> =>
+    (await keysOf(lease)).map((key) => may({ key }))
+  switch (method) {
+    case 'Compact':
+    case 'RoleGrantPermission':
+      return yield IS_ROOT
+    case 'Txn': {
+      const txn = request as Txn
+      const needs = needsOfTxn(txn)
+      yield* needs.length === 0 ? [isUser(who)] : needs
+      for (const lease of leasesOf(txn)) yield* await ofLease(lease, mayWrite)
+      return undefined
+    }
+    case 'LeaseGrant':
+    case 'LeaseRevoke':
+    case 'LeaseTimeToLive':
+    case 'LeaseKeepAlive':
+      yield isUser(who)
+      if (request['keys'] === true) yield* await ofLease(String(request['ID']), mayRead)
+      if (method === 'LeaseKeepAlive') yield* await ofLease(String(request['ID']), mayWrite)
+      return undefined
+    case 'LeaseLeases':
+      yield isUser(who)
+      for (const lease of LEASES) yield* await ofLease(String(lease), mayRead)
+      return undefined
+    case 'Watch':
+      return yield mayRead(request)
+    default:
+      return undefined
+  }
+}
+
+function needsOfTxn({ compare = [], success = [], failure = [] }: Txn): Question[] {
+  return [...compare.map(mayRead), ...[...success, ...failure].flatMap(needsOfOp)]
+}
+
+function needsOfOp({ requestRange, requestPut, requestDeleteRange, requestTxn }: Op): Question[] {
+  if (requestRange !== undefined) return [mayRead(requestRange)]
+  if (requestPut !== undefined)
+    return [mayWrite(requestPut), ...(requestPut.prevKv === true ? [mayRead(requestPut)] : [])]
+  if (requestDeleteRange === undefined) return requestTxn === undefined ? [] : needsOfTxn(requestTxn)
+  return [mayDelete(requestDeleteRange), ...(requestDeleteRange.prevKv === true ? [mayRead(requestDeleteRange)] : [])]
+}
+
+/** Returns the leases to which a transaction attaches keys. */
+function leasesOf({ success = [], failure = [] }: Txn): string[] {
+  return [...success, ...failure].flatMap(({ requestPut, requestTxn }) => {
+    if (requestTxn !== undefined) return leasesOf(requestTxn)
+    return requestPut?.lease === undefined ? [] : [requestPut.lease]
+  })
+}

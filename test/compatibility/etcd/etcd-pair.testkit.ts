@@ -1,0 +1,157 @@
+/**
+ * A server of Skein and one of Debian's etcd with the same history. Each call goes to both, and their answers must be
+ * equal, including revisions.
+ */
+import assert from 'node:assert/strict'
+import { rmSync } from 'node:fs'
+import type { TestCluster } from '../../support/cluster.testkit.ts'
+import { startCluster } from '../../support/cluster.testkit.ts'
+import type { Difference } from './etcd-differences.ts'
+import type { Plain } from './etcd-proto.ts'
+import { toPlain } from './etcd-proto.ts'
+import { laterRefusal, refusalOfPermission } from './etcd-later.testkit.ts'
+import type { EtcdAnswer, EtcdServer, Refusal } from './etcd-server.testkit.ts'
+import { quickDirectory, startEtcdServer } from './etcd-server.testkit.ts'
+import type { Question, Who } from './etcd-side.testkit.ts'
+import { Side } from './etcd-side.testkit.ts'
+import type { Operation } from '../../support/mvcc-operations.testkit.ts'
+
+const METHODS: Readonly<Record<Operation['type'], readonly ['KV' | 'Lease', string]>> = {
+  range: ['KV', 'Range'],
+  put: ['KV', 'Put'],
+  deleteRange: ['KV', 'DeleteRange'],
+  txn: ['KV', 'Txn'],
+  compact: ['KV', 'Compact'],
+  leaseGrant: ['Lease', 'LeaseGrant'],
+  leaseRevoke: ['Lease', 'LeaseRevoke'],
+}
+
+export function questionOf({ type, request }: Operation): Question {
+  const [service, method] = METHODS[type]
+  return { service, method, request: toPlain(request) }
+}
+
+function isEmptyTxn({ method, request }: Question): boolean {
+  return method === 'Txn' && Object.keys(request).length === 0
+}
+
+export class Pair {
+  readonly skein: Side
+  readonly etcd: Side
+  readonly version: string
+  /** Counts equal answers by their method, equal refusals by their text, and allowed differences by their name. */
+  readonly met: Map<string, number>
+  revision = 1
+  compacted = 0
+  readonly #servers: readonly [TestCluster, EtcdServer]
+  readonly #directory: string
+  isAuthEnabled = false
+  #rootPassword = ''
+
+  private constructor(servers: readonly [TestCluster, EtcdServer], directory: string, met: Map<string, number>) {
+    const [cluster, etcd] = servers
+    this.#directory = directory
+    this.#servers = servers
+    this.skein = new Side(cluster.endpoints[0] as string)
+    this.etcd = new Side(etcd.address)
+    this.version = etcd.version
+    this.met = met
+  }
+
+  static async open(met: Map<string, number>): Promise<Pair> {
+    const directory = quickDirectory()
+    const skein = startCluster(1, { bcryptCost: 4, electionTimeoutMs: 100, dataDirectory: directory })
+    const etcd = startEtcdServer(['--bcrypt-cost=4', '--heartbeat-interval=10', '--election-timeout=100'])
+    return new Pair(await Promise.all([skein, etcd]), directory, met)
+  }
+
+  /** Asks both servers, and returns their answer, which must be the same. */
+  async same(who: Who, question: Question): Promise<EtcdAnswer> {
+    const refusal = await this.laterRefusal(who, question)
+    const [actual, expected] = await Promise.all([
+      this.skein.ask(who, question),
+      refusal === undefined ? this.etcd.ask(who, question) : { refusal },
+    ])
+    assert.deepEqual(actual, expected, `${who}: ${question.method} ${JSON.stringify(question.request)}`)
+    this.count('refusal' in actual ? actual.refusal.message : question.method)
+    if ('response' in actual) this.#note(question, actual.response)
+    return actual
+  }
+
+  /** Changes a key with the rights of root, and returns the revision. */
+  async change(method: 'Put' | 'DeleteRange', request: Plain): Promise<number> {
+    await this.#beTester()
+    await this.same('tester', { service: 'KV', method, request })
+    return this.revision
+  }
+
+  allow(difference: Difference): void {
+    this.count(difference)
+  }
+
+  count(what: string, times = 1): void {
+    this.met.set(what, (this.met.get(what) ?? 0) + times)
+  }
+
+  /** Returns how the latest 3.5 refuses the call, or undefined if the etcd here answers as 3.5 does. */
+  async laterRefusal(who: Who, question: Question): Promise<Refusal | undefined> {
+    const refusal = this.isAuthEnabled
+      ? await laterRefusal(this.etcd, who, question, (lease) => this.#keysOf(lease))
+      : undefined
+    if (refusal !== undefined) this.allow(isEmptyTxn(question) ? 'an empty transaction' : 'a refusal since 3.5')
+    const ofPermission = refusal === undefined ? refusalOfPermission(question) : undefined
+    if (ofPermission !== undefined) this.allow('a permission for no key')
+    return refusal ?? ofPermission
+  }
+
+  /** Deletes all keys, leases, users and roles on both servers. */
+  async empty(): Promise<void> {
+    await this.#beTester()
+    const ask = async (service: Question['service'], method: string, request: Plain = {}): Promise<Plain> => {
+      const answer = await this.same('tester', { service, method, request })
+      assert.ok('response' in answer, `${method}: ${JSON.stringify(answer)}`)
+      return answer.response
+    }
+    await ask('Auth', 'AuthDisable')
+    for (const name of (await ask('Auth', 'UserList'))['users'] as string[]) await ask('Auth', 'UserDelete', { name })
+    for (const role of (await ask('Auth', 'RoleList'))['roles'] as string[]) await ask('Auth', 'RoleDelete', { role })
+    for (const ID of (await ask('Lease', 'LeaseLeases'))['leases'] as string[])
+      await ask('Lease', 'LeaseRevoke', { ID })
+    await ask('KV', 'DeleteRange', { key: Buffer.of(0), rangeEnd: Buffer.of(0) })
+  }
+
+  async close(): Promise<void> {
+    this.skein.close()
+    this.etcd.close()
+    await Promise.all(this.#servers.map(async (server) => server.close()))
+    rmSync(this.#directory, { recursive: true, force: true })
+  }
+
+  #note({ method, request }: Question, response: Plain): void {
+    const header = response['header'] as { readonly revision: string } | null
+    this.revision = Math.max(this.revision, Number(header?.revision ?? 0))
+    if (method === 'Compact') this.compacted = Number(request['revision'])
+    if (method === 'AuthEnable') this.isAuthEnabled = true
+    if (method === 'AuthDisable') {
+      this.isAuthEnabled = false
+      for (const side of [this.skein, this.etcd]) side.forgetTokens()
+    }
+    const isPassword = method === 'UserAdd' || method === 'UserChangePassword'
+    if (isPassword && request['name'] === 'root') this.#rootPassword = String(request['password'])
+  }
+
+  /** Logs in as root if authentication is enabled. */
+  async #beTester(): Promise<void> {
+    if (!this.isAuthEnabled) return
+    const request = { name: 'root', password: this.#rootPassword }
+    await this.same('tester', { service: 'Auth', method: 'Authenticate', request })
+  }
+
+  async #keysOf(lease: string): Promise<readonly Buffer[]> {
+    await this.#beTester()
+    const question = { service: 'Lease', method: 'LeaseTimeToLive', request: { ID: lease, keys: true } } as const
+    const answer = await this.etcd.ask('tester', question)
+    assert.ok('response' in answer, JSON.stringify(answer))
+    return (answer.response['keys'] as readonly string[]).map((key) => Buffer.from(key, 'latin1'))
+  }
+}

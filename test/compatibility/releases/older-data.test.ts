@@ -1,0 +1,373 @@
+/**
+ * Tests that what each release has written can be opened and restored: a backup, and a data directory whose server was
+ * killed, so that its last writes are only in the log. SKEIN_MAKE_OLDER_DATA=0.3.0 makes both anew, with a build of
+ * that release.
+ */
+import assert from 'node:assert/strict'
+import { execFile, execFileSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { test, type TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { brotliCompressSync, brotliDecompressSync } from 'node:zlib'
+import type { Result } from '../../../src/platform/base/index.ts'
+import { RELEASED, text } from '../../../src/platform/base/index.ts'
+import { type Client, codecs, type EmbeddedServer, Skein, type StartOptions } from '../../../src/index.ts'
+import { restoreServer } from '../../../src/cluster/member/index.ts'
+import { freePorts, openNodeWorld } from '../../../src/platform/world/node/index.ts'
+import { buildOlder, type Release, RELEASES } from './older.testkit.ts'
+import { serverProcesses } from '../../support/processes.testkit.ts'
+import { s3Client } from '../../support/s3.testkit.ts'
+
+/** Names a file with a compressed JSON object, which leads from each path to that file's content in base64. */
+const fileOf = ({ commit }: Release): string =>
+  fileURLToPath(new URL(`../../../../test/data/${commit}.json.br`, import.meta.url))
+const CLI = fileURLToPath(new URL('../../../src/cli/main.js', import.meta.url))
+const KEY = new Uint8Array(32).fill(0x55)
+/** Keeps the access key beside the data, because only its owner knows the secret. */
+const KEY_FILE = 'access-key.json'
+
+/** Writes every kind of command that 0.1.0 has in its log, except changes of members. */
+async function write(client: Client, round: string): Promise<void> {
+  const lease = await client.grantLease(1_000_000)
+  await client.put(`kept ${round}`, 'first')
+  await client.put(`kept ${round}`, 'second')
+  await client.put(`leased ${round}`, 'x', { lease: lease.id })
+  await client.put(`deleted ${round}`, 'x')
+  await client.delete(`deleted ${round}`)
+}
+
+/** Writes what came with 0.2.0: users, a strong space, and each kind of value in an available one. */
+async function writeSpaces(client: Client, round: string): Promise<void> {
+  await client.users.add(`ann ${round}`, 'a password')
+  await client.users.roles.add(`reader ${round}`)
+  await client.users.roles.allow(`reader ${round}`, 'read', { prefix: 'kept' })
+  await client.users.grant(`ann ${round}`, `reader ${round}`)
+  const { spaces } = client
+  if ((await spaces.list()).length === 1) {
+    await spaces.create('orders', { copies: 1 })
+    await spaces.create('carts', { copies: 1, kind: 'available' })
+  }
+  await spaces.allow('carts', `ann ${round}`, 'readwrite')
+  await client.space('orders').put(round, 'order')
+  const carts = client.space('carts', { kind: 'available' })
+  await carts.register('note').put(round)
+  await carts.counter('visits').add(3)
+  await carts.set('books').add(round)
+}
+
+type AccessKey = { readonly id: string; readonly secret: string }
+
+/** A small file is a value in the store, and a large one is in a file of its own on the server's disk. */
+const FILES = { small: Buffer.from('a small file'), large: Buffer.alloc(3_000_000, 'a large file, ') }
+
+/** Writes what came with 0.3.0: a wide space, a queue whose server hands out the jobs, and files. */
+async function writeFiles(client: Client, round: string, endpoint: string, key: AccessKey): Promise<void> {
+  const { spaces, buckets } = client
+  if ((await buckets.list()).length === 0) {
+    await spaces.createWide('visitors', { copies: 1, cuts: ['m/'] })
+    await spaces.create('jobs', { copies: 1 })
+    await buckets.create('photos')
+  }
+  const visitors = client.space('visitors', { kind: 'wide' })
+  for (const folder of ['a', 'z']) await visitors.put(`${folder}/${round}`, round)
+  const mails = client.space('jobs').queue('mails', codecs.text)
+  await mails.push(`done ${round}`)
+  await (await mails.take()).complete()
+  await mails.push(round, { delayMs: 1 })
+  const s3 = s3Client(endpoint, key)
+  for (const [name, body] of Object.entries(FILES))
+    assert.equal((await s3('PUT', `/photos/${name}-${round.replaceAll(' ', '-')}`, { body })).status, 200)
+}
+
+const RULES =
+  '<LifecycleConfiguration><Rule><ID>drafts</ID><Status>Enabled</Status><Filter><Prefix>drafts/</Prefix></Filter>' +
+  '<Expiration><Days>90</Days></Expiration></Rule></LifecycleConfiguration>'
+const VERSIONS = [FILES.large, FILES.small]
+
+/** Writes what came with 0.4.0: a lifecycle rule, and two versions of an object under a delete marker. */
+async function writeVersions(client: Client, round: string, endpoint: string, key: AccessKey): Promise<void> {
+  const s3 = s3Client(endpoint, key)
+  const bucket = round.replaceAll(' ', '-')
+  await client.buckets.create(bucket)
+  const versioning = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'
+  assert.equal((await s3('PUT', `/${bucket}?versioning`, { body: versioning })).status, 200)
+  assert.equal((await s3('PUT', `/${bucket}?lifecycle`, { body: RULES })).status, 200)
+  for (const body of VERSIONS) assert.equal((await s3('PUT', `/${bucket}/report`, { body })).status, 200)
+  assert.equal((await s3('DELETE', `/${bucket}/report`)).status, 204)
+}
+
+async function make(release: Release): Promise<void> {
+  const older = buildOlder(release.commit)
+  const servers = await serverProcesses(1)
+  const client = Skein.connect({ endpoints: servers.endpoints })
+  const start = async (): Promise<void> => {
+    servers.start(0, { program: older })
+    await servers.healthy(0)
+  }
+  await start()
+  const key = release.knowsFiles ? await client.accessKeys.create() : undefined
+  const writeAll = async (round: string): Promise<void> => {
+    await write(client, round)
+    if (release.knowsSpaces) await writeSpaces(client, round)
+    if (key !== undefined) await writeFiles(client, round, servers.endpoints[0] ?? '', key)
+    if (key !== undefined && release.knowsVersions) await writeVersions(client, round, servers.endpoints[0] ?? '', key)
+  }
+  await writeAll('in the engine')
+  await servers.stop(0)
+  await start()
+  await writeAll('in the log')
+  const files: Record<string, string> = {}
+  const keep = (name: string): void => {
+    const root = join(servers.directory, name)
+    if (statSync(root).isFile()) files[name] = readFileSync(root, 'base64')
+    else if (statSync(root).isDirectory())
+      for (const child of readdirSync(root)) if (child !== 'server.log') keep(`${name}/${child}`)
+  }
+  const backup = (name: string, ...options: readonly string[]): void => {
+    const file = join(servers.directory, name)
+    execFileSync(process.execPath, [older, 'backup', file, ...options, '--endpoints', servers.endpoints.join()])
+    keep(name)
+  }
+  backup('backup')
+  if (release.knowsSpaces) for (const space of ['orders', 'carts']) backup(space, '--space', space)
+  if (release.knowsFiles) for (const space of ['visitors', 'jobs']) backup(space, '--space', space)
+  if (release.knowsVersions) backup('everything', '--all-spaces', '--files')
+  if (key !== undefined) files[KEY_FILE] = Buffer.from(JSON.stringify(key)).toString('base64')
+  await servers.kill(0)
+  client.close()
+  keep('S1')
+  writeFileSync(fileOf(release), brotliCompressSync(JSON.stringify(files)))
+  await servers.close()
+}
+
+for (const release of RELEASES) if (process.env['SKEIN_MAKE_OLDER_DATA'] === release.version) await make(release)
+
+/** Returns all keys with their values and revisions, as this server has them. */
+async function contentsOf(client: Client): Promise<readonly string[]> {
+  const found: string[] = []
+  for await (const kv of client.scan({ prefix: '' })) {
+    found.push(`${text(kv.key)}=${text(kv.value)} ${kv.createRevision} ${kv.modRevision} ${kv.lease > 0n}`)
+  }
+  return found
+}
+
+const CONTENTS = [
+  'kept in the engine=second 2 3 false',
+  'kept in the log=second 7 8 false',
+  'leased in the engine=x 4 4 true',
+  'leased in the log=x 9 9 true',
+]
+
+/** The servers of the test. They end before its directory is removed. */
+const opened: EmbeddedServer[] = []
+
+/** Puts the files into a new directory. Returns the options of a server with the name to which they belong. */
+async function unpack(
+  t: TestContext,
+  release: Release,
+): Promise<{ readonly directory: string; readonly options: StartOptions & { readonly listen: string } }> {
+  const directory = mkdtempSync(join(tmpdir(), 'skein-older-data-'))
+  t.after(async () => {
+    await Promise.all(opened.splice(0).map((server) => server.stop()))
+    rmSync(directory, { recursive: true, force: true })
+  })
+  const files = JSON.parse(brotliDecompressSync(readFileSync(fileOf(release))).toString()) as Record<string, string>
+  for (const [path, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(directory, path)), { recursive: true })
+    writeFileSync(join(directory, path), Buffer.from(content, 'base64'))
+  }
+  const [port] = await freePorts(1)
+  const address = `127.0.0.1:${port}`
+  const server = { name: 'S1', cluster: [{ name: 'S1', address }], listen: address }
+  const options = { ...server, clusterKey: KEY, electionTimeoutMs: 300, dataDirectory: join(directory, 'S1') }
+  return { directory, options }
+}
+
+/** Checks what `writeSpaces` has written, except the values of the available space. */
+async function assertSpaces(client: Client): Promise<void> {
+  assert.deepEqual(await client.users.list(), ['ann in the engine', 'ann in the log'])
+  assert.deepEqual(await client.users.get('ann in the log'), ['reader in the log'])
+  assert.equal((await client.users.roles.get('reader in the log'))[0]?.right, 'read')
+  const spaces = await client.spaces.list()
+  const named = spaces.map(({ name, kind }) => `${name} ${kind}`)
+  for (const space of ['carts available', 'default strong', 'orders strong']) assert.ok(named.includes(space), space)
+  assert.deepEqual(
+    (await client.spaces.users('carts')).map(({ name, right }) => `${name} ${right}`),
+    ['ann in the engine readwrite', 'ann in the log readwrite'],
+  )
+  assert.deepEqual(await contentsOf(client.space('orders')), [
+    'in the engine=order 2 2 false',
+    'in the log=order 3 3 false',
+  ])
+}
+
+async function assertValues(client: Client): Promise<void> {
+  const carts = client.space('carts', { kind: 'available' })
+  assert.deepEqual(await carts.register('note').all(), ['in the log'])
+  assert.equal(await carts.counter('visits').get(), 6)
+  assert.deepEqual(await carts.set('books').values(), ['in the engine', 'in the log'])
+}
+
+const ROUNDS = ['in-the-engine', 'in-the-log']
+const accessKeyIn = (directory: string) => JSON.parse(readFileSync(join(directory, KEY_FILE), 'utf8')) as AccessKey
+
+async function assertVersions(endpoint: string, key: AccessKey): Promise<void> {
+  const s3 = s3Client(endpoint, key)
+  for (const bucket of ROUNDS) {
+    assert.equal((await s3('GET', `/${bucket}/report`)).fields['x-amz-delete-marker'], 'true')
+    const listing = (await s3('GET', `/${bucket}?versions`)).bytes.toString()
+    const ids = Array.from(listing.matchAll(/<Version>.*?<VersionId>(.*?)</g), ([, id]) => id).toReversed()
+    assert.equal(ids.length, VERSIONS.length)
+    for (const [i, body] of VERSIONS.entries())
+      assert.ok((await s3('GET', `/${bucket}/report?versionId=${ids[i]}`)).bytes.equals(body), `${bucket} ${i}`)
+  }
+}
+
+/** Reads the files with the access key of that time, whose secret is computed from the cluster key. */
+async function assertFiles(client: Client, endpoint: string, directory: string): Promise<void> {
+  assert.deepEqual(
+    (await client.buckets.list()).map(({ name }) => name).filter((name) => !ROUNDS.includes(name)),
+    ['photos'],
+  )
+  const s3 = s3Client(endpoint, accessKeyIn(directory))
+  for (const round of ROUNDS)
+    for (const [name, body] of Object.entries(FILES)) {
+      const { status, bytes } = await s3('GET', `/photos/${name}-${round}`)
+      assert.equal(status, 200)
+      assert.ok(bytes.equals(body), `${name} ${round}`)
+    }
+}
+
+async function assertWide(client: Client): Promise<void> {
+  const found: string[] = []
+  for await (const { key, value } of client.space('visitors', { kind: 'wide' }).scan({ prefix: '' }))
+    found.push(`${key}=${value}`)
+  assert.deepEqual(
+    found,
+    ['a', 'z'].flatMap((folder) => ['in the engine', 'in the log'].map((round) => `${folder}/${round}=${round}`)),
+  )
+}
+
+/** Does the jobs that were pushed, and none that was done before. */
+async function assertJobs(client: Client): Promise<void> {
+  const mails = client.space('jobs').queue('mails', codecs.text)
+  const found: string[] = []
+  for (const _ of ['in the engine', 'in the log']) {
+    const job = await mails.take()
+    found.push(job.value)
+    await job.complete()
+  }
+  assert.deepEqual(found.toSorted(), ['in the engine', 'in the log'])
+  assert.deepEqual(await mails.counts().then(({ waiting, delayed }) => waiting + delayed), 0)
+}
+
+/** Starts a server that ends with the test, also if that fails. */
+async function open(options: StartOptions): Promise<EmbeddedServer> {
+  const server = await Skein.start(options)
+  opened.push(server)
+  return server
+}
+
+for (const release of RELEASES) {
+  const { version, knowsSpaces, knowsFiles, knowsVersions } = release
+  test(`a data directory of ${version} is opened, and every entry of its log is understood`, async (t) => {
+    const { directory, options } = await unpack(t, release)
+    const first = await open(options)
+    assert.deepEqual(await contentsOf(first.client), CONTENTS)
+    assert.equal((await first.client.put('new', 'x')).revision, 12)
+    assert.equal(first.status().level, RELEASED.find((one) => one.version === version)?.level)
+    if (knowsSpaces) {
+      await assertSpaces(first.client)
+      await assertValues(first.client)
+    }
+    if (knowsFiles) {
+      await assertFiles(first.client, options.listen, directory)
+      await assertWide(first.client)
+      await assertJobs(first.client)
+    }
+    if (knowsVersions) {
+      await assertVersions(options.listen, accessKeyIn(directory))
+      const rules = await s3Client(options.listen, accessKeyIn(directory))('GET', '/in-the-log?lifecycle')
+      assert.match(rules.bytes.toString(), /<Prefix>drafts\/<\/Prefix>.*<Days>90</)
+    }
+    await first.stop()
+    // Without the engine, the server applies the whole log once more. Available spaces keep no log for that.
+    rmSync(join(options.dataDirectory, 'engine'), { recursive: true })
+    const second = await open(options)
+    assert.deepEqual(await contentsOf(second.client), [...CONTENTS, 'new=x 12 12 false'])
+    if (knowsSpaces) await assertSpaces(second.client)
+    if (knowsFiles) {
+      await assertFiles(second.client, options.listen, directory)
+      await assertWide(second.client)
+    }
+    if (knowsVersions) await assertVersions(options.listen, accessKeyIn(directory))
+    await second.stop()
+  })
+
+  test(`a backup of ${version} is restored`, async (t) => {
+    const { directory, options } = await unpack(t, release)
+    const world = openNodeWorld({
+      onFail: (violation) => {
+        throw violation
+      },
+    })
+    const target = { dataDirectory: join(directory, 'restored'), clusterToken: 'new' }
+    const restored = await new Promise<Result<unknown>>((done) =>
+      restoreServer(
+        world,
+        { ...target, name: options.name, cluster: options.cluster ?? [], file: join(directory, 'backup') },
+        done,
+      ),
+    )
+    world.stop()
+    assert.ok(restored.ok, restored.ok ? '' : restored.error.message)
+    const server = await open({ ...options, ...target })
+    assert.deepEqual(await contentsOf(server.client), CONTENTS)
+    if (!knowsSpaces) return
+    for (const space of ['orders', 'carts', ...(knowsFiles ? ['visitors', 'jobs'] : [])]) {
+      const what = ['restore', join(directory, space), '--space', space, '--endpoints', options.listen]
+      await promisify(execFile)(process.execPath, [CLI, ...what])
+    }
+    assert.deepEqual(await server.client.users.list(), ['ann in the engine', 'ann in the log'])
+    assert.equal((await server.client.space('orders').get('in the log'))?.version, 1)
+    await assertValues(server.client)
+    // Once the upgrade is finished, the same file keeps its revisions, which a bump requires.
+    await server.client.maintenance.finishUpgrade()
+    const exact = ['restore', join(directory, 'orders'), '--space', 'exact', '--bump-revision', '100']
+    await promisify(execFile)(process.execPath, [CLI, ...exact, '--endpoints', options.listen])
+    assert.deepEqual(await contentsOf(server.client.space('exact')), [
+      'in the engine=order 2 2 false',
+      'in the log=order 3 3 false',
+    ])
+    assert.equal((await server.client.space('exact').put('new', '')).revision, 104)
+    if (!knowsFiles) return
+    await assertWide(server.client)
+    await assertJobs(server.client)
+  })
+
+  if (!knowsVersions) continue
+  test(`a backup of ${version} with objects and their versions is restored`, async (t) => {
+    const { directory, options } = await unpack(t, release)
+    const { client } = await open({ ...options, dataDirectory: join(directory, 'restored') })
+    const what = [
+      'restore',
+      join(directory, 'everything'),
+      '--all-spaces',
+      '--copies',
+      '1',
+      '--endpoints',
+      options.listen,
+    ]
+    await promisify(execFile)(process.execPath, [CLI, ...what])
+    const key = await client.accessKeys.create()
+    writeFileSync(join(directory, KEY_FILE), JSON.stringify(key))
+    await assertFiles(client, options.listen, directory)
+    await assertVersions(options.listen, key)
+    await assertValues(client)
+    await assertWide(client)
+    await assertJobs(client)
+  })
+}

@@ -1,0 +1,198 @@
+/**
+ * Runs the commands of each release against servers of today, which know functions that those have never heard of. What
+ * such a program has saved is then restored, by itself and by today's program.
+ */
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { test, type TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { text } from '../../../src/platform/base/index.ts'
+import { type Client, codecs, Skein } from '../../../src/index.ts'
+import { buildOlder, missing, type Release, RELEASES } from './older.testkit.ts'
+import { type ServerProcesses, serverProcesses } from '../../support/processes.testkit.ts'
+
+const TODAYS = fileURLToPath(new URL('../../../src/cli/main.js', import.meta.url))
+
+type Ran = { readonly code: number; readonly stdout: string; readonly said: string }
+
+/** Runs a command of the program. It never rejects, because some commands must fail. */
+function run(program: string, ...words: readonly string[]): Promise<Ran> {
+  return new Promise((resolve) =>
+    execFile(process.execPath, [program, ...words], (error, stdout, stderr) =>
+      resolve({
+        code: error === null ? 0 : Number(error.code),
+        stdout,
+        said: `${words.join(' ')}: ${stdout}${stderr}`,
+      }),
+    ),
+  )
+}
+
+/** The exit code of a command without any effect, because too few servers have answered. */
+const UNREACHABLE = 4
+/**
+ * Some commands give each server a second to answer, which a busy machine does not always keep. So they are tried
+ * this often.
+ */
+const ATTEMPTS = 20
+
+async function works(program: string, ...words: readonly string[]): Promise<string> {
+  for (let attempt = 1; ; attempt++) {
+    const { code, stdout, said } = await run(program, ...words)
+    if (code === 0) return stdout
+    assert.ok(code === UNREACHABLE && attempt < ATTEMPTS, said)
+  }
+}
+
+/** The doctor may warn, because a busy machine is a reason for that. */
+async function findsNoError(program: string, ...words: readonly string[]): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    const { code, stdout, said } = await run(program, 'doctor', ...words)
+    if (code <= 1 && !/^error/m.test(stdout)) return
+    assert.ok(attempt < ATTEMPTS, said)
+  }
+}
+
+async function startToday(t: TestContext, count: number): Promise<{ servers: ServerProcesses; client: Client }> {
+  const servers = await serverProcesses(count)
+  t.after(() => servers.close())
+  for (let i = 0; i < count; i++) servers.start(i)
+  for (let i = 0; i < count; i++) await servers.healthy(i)
+  const client = Skein.connect({ endpoints: servers.endpoints, timeoutMs: 60_000 })
+  t.after(() => client.close())
+  return { servers, client }
+}
+
+/** Returns all keys with their values and revisions. */
+async function contentsOf(client: Client): Promise<readonly string[]> {
+  const found: string[] = []
+  for await (const { key, value, createRevision, modRevision, lease } of client.scan({ prefix: '' }))
+    found.push(`${text(key)}=${text(value)} ${createRevision} ${modRevision} ${lease > 0n}`)
+  return found
+}
+
+/** Writes what a store has, also notes of times, an indexed queue and a lease with the name of its client. */
+async function fill(client: Client): Promise<void> {
+  await client.put('config/a', 'first')
+  await client.put('config/a', 'second')
+  const lease = await client.grantLease(1_000_000)
+  await client.put('leased', 'x', { lease: lease.id })
+  const mails = client.queue('mails', codecs.text)
+  for (const job of ['a', 'b']) await mails.push(job)
+  await (await mails.take()).complete()
+}
+
+/** Makes a server of a new cluster from the backup, and returns what it has. */
+async function restored(
+  t: TestContext,
+  file: string,
+  programs: { readonly restore: string; readonly server: string },
+): Promise<readonly string[]> {
+  const servers = await serverProcesses(1)
+  t.after(() => servers.close())
+  const where = ['--data', join(servers.directory, 'S1'), '--name', 'S1', '--cluster', `S1=${servers.endpoints[0]}`]
+  await works(programs.restore, 'restore', file, ...where)
+  servers.start(0, { program: programs.server })
+  await servers.healthy(0)
+  const client = Skein.connect({ endpoints: servers.endpoints, timeoutMs: 60_000 })
+  t.after(() => client.close())
+  const found = await contentsOf(client)
+  const job = await client.queue('mails', codecs.text).take()
+  assert.equal(job.value, 'b')
+  // The program of the server is removed before anything else at the end of the test.
+  await servers.close()
+  return found
+}
+
+/** Each of these commands of 0.1.0 must do its work, in this order. */
+const COMMANDS: readonly (readonly string[])[] = [
+  ['status'],
+  ['status', '--json'],
+  ['member', 'list'],
+  ['put', 'by/an/older/program', '1'],
+  ['get', 'by/an/older/program'],
+  ['get', 'config/', '--prefix'],
+  ['del', 'by/an/older/program'],
+  ['lease', 'list'],
+  ['alarm', 'list'],
+  ['lock', 'older', '--', process.execPath, '-v'],
+  ['defrag'],
+]
+const WITH_SPACES: readonly (readonly string[])[] = [
+  ['space', 'list'],
+  ['space', 'users', 'carts'],
+  ['put', 'order', '2', '--space', 'orders'],
+  ['get', 'order', '--space', 'orders'],
+  ['value', 'counter', 'visits', 'add', '1', '--space', 'carts'],
+  ['user', 'list'],
+  ['role', 'list'],
+  ['auth', 'status'],
+  ['queue', 'mails'],
+]
+
+/** Saves everything with a program that does not know wide spaces. It must say so, after it has saved the others. */
+async function saveWithoutWide(older: string, all: string, to: readonly string[], client: Client): Promise<void> {
+  const partly = await run(older, 'backup', all, '--all-spaces', ...to)
+  assert.notEqual(partly.code, 0)
+  assert.match(partly.said, /the space users is wide/)
+  assert.deepEqual(readdirSync(all).sort(), ['carts.skein', 'default.skein', 'orders.skein'])
+  await client.spaces.delete('users')
+  await works(older, 'backup', all, '--all-spaces', '--force', ...to)
+}
+
+async function usesSpaces(
+  t: TestContext,
+  { older, knowsWide }: { readonly older: string; readonly knowsWide: boolean },
+  servers: ServerProcesses,
+  client: Client,
+): Promise<void> {
+  const to = ['--endpoints', servers.endpoints.join()]
+  await client.spaces.create('orders')
+  await client.spaces.create('carts', { kind: 'available' })
+  await client.spaces.createWide('users', { cuts: ['m/'] })
+  await client.space('users', { kind: 'wide' }).put('z/ann', 'a user')
+  await client.buckets.create('photos')
+  for (const words of WITH_SPACES) await works(older, ...words, ...to)
+
+  const all = join(servers.directory, 'all')
+  if (knowsWide) await works(older, 'backup', all, '--all-spaces', ...to)
+  else await saveWithoutWide(older, all, to, client)
+
+  for (const program of [older, TODAYS]) {
+    const other = await startToday(t, 1)
+    const into = ['--all-spaces', '--copies', '1', '--endpoints', other.servers.endpoints.join()]
+    await works(program, 'restore', all, ...into)
+    assert.equal((await other.client.space('orders').get('order'))?.version, 1)
+    assert.equal(await other.client.space('carts', { kind: 'available' }).counter('visits').get(), 1)
+    if (!knowsWide) continue
+    assert.equal((await other.client.space('users', { kind: 'wide' }).get('z/ann'))?.value, 'a user')
+  }
+}
+
+for (const release of RELEASES) {
+  const { version, commit, knowsSpaces, knowsFiles: knowsWide }: Release = release
+  test(`the commands of ${version} work with servers of today`, { skip: missing(commit) }, async (t) => {
+    const older = buildOlder(commit)
+    const { servers, client } = await startToday(t, 3)
+    const to = ['--endpoints', servers.endpoints.join()]
+    await fill(client)
+    for (const words of COMMANDS) {
+      const at = words.indexOf('--')
+      await works(older, ...words.toSpliced(at < 0 ? words.length : at, 0, ...to))
+    }
+    await findsNoError(older, ...to)
+    const file = join(servers.directory, 'backup')
+    const before = await contentsOf(client)
+    await works(older, 'backup', file, ...to)
+    await works(older, 'backup', 'status', file)
+    for (const programs of [
+      { restore: older, server: older },
+      { restore: older, server: TODAYS },
+      { restore: TODAYS, server: TODAYS },
+    ])
+      assert.deepEqual(await restored(t, file, programs), before)
+    if (knowsSpaces) await usesSpaces(t, { older, knowsWide }, servers, client)
+  })
+}

@@ -1,0 +1,109 @@
+/**
+ * Builds an older version from this repository's history. It uses the packages of this checkout, so both versions must
+ * need the same ones.
+ */
+import { execFileSync } from 'node:child_process'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const ROOT = fileURLToPath(new URL('../../../..', import.meta.url))
+const PROGRAM = join('dist', 'src', 'cli', 'main.js')
+
+export type Release = {
+  readonly version: string
+  readonly commit: string
+  readonly knowsSpaces: boolean
+  readonly knowsFiles: boolean
+  /** Object versions, lifecycle rules, and backups that include objects. */
+  readonly knowsVersions: boolean
+}
+
+/** Every later version must work with the data, the servers and the clients of these. */
+export const RELEASES: readonly Release[] = [
+  { version: '0.1.0', commit: 'f240efe', knowsSpaces: false, knowsFiles: false, knowsVersions: false },
+  { version: '0.2.0', commit: '429339d', knowsSpaces: true, knowsFiles: false, knowsVersions: false },
+  { version: '0.3.0', commit: '2287e28f', knowsSpaces: true, knowsFiles: true, knowsVersions: false },
+  { version: '0.4.0', commit: 'ed8413a5', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
+]
+
+/** Returns why the version cannot be built here, or false if it can. */
+export function missing(commit: string): string | false {
+  try {
+    execFileSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT, stdio: 'ignore' })
+    return false
+  } catch {
+    return `the history of this checkout does not reach back to ${commit}: git fetch --unshallow`
+  }
+}
+
+/** What a build needs, as far as the older version has it. */
+const PARTS = [
+  'src',
+  'web',
+  'viewer',
+  'console',
+  'scripts',
+  'package.json',
+  'package-lock.json',
+  'tsconfig.json',
+] as const
+
+/** Returns the path of the release's command. A commit never changes, so all tests and runs share one cached build. */
+export function buildOlder(commit: string): string {
+  const cache = join(ROOT, 'node_modules', '.cache', 'releases')
+  const program = join(cache, commit, PROGRAM)
+  if (existsSync(program)) return program
+  const directory = mkdtempSync(join(tmpdir(), 'skein-older-'))
+  try {
+    build(commit, directory)
+    mkdirSync(cache, { recursive: true })
+    // The rename publishes the build atomically. It fails if a concurrent test was first.
+    const staged = mkdtempSync(join(cache, 'staged-'))
+    // The build's lock is a socket, which cannot be copied.
+    rmSync(join(directory, 'dist', '.lock'), { recursive: true, force: true })
+    for (const name of ['dist', 'package.json']) cpSync(join(directory, name), join(staged, name), { recursive: true })
+    try {
+      renameSync(staged, join(cache, commit))
+    } catch (error) {
+      rmSync(staged, { recursive: true })
+      if (!existsSync(program)) throw error
+    }
+    return program
+  } finally {
+    rmSync(directory, { recursive: true, force: true })
+  }
+}
+
+function build(commit: string, directory: string): void {
+  const there = execFileSync('git', ['ls-tree', '--name-only', commit], { cwd: ROOT, encoding: 'utf8' }).split('\n')
+  const parts = PARTS.filter((part) => there.includes(part))
+  // Tests take as long to compile as the product, and nobody runs them.
+  const left = [':!src/**/*.test.ts', ':!src/**/*.testkit.ts']
+  const archive = execFileSync('git', ['archive', commit, ...parts, ...left], { cwd: ROOT, maxBuffer: 2 ** 28 })
+  mkdirSync(join(directory, 'dist'))
+  execFileSync('tar', ['x', '-C', directory], { input: archive })
+  linkPackages(directory)
+  execFileSync(process.execPath, [join(directory, 'scripts', 'build.mjs')], { stdio: 'inherit' })
+  if (!existsSync(join(directory, PROGRAM))) throw new Error(`the build of ${commit} made no ${PROGRAM}`)
+}
+
+function linkPackages(directory: string): void {
+  const here = versionsIn(ROOT)
+  const missing = versionsIn(directory).filter((one) => !here.includes(one))
+  if (missing.length > 0) throw new Error(`the older version needs ${missing.join(', ')}; there is ${here.join(', ')}`)
+  symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'))
+}
+
+type Lock = {
+  readonly packages: Readonly<Record<string, { readonly version?: string; readonly dependencies?: object }>>
+}
+
+/** Returns the packages that the product itself needs, with their versions. */
+function versionsIn(directory: string): readonly string[] {
+  const { packages } = JSON.parse(readFileSync(join(directory, 'package-lock.json'), 'utf8')) as Lock
+  return Object.keys(packages['']?.dependencies ?? {}).map(
+    (name) => `${name} ${packages[`node_modules/${name}`]?.version}`,
+  )
+}

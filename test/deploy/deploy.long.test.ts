@@ -1,0 +1,375 @@
+/**
+ * Checks what is in deploy/ with the tools that judge it. Helm renders the chart, the types and schemas of the
+ * Kubernetes API judge the result, and systemd judges its unit. Skein's command line must understand all commands in
+ * these files.
+ */
+import assert from 'node:assert/strict'
+import { execFile, execFileSync, spawnSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { networkInterfaces, tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { validate } from 'dockerfile-utils'
+import { parse } from 'yaml'
+import { COMMANDS as TABLE, withSubcommands } from '../../src/cli/commands.ts'
+import { parseOptions } from '../../src/cli/options.ts'
+import { freePorts } from '../../src/platform/world/node/index.ts'
+import { allReady, startCluster, until } from '../support/cluster.testkit.ts'
+import type { Manifest } from './deploy.testkit.ts'
+import { at, deployPath, find, lint, render, renderFor, runScript } from './deploy.testkit.ts'
+import { missing } from '../compatibility/etcd/etcd.testkit.ts'
+import { withKubernetes } from './kubernetes.testkit.ts'
+
+const COMMANDS = await Promise.all(TABLE.map(withSubcommands))
+
+const root = fileURLToPath(new URL('../../..', import.meta.url))
+
+/** Throws if the command line does not understand these words. */
+function understand(words: readonly string[]): ReturnType<typeof parseOptions> {
+  const [name, ...rest] = words
+  const command = COMMANDS.find((one) => one.name === name)
+  assert.ok(command !== undefined, `there is no command ${name}`)
+  const part = command.subcommands?.find((one) => one.name === rest[0])
+  return parseOptions(command.name, rest, (part ?? command).options)
+}
+
+const VARIANTS: readonly (readonly string[])[] = [
+  ['insecure=true'],
+  [
+    'tls.secretName=db-tls',
+    'tls.clientCertAuth=true',
+    'serviceMonitor.enabled=true',
+    'antiAffinity=required',
+    'service.type=LoadBalancer',
+  ],
+  [
+    'insecure=true',
+    'replicas=5',
+    'clusterKey.secretName=mine',
+    'persistence.storageClass=fast',
+    'extraArgs={--cluster-token,prod,--quota-bytes,8000000000}',
+  ],
+  ['insecure=true', 'spacePorts.orders=7801', 'spacePorts.carts=7802'],
+  ['insecure=true', 'replicas=1', 'bootstrapReplicas=1', 'imagePullSecrets[0].name=pull', 'priorityClassName=high'],
+]
+
+describe('the chart', { skip: missing('helm') }, () => {
+  test('Helm has nothing against it, and refuses what cannot work', () => {
+    for (const settings of VARIANTS) assert.match(lint(settings), /0 chart\(s\) failed/)
+    assert.throws(() => render([]), /Without TLS anybody/)
+    assert.throws(() => render(['insecure=true', 'replicas=2']), /could not begin/)
+    assert.throws(() => render(['insecure=true', 'tls.clientCertAuth=true']), /needs tls.secretName/)
+    assert.throws(() => render(['insecure=true', 'replicas=0']), /replicas/)
+    assert.throws(() => render(['insecure=true', 'persistence.size=big']), /size/)
+  })
+
+  test("what it renders is of the Kubernetes API's types, to the last field", async () => {
+    const manifests = VARIANTS.flatMap((settings, i) => render(settings, i % 2 === 1))
+    const known = manifests.filter(({ apiVersion }) => apiVersion !== 'monitoring.coreos.com/v1')
+    assert.ok(known.length >= 4 * 7)
+    // The compiler reports a field that the API does not have, but only in a literal. So the manifests are written as
+    // literals.
+    const directory = join(root, 'dist', '.deploy-types')
+    mkdirSync(directory, { recursive: true })
+    const file = join(directory, 'manifests.ts')
+    const lines = known.map(({ apiVersion, kind }, i) => {
+      const from = `kubernetes-models/${apiVersion}`
+      return `import type { I${kind} as T${i} } from '${from}'\nexport const m${i}: T${i} = ${JSON.stringify(known[i])}`
+    })
+    writeFileSync(file, lines.join('\n'))
+    const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
+    const flags = [
+      '--noEmit',
+      '--strict',
+      '--skipLibCheck',
+      '--ignoreConfig',
+      '--module',
+      'nodenext',
+      '--target',
+      'es2023',
+    ]
+    const { stdout, status } = spawnSync(process.execPath, [tsc, ...flags, file], { encoding: 'utf8', cwd: directory })
+    assert.equal(status, 0, stdout)
+    // The compiler must report a field that is misspelled.
+    writeFileSync(file, lines.join('\n').replace('"podManagementPolicy"', '"podManagmentPolicy"'))
+    const wrong = spawnSync(process.execPath, [tsc, ...flags, file], { encoding: 'utf8', cwd: directory })
+    assert.match(wrong.stdout, /podManagmentPolicy/)
+    rmSync(directory, { recursive: true })
+    // Schemas judge what types cannot express: formats, patterns and bounds.
+    for (const manifest of known) {
+      const module = (await import(`kubernetes-models/${manifest.apiVersion}`)) as Readonly<
+        Record<string, new (data: unknown) => { validate(): void }>
+      >
+      const Model = module[manifest.kind]
+      assert.ok(Model !== undefined, manifest.kind)
+      new Model(manifest).validate()
+    }
+  })
+
+  test('servers start at once, find each other before they are ready, and leave one at a time', () => {
+    const manifests = render(['insecure=true'])
+    const set = find(manifests, 'StatefulSet', 'db-skein')
+    const peers = find(manifests, 'Service', 'db-skein-peers')
+    const budget = find(manifests, 'PodDisruptionBudget', 'db-skein')
+    assert.equal(at(set, 'spec.podManagementPolicy'), 'Parallel')
+    assert.deepEqual([at(peers, 'spec.clusterIP'), at(peers, 'spec.publishNotReadyAddresses')], ['None', true])
+    assert.equal(at(set, 'spec.serviceName'), 'db-skein-peers')
+    assert.equal(at(budget, 'spec.maxUnavailable'), 1)
+    const labels = at(set, 'spec.template.metadata.labels') as Readonly<Record<string, string>>
+    const selectors = [
+      at(set, 'spec.selector.matchLabels'),
+      at(budget, 'spec.selector.matchLabels'),
+      at(peers, 'spec.selector'),
+      at(find(manifests, 'Service', 'db-skein'), 'spec.selector'),
+    ]
+    for (const selector of selectors) {
+      const wanted = Object.entries(selector as Record<string, string>)
+      assert.ok(wanted.length === 3 && wanted.every(([name, value]) => labels[name] === value))
+    }
+    // The job that removes members is no server, and must not be labelled as one.
+    const job = find(render(['insecure=true'], true), 'Job', 'db-skein-shrink')
+    assert.notEqual(at(job, 'spec.template.metadata.labels', 'app.kubernetes.io/component'), 'server')
+    const more = find(render(VARIANTS[2] ?? []), 'StatefulSet', 'db-skein')
+    const args = ['--cluster-token', 'prod', '--quota-bytes', '8000000000']
+    assert.deepEqual(at(more, 'spec.template.spec.containers.0.args'), args)
+    const pod = at(set, 'spec.template.spec')
+    assert.ok(Number(at(pod, 'terminationGracePeriodSeconds')) >= 10)
+    const paths = ['startup', 'liveness', 'readiness'].map((probe) =>
+      at(pod, `containers.0.${probe}Probe.httpGet.path`),
+    )
+    assert.deepEqual(paths, ['/version', '/version', '/readyz?exclude=data_corruption'])
+    const mounts = at(pod, 'containers.0.volumeMounts') as readonly { readonly name: string }[]
+    const volumes = [...(at(pod, 'volumes') as typeof mounts), { name: 'data' }].map(({ name }) => name)
+    assert.deepEqual(mounts.map(({ name }) => name).sort(), volumes.sort())
+  })
+
+  test('Prometheus calls its servers what the sample rules are tested with', () => {
+    const manifests = render(['insecure=true', 'serviceMonitor.enabled=true'])
+    const monitor = find(manifests, 'ServiceMonitor', 'db-skein')
+    const wanted = Object.entries(at(monitor, 'spec.selector.matchLabels') as Readonly<Record<string, string>>)
+    const services = manifests.filter(
+      ({ kind, metadata: { labels } }) =>
+        kind === 'Service' && wanted.every(([name, value]) => labels?.[name] === value),
+    )
+    // The Prometheus operator names the job after the service, unless it is told otherwise.
+    assert.equal(at(monitor, 'spec.jobLabel'), undefined)
+    assert.equal(services.length, 1)
+    const job = `job="${services[0]?.metadata.name}"`
+    assert.ok(readFileSync(deployPath('prometheus/skein.rules.test.yml'), 'utf8').includes(job), job)
+  })
+
+  test('the cluster key has 64 hex digits, is kept, and is never made where an old one could not be seen', async () => {
+    const secretOf = (manifests: readonly Manifest[]): Manifest => find(manifests, 'Secret', 'db-skein-cluster-key')
+    const made = await withKubernetes({}, async (url) => secretOf(await renderFor(url, ['insecure=true'], false)))
+    const key = String(at(made, 'data.cluster-key'))
+    assert.match(Buffer.from(key, 'base64').toString(), /^[0-9a-f]{64}$/)
+    assert.equal(at(made, 'metadata.annotations', 'helm.sh/resource-policy'), 'keep')
+    const secrets = { 'db-skein-cluster-key': { 'cluster-key': key } }
+    const later = await withKubernetes(secrets, async (url) => secretOf(await renderFor(url, ['insecure=true'], true)))
+    assert.equal(at(later, 'data.cluster-key'), key)
+    assert.throws(() => render(['insecure=true', 'clusterKey.secretName=']), /name it in clusterKey.secretName/)
+    const given = render(['insecure=true', 'clusterKey.secretName=mine'])
+    assert.ok(given.every(({ kind }) => kind !== 'Secret'))
+  })
+
+  const startScript = (manifests: readonly Manifest[]): string =>
+    String(at(find(manifests, 'ConfigMap', 'db-skein-start'), 'data', 'start.sh'))
+
+  test('the first servers begin a cluster, later ones join it, with options that are understood', () => {
+    let [isRunning, podAddress] = [false, '10.1.2.3']
+    const started = (
+      settings: readonly string[],
+      pod: string,
+      ...more: readonly string[]
+    ): ReturnType<typeof understand> => {
+      const script = startScript(render(settings)).replace('set -eu', `set -eu; set -- ${more.join(' ')}`)
+      const skein = `case "$1" in member) ${isRunning} ;; *) printf '%s\\n' "$@" ;; esac`
+      return understand(runScript(script, { POD_NAME: pod, POD_IP: podAddress, DATA: '/nowhere' }, skein))
+    }
+    const members = [0, 1, 2].map((i) => `db-skein-${i}=db-skein-${i}.db-skein-peers.data.svc:7701`).join(',')
+    const first = started(['insecure=true', 'replicas=5'], 'db-skein-2')
+    assert.deepEqual([first.text('cluster'), first.text('join')], [members, undefined])
+    assert.deepEqual([first.text('name'), first.flag('insecure')], ['db-skein-2', true])
+    assert.equal(first.text('advertise'), 'db-skein-2.db-skein-peers.data.svc:7701')
+    assert.equal(first.text('listen'), '0.0.0.0:7701')
+    // Kubernetes asks the pod's own address whether it is ready.
+    podAddress = 'fd00::3'
+    assert.equal(started(['insecure=true'], 'db-skein-2').text('listen'), '[::]:7701')
+    const later = started(['tls.secretName=db-tls', 'replicas=5'], 'db-skein-3', '--quota-bytes', '9')
+    assert.deepEqual([later.text('cluster'), later.text('join')], [undefined, 'db-skein.data.svc:7701'])
+    assert.deepEqual([later.text('tls-ca'), later.flag('insecure')], ['/etc/skein/tls/ca.crt', false])
+    assert.equal(later.text('quota-bytes'), '9')
+    assert.equal(later.flag('client-cert-auth'), false)
+    const guarded = started(['tls.secretName=db-tls', 'tls.clientCertAuth=true'], 'db-skein-0')
+    assert.equal(guarded.flag('client-cert-auth'), true)
+    isRunning = true
+    const again = started(['insecure=true'], 'db-skein-2')
+    assert.deepEqual([again.text('cluster'), again.text('join')], [undefined, 'db-skein.data.svc:7701'])
+  })
+
+  test('a server starts again on a disk that takes no writes', () => {
+    const directory = mkdtempSync(join(tmpdir(), 'skein-start-'))
+    // Nothing can be written to a directory.
+    mkdirSync(join(directory, 'data.pod'))
+    const script = startScript(render(['insecure=true']))
+    const pod = { POD_NAME: 'db-skein-0', POD_UID: 'one', POD_IP: '10.1.2.3', DATA: join(directory, 'data') }
+    const started = runScript(script, pod, `case "$1" in member) true ;; *) echo "$1" ;; esac`)
+    assert.deepEqual(started, ['server'])
+    rmSync(directory, { recursive: true })
+  })
+
+  test('Argo CD, which runs the job also before the first installation, can install the chart', () => {
+    const first = render(['insecure=true'])
+    assert.deepEqual(render(['insecure=true']), first)
+    const job = find(first, 'Job', 'db-skein-shrink')
+    // Nothing else of the chart is there when the job runs.
+    const pod = at(job, 'spec.template.spec') as Readonly<Record<string, unknown>>
+    assert.equal(pod['serviceAccountName'], undefined)
+    const script = at(pod, 'containers.0.command.2') as string
+    const [list, unreachable] = ['echo asked', 'echo asked; return 1']
+    assert.deepEqual(runScript(script, {}, list, 'true'), [], 'nobody is asked if there is no service yet')
+    assert.throws(() => runScript(script, {}, unreachable, 'false'), 'a cluster that does not answer changes nothing')
+    // The script asks with this program whether the service is missing.
+    const program = /node -e '([^']+)'/.exec(script)?.[1] ?? ''
+    const lookup = (code: string | undefined): number | null => {
+      const error = JSON.stringify(code === undefined ? null : { code })
+      const dns = `require('node:dns').lookup = (name, done) => { if (name !== 'db-skein.data.svc') throw name; done(${error}) };`
+      return spawnSync(process.execPath, ['-e', `${dns}${program}`, 'db-skein.data.svc']).status
+    }
+    assert.deepEqual([lookup('ENOTFOUND'), lookup('EAI_AGAIN'), lookup(undefined)], [0, 1, 1])
+    const without = render(['insecure=true', 'removeMembers=false'])
+    assert.ok(without.every(({ kind }) => kind !== 'Job'))
+  })
+
+  test('before there are fewer servers the last ones stop being members, and no others', () => {
+    const script = (replicas: number): string =>
+      at(
+        find(render(['insecure=true', `replicas=${replicas}`], true), 'Job', 'db-skein-shrink'),
+        'spec.template.spec.containers.0.command.2',
+      ) as string
+    const list = JSON.stringify([0, 1, 2, 3, 4].map((i) => ({ name: `db-skein-${i}` })))
+    const skein = `case "$2" in list) echo '${list}' ;; *) echo "$@" ;; esac`
+    const removals = runScript(script(3), {}, skein)
+    assert.deepEqual(
+      removals.map((line) => understand(line.split(' ')).positionals),
+      [
+        ['remove', 'db-skein-4'],
+        ['remove', 'db-skein-3'],
+      ],
+    )
+    assert.deepEqual(runScript(script(5), {}, skein), [])
+  })
+})
+
+describe('the unit', { skip: missing('systemd-analyze') }, () => {
+  test('systemd takes it, and finds little to attack', () => {
+    const directory = mkdtempSync(join(tmpdir(), 'skein-unit-'))
+    const unit = join(directory, 'skein.service')
+    // The unit names `skein`, which is not installed on this machine. So another program takes its place.
+    writeFileSync(
+      unit,
+      readFileSync(deployPath('systemd/skein.service'), 'utf8').replace('=skein ', `=${process.execPath} `),
+    )
+    const { status, stderr } = spawnSync('systemd-analyze', ['verify', unit], { encoding: 'utf8' })
+    assert.deepEqual([status, stderr.split('\n').filter((line) => line.includes('skein'))], [0, []])
+    // The scale goes from 0 to 100, and the tool calls up to 20 "OK".
+    execFileSync('systemd-analyze', ['security', '--offline=true', '--threshold=20', unit], { stdio: 'pipe' })
+    rmSync(directory, { recursive: true })
+  })
+
+  test('what it starts is understood', () => {
+    const line = /^ExecStart=(.+)$/m.exec(readFileSync(deployPath('systemd/skein.service'), 'utf8'))?.[1] as string
+    const options = /^SKEIN_OPTIONS=(.+)$/m.exec(readFileSync(deployPath('systemd/skein.env'), 'utf8'))?.[1] as string
+    const [program, ...words] = line.replace('$SKEIN_OPTIONS', options).split(' ')
+    assert.equal(program, 'skein')
+    assert.equal(understand(words).text('listen'), '10.0.0.1:7701')
+  })
+})
+
+describe('the image', () => {
+  const text = readFileSync(deployPath('docker/Dockerfile'), 'utf8')
+
+  test('its file is sound, and copies what is there and not ignored', () => {
+    assert.deepEqual(validate(text), [])
+    const kept = readFileSync(join(root, '.dockerignore'), 'utf8').split('\n')
+    for (const [, words = ''] of text.matchAll(/^COPY (?!--from)(.+)$/gm)) {
+      for (const path of words.split(' ').slice(0, -1)) {
+        assert.ok(statSync(join(root, path)), path)
+        assert.ok(kept.includes(`!${path.replace(/^\.\//, '')}`), `${path} is ignored`)
+      }
+    }
+    // The image must copy every folder that the build reads. Otherwise its build would fail, and nothing else would
+    // show it.
+    const [, inputs = ''] =
+      /const inputs = \[([^\]]+)\]/.exec(readFileSync(join(root, 'scripts/build.mjs'), 'utf8')) ?? []
+    const folders = Array.from(inputs.matchAll(/'(\w+)'/g), ([, folder]) => folder)
+    assert.ok(folders.includes('src') && folders.length > 5, folders.join())
+    for (const folder of folders) assert.match(text, new RegExp(`^COPY ${folder} ./${folder}$`, 'm'))
+    const last = text.slice(text.lastIndexOf('\nFROM '))
+    assert.match(last, /^USER 1000:1000$/m)
+    assert.match(last, /^STOPSIGNAL SIGTERM$/m)
+    assert.ok(!/^(?:RUN|COPY).*(?:npm|apt)/m.test(last), 'the last stage installs nothing')
+  })
+
+  test('its health check passes for a server that has lost its majority, and fails for none', async () => {
+    const cluster = await startCluster(2)
+    const [endpoint] = cluster.endpoints
+    const check = async (path: string): Promise<number> => {
+      const env = { ...process.env, SKEIN_HEALTH_URL: `http://${endpoint}${path}` }
+      const ran = promisify(execFile)(process.execPath, [deployPath('docker/healthcheck.mjs')], { env })
+      return ran.then(() => 0).catch((error: { readonly code: number }) => error.code)
+    }
+    const script = readFileSync(deployPath('docker/healthcheck.mjs'), 'utf8')
+    const path = /'http:\/\/127\.0\.0\.1:7701(\/\w+)'/.exec(script)?.[1] as string
+    try {
+      await new Promise<void>((stopped) => cluster.servers[1]?.running.stop(stopped))
+      await until(() => cluster.servers[0]?.running.status().leader === undefined)
+      assert.deepEqual([await check('/readyz'), await check(path)], [1, 0])
+    } finally {
+      await cluster.close()
+    }
+    assert.equal(await check(path), 1)
+  })
+})
+
+const hasIPv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1'))
+
+test('a server that listens on [::] answers on IPv6 and IPv4', { skip: !hasIPv6 && 'no IPv6 here' }, async () => {
+  const [port = 0] = await freePorts(1)
+  const members = [{ name: 'S1', address: `127.0.0.1:${port}` }]
+  const cluster = await startCluster(1, { listen: `[::]:${port}`, cluster: members, insecure: true })
+  try {
+    await allReady([`[::1]:${port}`, `127.0.0.1:${port}`])
+  } finally {
+    await cluster.close()
+  }
+})
+
+test('the campaign of the lab is a job that Kubernetes takes, and its pods share the seeds', async () => {
+  const job = parse(readFileSync(deployPath('kubernetes/lab-campaign.yaml'), 'utf8')) as Manifest
+  const { Job } = await import('kubernetes-models/batch/v1')
+  const model = (data: unknown): void => new Job(data as ConstructorParameters<typeof Job>[0]).validate()
+  model(job)
+  assert.throws(() => model({ ...job, spec: { ...(job['spec'] as object), completions: 'ten' } }))
+  assert.equal(at(job, 'spec.completionMode'), 'Indexed')
+  const args = at(job, 'spec.template.spec.containers.0.args') as readonly string[]
+  const shards = Number(at(job, 'spec.completions'))
+  const first = understand(args.map((word) => word.replace('$(JOB_COMPLETION_INDEX)', '0')))
+  assert.deepEqual([first.positionals, first.text('shard')], [['run'], `0/${shards}`])
+  assert.equal(at(job, 'spec.parallelism'), shards)
+})
+
+test('what docs/operations.md and docs/spaces.md say to type is understood', () => {
+  const text = ['operations.md', 'spaces.md'].map((page) => readFileSync(join(root, 'docs', page), 'utf8')).join('\n')
+  const blocks = [...text.matchAll(/```sh\n([^]*?)```/g)].map(([, block]) => block as string)
+  const lines = blocks.flatMap((block) => block.split('\n')).map((line) => line.replace(/\s+#.*$/, ''))
+  const commands = lines.flatMap(
+    (line) => /(?:^| )skein ((?:server|keygen|status|doctor|member|space|drain)\b.*)$/.exec(line)?.[1] ?? [],
+  )
+  assert.ok(commands.length >= 6)
+  for (const command of commands) understand(command.split(' '))
+  execFileSync('sh', ['-n'], { input: blocks.join('\n') })
+  for (const [, path = ''] of text.matchAll(/\b(deploy\/[\w./-]+)/g)) assert.ok(statSync(join(root, path)), path)
+})

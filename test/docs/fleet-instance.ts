@@ -1,0 +1,44 @@
+/**
+ * An instance of the example shop as a process of its own, which can be killed. It orders all the time, as customers
+ * do, and tells its parent which orders were acknowledged. Its client may come from the build of another release.
+ */
+import { openShop, type Shop } from '../../examples/fleet.ts'
+import type * as Library from '../../src/index.ts'
+import { pause } from '../support/processes.testkit.ts'
+
+/** An order was acknowledged, or there will be no more of them. */
+export type InstanceReport = { readonly type: 'ordered'; readonly id: string } | { readonly type: 'closed' }
+
+const tell = (report: InstanceReport): void => void process.send?.(report)
+
+/** Customers try again until somebody says that their order is there. Each time they log in anew. */
+async function order(shop: Shop, id: string): Promise<void> {
+  for (;;) {
+    const login = await shop.app.request('/login/ann', { method: 'POST' })
+    const request = { method: 'PUT', body: 'tea', headers: { authorization: await login.text() } }
+    const answer = await shop.app.request(`/shop/orders/${id}`, request)
+    if (answer.ok) return
+    await pause(50)
+  }
+}
+
+async function runInstance(name: string, library: string, endpoints: readonly string[]): Promise<void> {
+  const { Skein } = (await import(library)) as typeof Library
+  const shop = await openShop(name, Skein.connect({ endpoints, timeoutMs: 60_000 }))
+  const closing = new AbortController()
+  process.on('message', () => closing.abort())
+  while (!closing.signal.aborted) {
+    const id = crypto.randomUUID()
+    await order(shop, id)
+    tell({ type: 'ordered', id })
+    await pause(20)
+  }
+  tell({ type: 'closed' })
+}
+
+const [name, library, ...endpoints] = process.argv.slice(2)
+if (process.send !== undefined && name !== undefined && library !== undefined) {
+  // The parent has ended, so nobody needs this process any more.
+  process.on('disconnect', () => process.exit(0))
+  await runInstance(name, library, endpoints)
+}

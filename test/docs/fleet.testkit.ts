@@ -1,0 +1,108 @@
+/** Runs instances of the example shop as processes, and compares what they acknowledged with what was done. */
+import { type ChildProcess, fork } from 'node:child_process'
+import assert from 'node:assert/strict'
+import { fileURLToPath } from 'node:url'
+import { type Client, codecs, SkeinError } from '../../src/index.ts'
+import type { InstanceReport } from './fleet-instance.ts'
+import { pause } from '../support/processes.testkit.ts'
+
+const PROGRAM = fileURLToPath(new URL('fleet-instance.js', import.meta.url))
+const LIBRARY = new URL('../../src/index.js', import.meta.url).href
+
+/** An order that was confirmed: the store has one such key for each time that somebody did its job. */
+type Confirmed = { readonly id: string; readonly by: string }
+
+/** On a busy machine it may take longer to elect a leader than a call waits for one. */
+async function onceLed<T>(read: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await read()
+    } catch (error) {
+      if (!(error instanceof SkeinError && error.retryable)) throw error
+      await pause(100)
+    }
+  }
+}
+
+/** Returns what was confirmed so far. An order that was confirmed twice is in the list twice. */
+async function confirmedIn(client: Client): Promise<readonly Confirmed[]> {
+  const entries = await onceLed(async () => client.scan({ prefix: 'shop/sent/' }).all())
+  const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
+  return entries.map(({ key, value }) => ({
+    id: text(key).split('/')[2] ?? '',
+    by: text(value).split(' ')[0] ?? '',
+  }))
+}
+
+export type Fleet = {
+  /** The orders that were acknowledged. */
+  readonly ordered: readonly string[]
+  /** `library` is the module of another build's client. */
+  start(name: string, library?: string): void
+  kill(name: string): Promise<void>
+  /** Resolves when each of these instances has confirmed so many more orders. */
+  worked(names: readonly string[], orders: number): Promise<void>
+  /** Ends the ordering, waits until no job is left, and checks that each order was confirmed once. */
+  finish(): Promise<void>
+  close(): void
+}
+
+export function startFleet(endpoints: readonly string[], client: Client): Fleet {
+  const children = new Map<string, ChildProcess>()
+  const ordered: string[] = []
+  const doneBy = async (names: readonly string[]): Promise<readonly number[]> => {
+    for (const name of names) assert.equal(children.get(name)?.exitCode, null, `${name} has ended by itself`)
+    const all = await confirmedIn(client)
+    return names.map((name) => all.filter(({ by }) => by === name).length)
+  }
+  return {
+    ordered,
+    start(name, library = LIBRARY) {
+      const child = fork(PROGRAM, [name, library, ...endpoints], { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
+      child.on('message', (report: InstanceReport) => {
+        if (report.type === 'ordered') ordered.push(report.id)
+      })
+      children.set(name, child)
+    },
+    async kill(name) {
+      const child = children.get(name)
+      children.delete(name)
+      if (child === undefined) return
+      const gone = new Promise((resolve) => child.once('exit', resolve))
+      child.kill('SIGKILL')
+      await gone
+    },
+    async worked(names, orders) {
+      const before = await doneBy(names)
+      while ((await doneBy(names)).some((done, i) => done < (before[i] ?? 0) + orders)) await pause(100)
+    },
+    async finish() {
+      await Promise.all(Array.from(children.values(), closeInstance))
+      const jobs = client.queue('shop/mails', codecs.bytes)
+      for (let left = 1; left > 0; await pause(100)) {
+        const { waiting, active, delayed } = await onceLed(async () => jobs.counts())
+        left = waiting + active + delayed
+      }
+      const all = (await confirmedIn(client)).map(({ id }) => id)
+      const once = new Set(all)
+      assert.deepEqual(
+        { lost: ordered.filter((id) => !once.has(id)), twice: all.length - once.size },
+        { lost: [], twice: 0 },
+      )
+    },
+    close() {
+      for (const child of children.values()) child.kill('SIGKILL')
+    },
+  }
+}
+
+/** Resolves when the instance takes no more orders. It goes on to confirm them. */
+async function closeInstance(child: ChildProcess): Promise<void> {
+  const closed = new Promise<void>((resolve) => {
+    child.on('message', ({ type }: InstanceReport) => {
+      if (type === 'closed') resolve()
+    })
+  })
+  child.send('close')
+  await closed
+}

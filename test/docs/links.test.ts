@@ -1,0 +1,56 @@
+/** Checks the links between the pages of the manual. Each must lead to a file, and to a heading that exists. */
+import assert from 'node:assert/strict'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { test } from 'node:test'
+import { repository } from '../architecture/sources.ts'
+
+const LINK = /\]\((?!https?:|mailto:)([^)#\s]*)(?:#([^)\s]*))?\)/g
+
+/**
+ * Returns the anchors of a page's headings, as GitHub names them: `## Does it find mistakes?` is
+ * `does-it-find-mistakes`.
+ */
+function anchorsOf(page: string): readonly string[] {
+  const headings = page.replaceAll(/^```[^]*?^```$/gm, '').matchAll(/^#+ (.+)$/gm)
+  return [...headings].map(([, heading = '']) =>
+    heading
+      .toLowerCase()
+      .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
+      .replaceAll(' ', '-'),
+  )
+}
+
+/** Returns the links of a page that lead nowhere. */
+function broken(root: string, path: string, text: string): readonly string[] {
+  return [...text.matchAll(LINK)].flatMap(([link, file = '', anchor]) => {
+    const target = file === '' ? join(root, path) : join(root, dirname(path), file)
+    if (file !== '' && !existsSync(target)) return [`${path}: ${link}`]
+    if (anchor === undefined || !target.endsWith('.md')) return []
+    const page = file === '' ? text : readFileSync(target, 'utf8')
+    return anchorsOf(page).includes(anchor) ? [] : [`${path}: ${link}`]
+  })
+}
+
+test('every link of the manual leads somewhere', () => {
+  const root = repository()
+  const pages = ['README.md', 'ARCHITECTURE.md', ...readdirSync(join(root, 'docs')).map((name) => `docs/${name}`)]
+  const read = pages
+    .filter((path) => path.endsWith('.md'))
+    .map((path) => [path, readFileSync(join(root, path), 'utf8')])
+  assert.deepEqual(
+    read.flatMap(([path = '', text = '']) => broken(root, path, text)),
+    [],
+  )
+})
+
+test('a link to a page or a heading that is gone is found', () => {
+  const root = repository()
+  const page =
+    '# One thing\n[a](none.md) [b](#one-thing) [c](#two) [d](lab.md) [e](lab.md#none) [f](https://example.org/x)'
+  assert.deepEqual(broken(root, 'docs/x.md', page), [
+    'docs/x.md: ](none.md)',
+    'docs/x.md: ](#two)',
+    'docs/x.md: ](lab.md#none)',
+  ])
+})

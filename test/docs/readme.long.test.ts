@@ -1,0 +1,68 @@
+/**
+ * Compiles and runs the TypeScript of the README and of other pages. The snippets of a page are one program, in their
+ * order. It runs against a cluster of this process, and nothing but the addresses is changed.
+ */
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, mkdirSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { startCluster } from '../support/cluster.testkit.ts'
+import { repository } from '../architecture/sources.ts'
+
+const SNIPPET = /^```ts\n([\s\S]*?)^```$/gm
+
+/** The types of Node.js are left out, because an application need not have them. */
+const COMPILER = ['--strict', '--ignoreConfig', '--module', 'nodenext', '--target', 'es2022']
+
+const PAGES: readonly (readonly [page: string, snippets: number, prints: RegExp])[] = [
+  ['README.md', 1, /^100\n$/],
+  ['docs/client.md', 4, /^100\nann 100\nbob 20\ntrue \d+\nput ann undefined\nput bob undefined\n[^]*1\n$/],
+  ['docs/spaces.md', 1, /^\[ 'default', 'orders' \]\n$/],
+]
+
+for (const [page, least, prints] of PAGES) {
+  test(`${page}: its TypeScript runs as it stands`, async () => {
+    const root = repository()
+    const snippets = [...readFileSync(join(root, page), 'utf8').matchAll(SNIPPET)].map(([, code = '']) => code)
+    assert.ok(snippets.length >= least, 'the snippets were found')
+    const cluster = await startCluster(3)
+    const directory = mkdtempSync(join(tmpdir(), 'skein-readme-'))
+    try {
+      // An application finds the package by its name.
+      mkdirSync(join(directory, 'node_modules'))
+      symlinkSync(root, join(directory, 'node_modules', 'skein'))
+      const [one, two, three] = cluster.endpoints
+      const program = snippets
+        .join('\n')
+        .replace('127.0.0.1:7701', one as string)
+        .replace('127.0.0.1:7702', two as string)
+        .replace('127.0.0.1:7703', three as string)
+      writeFileSync(join(directory, 'program.mts'), program)
+      const compiled = await run(directory, join(root, 'node_modules/typescript/bin/tsc'), ...COMPILER, 'program.mts')
+      assert.equal(compiled.status, 0, compiled.stdout)
+      const { status, stdout, stderr } = await run(directory, 'program.mjs')
+      assert.equal(status, 0, `${stderr}\n${program}`)
+      assert.match(stdout, prints)
+    } finally {
+      await cluster.close()
+      rmSync(directory, { recursive: true, force: true })
+    }
+  })
+}
+
+function run(
+  cwd: string,
+  ...words: readonly string[]
+): Promise<{ status: number | null; stdout: string; stderr: string }> {
+  return new Promise((resolve, reject) => {
+    const child = spawn(process.execPath, words, { cwd, stdio: ['ignore', 'pipe', 'pipe'], timeout: 240_000 })
+    let stdout = ''
+    let stderr = ''
+    child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text))
+    child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text))
+    child.on('error', reject)
+    child.on('close', (status) => resolve({ status, stdout, stderr }))
+  })
+}

@@ -1,0 +1,133 @@
+/**
+ * Compares docs/skein.proto, which people give to their tools, with what servers speak: messages with every field set
+ * are written by protobufjs, read by Skein's codec, written again, and must be the same.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
+import type { Result } from '../../src/platform/base/index.ts'
+import * as wire from '../../src/protocol/wire/index.ts'
+
+type Field = {
+  readonly name: string
+  readonly label: string
+  readonly type: string
+  readonly typeName: string
+}
+type Described = { readonly type: { readonly name: string; readonly field: readonly Field[] } }
+type Again = (bytes: Uint8Array) => Uint8Array | undefined
+
+function again<T>(decode: (bytes: Uint8Array) => Result<T>, encode: (message: T) => Uint8Array): Again {
+  return (bytes) => {
+    const read = decode(bytes)
+    return read.ok ? encode(read.value) : undefined
+  }
+}
+
+const file = fileURLToPath(new URL('../../../docs/skein.proto', import.meta.url))
+const loaded = loadSync(file, { longs: String })
+const services = ['Available', 'Devices', 'Spaces', 'Files', 'Store', 'Server']
+const methods = services.flatMap((name) =>
+  Object.values(loaded[`skein.v1.${name}`] as ServiceDefinition as Record<string, MethodDefinition<object, object>>),
+)
+
+const CODECS: Readonly<Record<string, Again>> = {
+  AvailableWriteRequest: again(wire.decodeAvailableWrite, wire.encodeAvailableWrite),
+  AvailableWriteResponse: again(wire.decodeAvailableWritten, wire.encodeAvailableWritten),
+  AvailableReadRequest: again(wire.decodeAvailableRead, wire.encodeAvailableRead),
+  AvailableReadResponse: again(wire.decodeAvailableFound, wire.encodeAvailableFound),
+  AvailableWatchRequest: again(wire.decodeAvailableWatch, wire.encodeAvailableWatch),
+  AvailableWatchResponse: again(wire.decodeAvailableNews, wire.encodeAvailableNews),
+  AvailableDistanceResponse: again(wire.decodeAvailableDistance, wire.encodeAvailableDistance),
+  DevicePushRequest: again(wire.decodeDevicePush, wire.encodeDevicePush),
+  DevicePushResponse: again(wire.decodeDevicePushed, wire.encodeDevicePushed),
+  DevicePullRequest: again(wire.decodeDevicePull, wire.encodeDevicePull),
+  DevicePullResponse: again(wire.decodeDeviceNews, wire.encodeDeviceNews),
+  DeviceTokenRequest: again(wire.decodeDeviceTokenRequest, wire.encodeDeviceTokenRequest),
+  DeviceTokenResponse: again(wire.decodeDeviceToken, wire.encodeDeviceToken),
+  CreateSpaceRequest: again(wire.decodeCreateSpaceRequest, wire.encodeCreateSpaceRequest),
+  CreateWideRequest: again(wire.decodeCreateWideRequest, wire.encodeCreateWideRequest),
+  CutSpaceRequest: again(wire.decodeCutSpaceRequest, wire.encodeCutSpaceRequest),
+  DeleteSpaceRequest: again(wire.decodeDeleteSpaceRequest, wire.encodeDeleteSpaceRequest),
+  ListSpacesRequest: again(wire.decodeListSpacesRequest, wire.encodeListSpacesRequest),
+  PartsRequest: again(wire.decodePartsRequest, wire.encodePartsRequest),
+  MoveSpaceRequest: again(wire.decodeMoveSpaceRequest, wire.encodeMoveSpaceRequest),
+  DrainRequest: again(wire.decodeDrainRequest, wire.encodeDrainRequest),
+  LeadSpaceRequest: again(wire.decodeLeadSpaceRequest, wire.encodeLeadSpaceRequest),
+  AllowRequest: again(wire.decodeAllowRequest, wire.encodeAllowRequest),
+  SpaceUsersRequest: again(wire.decodeSpaceUsersRequest, wire.encodeSpaceUsersRequest),
+  SpaceUsersResponse: again(wire.decodeSpaceUsersResponse, wire.encodeSpaceUsersResponse),
+  SpacesResponse: again(wire.decodeSpacesResponse, wire.encodeSpacesResponse),
+  FilesRequest: again(wire.decodeFilesRequest, wire.encodeFilesRequest),
+  FilesResponse: again(wire.decodeFilesResponse, wire.encodeFilesResponse),
+  CheckFilesRequest: again(wire.decodeCheckFilesRequest, wire.encodeCheckFilesRequest),
+  CheckFilesResponse: again(wire.decodeCheckFilesResponse, wire.encodeCheckFilesResponse),
+  KeepRequest: again(wire.decodeKeepRequest, wire.encodeKeepRequest),
+  KeepResponse: again(wire.decodeKeepResponse, wire.encodeKeepResponse),
+  UndeleteRequest: again(wire.decodeUndeleteRequest, wire.encodeUndeleteRequest),
+  UndeleteResponse: again(wire.decodeUndeleteResponse, wire.encodeUndeleteResponse),
+  ListFilesRequest: again(wire.decodeListFilesRequest, wire.encodeListFilesRequest),
+  ListFilesResponse: again(wire.decodeListFilesResponse, wire.encodeListFilesResponse),
+  MeasureRequest: again(wire.decodeMeasureRequest, wire.encodeMeasureRequest),
+  MeasureResponse: again(wire.decodeMeasureResponse, wire.encodeMeasureResponse),
+  AddressRequest: again(wire.decodeAddressRequest, wire.encodeAddressRequest),
+  AddressResponse: again(wire.decodeAddressResponse, wire.encodeAddressResponse),
+  HistoryRequest: again(wire.decodeHistoryRequest, wire.encodeHistoryRequest),
+  HistoryResponse: again(wire.decodeHistoryResponse, wire.encodeHistoryResponse),
+  DescribeResponse: again(wire.decodeDescribeResponse, wire.encodeDescribeResponse),
+}
+
+/** A message with another value in every field. */
+function filled({ type }: Described, seed = 1): object {
+  return Object.fromEntries(
+    type.field.map((field, at) => {
+      const value = valueOf(field, seed * 10 + at)
+      return [
+        field.name.replaceAll(/_(\w)/g, (_, letter: string) => letter.toUpperCase()),
+        field.label === 'LABEL_REPEATED' ? [value, value] : value,
+      ]
+    }),
+  )
+}
+
+function valueOf({ type, typeName }: Field, seed: number): unknown {
+  if (type === 'TYPE_MESSAGE') return filled(loaded[`skein.v1.${typeName}`] as unknown as Described, seed)
+  if (type === 'TYPE_ENUM') return 1
+  if (type === 'TYPE_BOOL') return true
+  if (type === 'TYPE_STRING') return `text${seed}`
+  if (type === 'TYPE_BYTES') return Buffer.from([seed % 256, 0, 255])
+  return String(seed)
+}
+
+test('every call that the file has is one of the servers, and the other way round', () => {
+  const paths = [
+    ...Object.values(wire.AVAILABLE_PATHS),
+    ...Object.values(wire.DEVICE_PATHS),
+    ...Object.values(wire.SPACE_PATHS),
+    ...Object.values(wire.FILES_PATHS),
+    wire.HISTORY_PATH,
+    wire.DESCRIBE_PATH,
+    wire.FINISH_UPGRADE_PATH,
+  ]
+  assert.deepEqual(methods.map(({ path }) => path).sort(), paths.sort())
+})
+
+test('messages of the file are those of the servers, field by field', () => {
+  const seen = new Set<string>()
+  for (const method of methods)
+    for (const [described, serialize] of [
+      [method.requestType, method.requestSerialize],
+      [method.responseType, method.responseSerialize],
+    ] as const) {
+      const message = described as unknown as Described
+      const { name, field } = message.type
+      if (field.length === 0 || seen.has(name)) continue
+      seen.add(name)
+      const codec = CODECS[name]
+      assert.ok(codec !== undefined, name)
+      const bytes = serialize(filled(message))
+      assert.deepEqual(Buffer.from(codec(bytes) ?? []), bytes, name)
+    }
+  assert.deepEqual([...seen].sort(), Object.keys(CODECS).sort())
+})

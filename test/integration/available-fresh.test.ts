@@ -1,0 +1,41 @@
+/**
+ * Tests reads of an available space that say how old their answer may be, and what `skein` tells about copies that are
+ * cut off, on real servers.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { SkeinError } from '../../src/index.ts'
+import { skein, statusWith, untilTrue } from '../../src/cli/cli.testkit.ts'
+import { startCarts, whenCertain } from '../support/carts.testkit.ts'
+
+test('a bounded read has every write that was acknowledged before, or names the server that is away', async (t) => {
+  const { cluster, carts } = await startCarts(t)
+  const [first, second, third] = carts
+  for (let i = 1; i <= 30; i++) {
+    await (i % 2 === 0 ? first : second).counter('views').add(1)
+    assert.equal(await whenCertain(async () => third.counter('views').get({ atMostStaleMs: 0 })), i)
+  }
+  await first.set('ann').add('book')
+  assert.deepEqual(await whenCertain(async () => second.set('ann').values({ atMostStaleMs: 0 })), ['book'])
+  await assert.rejects(first.counter('views').get({ atMostStaleMs: -1 }), { code: 'invalid-request' })
+  const at = ['--endpoints', cluster.endpoints.slice(0, 2).join(',')]
+  // The third copy may get the last write a moment after it was acknowledged.
+  await untilTrue('the list calls the copies equal', async () =>
+    /carts +available +3 .* equal/.test((await skein(['space', 'list', ...at])).stdout),
+  )
+  await statusWith(/All copies of carts are equal\./, at)
+
+  await new Promise<void>((resolve) => cluster.servers[2]?.running.stop(resolve))
+  const refusal = await first
+    .counter('views')
+    .get({ atMostStaleMs: 0 })
+    .catch((error: unknown) => error as SkeinError)
+  assert.ok(refusal instanceof Error && refusal.code === 'stale', String(refusal))
+  assert.match(refusal.message, /what S3 had 0 ms ago/)
+  assert.equal(await first.counter('views').get(), 30)
+  assert.equal(await first.counter('views').get({ atMostStaleMs: 3_600_000 }), 30)
+  await first.counter('views').add(1)
+  await statusWith(/Copies of carts differ: S3 is away for \d+ m?s and lacks 1 change, the oldest for \d+ m?s\./, at)
+  const get = await skein(['value', 'counter', 'views', '--at-most-stale-ms', '0', '--space', 'carts', ...at])
+  assert.deepEqual([get.code, /S3/.test(get.stderr)], [1, true], get.stderr)
+})

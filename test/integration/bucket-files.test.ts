@@ -1,0 +1,49 @@
+/** Single files of a bucket, stored, listed, read and deleted by the command. */
+import assert from 'node:assert/strict'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { skein } from '../../src/cli/cli.testkit.ts'
+import { Skein } from '../../src/index.ts'
+import { startCluster } from '../support/cluster.testkit.ts'
+
+test('files go into a bucket and out of it by any name, and a folder goes without its neighbours', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'skein-bucket-'))
+  const cluster = await startCluster(1)
+  const client = Skein.connect({ endpoints: cluster.endpoints })
+  t.after(async () => {
+    client.close()
+    await cluster.close()
+    rmSync(folder, { recursive: true })
+  })
+  await client.buckets.create('photos')
+  const bucket = async (...words: string[]): Promise<string> => {
+    const ran = await skein(['bucket', ...words, '--endpoints', cluster.endpoints.join()])
+    assert.deepEqual([ran.code, ran.stderr], [0, ''], words.join(' '))
+    return ran.stdout
+  }
+  const path = join(folder, 'cat.txt')
+  writeFileSync(path, 'meow')
+  const names = ['2026/ü&+<x> %41.txt', '2026/a//b', '2026/line\nfeed', '2026-notes', 'cat.txt']
+  for (const name of names) await bucket('put', path, `photos/${name}`)
+  for (const [at, name] of names.entries()) {
+    const copy = join(folder, `copy-${at}`)
+    await bucket('get', `photos/${name}`, copy)
+    assert.equal(readFileSync(copy, 'utf8'), 'meow')
+  }
+  const keysIn = (lines: string): string[] =>
+    lines
+      .trim()
+      .split('\n')
+      .filter(Boolean)
+      .map((line) => JSON.parse(line) as { key?: string; folder?: string })
+      .map(({ key, folder: inner }) => key ?? inner ?? '')
+  assert.deepEqual(keysIn(await bucket('ls', 'photos', '--json')), ['2026/', '2026-notes', 'cat.txt'])
+  assert.deepEqual(keysIn(await bucket('ls', 'photos', '--recursive', '--json')).sort(), [...names].sort())
+  assert.match(await bucket('ls', 'photos/2026/'), / {2}photos\/2026\/line\\nfeed$/m)
+  await bucket('rm', 'photos/2026', '--recursive')
+  await bucket('rm', 'photos/cat.txt')
+  assert.deepEqual(keysIn(await bucket('ls', 'photos', '--json')), ['2026-notes'])
+  assert.deepEqual(await client.accessKeys.list(), [])
+})

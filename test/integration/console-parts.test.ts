@@ -1,0 +1,341 @@
+/**
+ * Tests the parts of the console that need no page: folders, formats, differences, addresses, and the commands
+ * that people copy into a shell. The page is bundled as it is for browsers, because its sources are not compiled
+ * for Node.js.
+ */
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import { before, test } from 'node:test'
+import { build } from 'esbuild'
+import fc from 'fast-check'
+import { compareBytes, latin1, text, utf8 } from '../../src/platform/base/index.ts'
+import { parseTxn } from '../../src/cli/data/txn-input.ts'
+import type { Client } from '../../src/client/index.ts'
+import type { KeyValue, RangeRequest } from '../../src/protocol/etcd/index.ts'
+import { repository } from '../architecture/sources.ts'
+
+type Range = (request: RangeRequest) => Promise<{ readonly kvs: readonly KeyValue[]; readonly more: boolean }>
+type Entry = { readonly name: Uint8Array; readonly isFolder: boolean }
+type Listing = { readonly entries: readonly Entry[]; readonly hasMore: boolean }
+type Route = { readonly view: string; readonly space: string; readonly place: Uint8Array; readonly item?: Uint8Array }
+type Line = { readonly kind: 'same' | 'removed' | 'added'; readonly text: string }
+type Parts = {
+  listFolder(
+    client: { readonly range: Range },
+    asked: { readonly prefix: Uint8Array; readonly most: number; readonly serializable: boolean },
+  ): Promise<Listing>
+  filesIn(
+    buckets: Pick<Client['buckets'], 'files'>,
+    place: { readonly bucket: string; readonly folder: string },
+    most: number,
+    signal: AbortSignal,
+  ): ReturnType<Client['buckets']['files']>
+  addressOf(buckets: Pick<Client['buckets'], 'address'>, bucket: string, key: string): Promise<string>
+  layOut(json: string): string
+  editableText(bytes: Uint8Array): string | undefined
+  diffLines(before: string, after: string): readonly Line[]
+  hrefOf(route: Route): string
+  readRoute(hash: string): Route
+  readPast(
+    client: { readonly history: (asked: { readonly withinMs: number }) => AsyncIterable<{ readonly kv: KeyValue }> },
+    asked: { readonly prefix: Uint8Array; readonly isKey: boolean; readonly most: number },
+    signal: AbortSignal,
+  ): Promise<{ readonly changes: readonly { readonly kv: KeyValue }[]; readonly hasMore: boolean }>
+  commandOf(parts: { readonly words: readonly string[]; readonly keys: readonly Uint8Array[] }): string | undefined
+  adviceIn(text: string): { readonly advice: string; readonly command?: string }
+  saveCommand(space: string, key: Uint8Array, value: Uint8Array, base: undefined): string | undefined
+  planRestore(
+    client: {
+      readonly scan: (asked: { readonly revision?: number }) => { pages(): AsyncIterable<readonly KeyValue[]> }
+    },
+    asked: { readonly prefix: Uint8Array; readonly isKey: boolean; readonly revision: number },
+  ): Promise<{ readonly changes: readonly unknown[]; readonly leased: readonly { readonly key: Uint8Array }[] }>
+}
+
+let parts: Parts
+before(async () => {
+  const names = [
+    'advice.ts',
+    'folders.ts',
+    'listing.ts',
+    'format.ts',
+    'diff.ts',
+    'past.ts',
+    'route.ts',
+    'command.tsx',
+    'saving.ts',
+    'restoring.ts',
+  ]
+  const { outputFiles } = await build({
+    stdin: {
+      contents: names.map((name) => `export * from './${name}'`).join('\n'),
+      resolveDir: join(repository(), 'web', 'console'),
+    },
+    bundle: true,
+    write: false,
+    format: 'esm',
+    platform: 'browser',
+    jsx: 'automatic',
+    jsxImportSource: 'preact',
+  })
+  const code = Buffer.from(outputFiles[0]?.contents ?? []).toString('base64')
+  parts = (await import(`data:text/javascript;base64,${code}`)) as Parts
+})
+
+/** A store with these keys, which counts how often it is read. */
+function storeOf(keys: readonly string[]): { readonly range: Range; readonly reads: () => number } {
+  const sorted = keys.map((key) => utf8(key)).toSorted(compareBytes)
+  let reads = 0
+  return {
+    reads: () => reads,
+    range({ key, rangeEnd, limit }) {
+      reads++
+      const hasEnd = rangeEnd.length !== 1 || rangeEnd[0] !== 0
+      const found = sorted.filter((one) => compareBytes(one, key) >= 0 && (!hasEnd || compareBytes(one, rangeEnd) < 0))
+      const others = { value: new Uint8Array(), createRevision: 1, modRevision: 1, version: 1, lease: 0n }
+      const kvs = found.slice(0, limit).map((key) => Object.assign({ key }, others))
+      return Promise.resolve({ kvs, more: found.length > limit })
+    },
+  }
+}
+
+const shown = ({ entries }: Listing): string[] => entries.map(({ name }) => text(name))
+
+test('a folder has each key and each folder in it once, in order', async () => {
+  const name = fc.string({ unit: fc.constantFrom('a', 'b', '/', '0'), minLength: 1, maxLength: 6 })
+  await fc.assert(
+    fc.asyncProperty(
+      fc.uniqueArray(name, { maxLength: 60 }),
+      fc.constantFrom('', 'a', 'a/', 'b/a/'),
+      async (keys, at) => {
+        const inside = keys.filter((key) => key.startsWith(at)).toSorted()
+        const expected = [...new Set(inside.map((key) => at + key.slice(at.length).replace(/\/.*/s, '/')))]
+        const listing = await parts.listFolder(storeOf(keys), { prefix: utf8(at), most: 100, serializable: false })
+        assert.deepEqual(shown(listing), expected)
+        assert.equal(listing.hasMore, false)
+      },
+    ),
+  )
+})
+
+test('a folder costs a read, however many keys it has', async () => {
+  const keys = ['a', 'b', 'c'].flatMap((folder) => Array.from({ length: 3_000 }, (_, i) => `${folder}/${i}`))
+  const store = storeOf(keys)
+  const listing = await parts.listFolder(store, { prefix: utf8(''), most: 100, serializable: false })
+  assert.deepEqual(shown(listing), ['a/', 'b/', 'c/'])
+  assert.ok(store.reads() <= 4, `${store.reads()} reads`)
+  const first = await parts.listFolder(store, { prefix: utf8('a/'), most: 100, serializable: false })
+  assert.deepEqual([first.entries.length, first.hasMore], [100, true])
+})
+
+test('all files of a folder can be shown, although servers limit the length of a page', async () => {
+  const all = Array.from({ length: 2_500 }, (_, i) => ({ key: `2026/${10_000 + i}` }))
+  const buckets: Pick<Client['buckets'], 'files'> = {
+    files(_bucket, { prefix = '', after = '', limit = 0 } = {}) {
+      const rest = all.filter(({ key }) => key.startsWith(prefix) && key > after)
+      const entries = rest.slice(0, Math.min(limit, 1_000))
+      const last = entries.at(-1)
+      return Promise.resolve({ entries, ...(last && entries.length < rest.length && { next: last.key }) })
+    },
+  }
+  for (const most of [100, 1_600, 3_200]) {
+    const place = { bucket: 'photos', folder: '2026/' }
+    const { entries, next } = await parts.filesIn(buckets, place, most, new AbortController().signal)
+    assert.deepEqual([entries, next !== undefined], [all.slice(0, most), most < all.length])
+  }
+})
+
+test('a file whose path browsers would change is not downloaded, and a command is named', async () => {
+  const buckets = { address: () => assert.fail('it would be the address of another file') }
+  for (const key of ['..', './a', 'a/../b', 'a/.'])
+    await assert.rejects(parts.addressOf(buckets, 'photos', key), (error: Error) =>
+      error.message.startsWith(`type skein bucket get photos/${key} FILE instead, because`),
+    )
+})
+
+test('a lock and a claim to a job that have ended do not come back, because nobody would end them again', async () => {
+  const names = ['mails/claims/7', 'orders/1f', 'visits/ann']
+  const others = { value: utf8('x'), createRevision: 1, modRevision: 1, version: 1, lease: 0x1fn }
+  const then = names.map((name): KeyValue => Object.assign({ key: utf8(name) }, others))
+  const client = {
+    scan: ({ revision }: { readonly revision?: number }) => ({
+      async *pages() {
+        yield revision === undefined ? [] : then
+      },
+    }),
+  }
+  const plan = await parts.planRestore(client, { prefix: utf8(''), isKey: false, revision: 1 })
+  assert.deepEqual([plan.changes, plan.leased.map(({ key }) => text(key))], [[], ['visits/ann']])
+})
+
+test('the newest changes are found without reading an hour of a busy store', async () => {
+  const newest = 3_600_000
+  const others = { key: utf8('a'), value: new Uint8Array(), createRevision: 1, version: 1, lease: 0n }
+  for (const everyMs of [1, 10, 1_000, 60_000]) {
+    let read = 0
+    const client = {
+      /** One change each `everyMs`, with its time as its revision. */
+      async *history({ withinMs }: { readonly withinMs: number }) {
+        const oldest = withinMs === 0 ? 0 : Math.max(0, newest - withinMs)
+        const first = (Math.floor(oldest / everyMs) + 1) * everyMs
+        for (let modRevision = first; modRevision <= newest; modRevision += everyMs) {
+          read++
+          yield { kv: { ...others, modRevision } }
+        }
+      },
+    }
+    const asked = { prefix: utf8(''), isKey: false, most: 20 }
+    const { changes, hasMore } = await parts.readPast(client, asked, new AbortController().signal)
+    const expected = Array.from({ length: 20 }, (_, i) => newest - i * everyMs)
+    assert.deepEqual([changes.map(({ kv }) => kv.modRevision), hasMore], [expected, true])
+    assert.ok(read <= 4_000, `${read} changes were read, one each ${everyMs} ms`)
+  }
+})
+
+test('the newest of many changes that came at once are found without reading all of them', async () => {
+  const others = { key: utf8('a'), value: new Uint8Array(), createRevision: 1, version: 1, lease: 0n }
+  const [count, ageMs, everyMs] = [100_000, 1_800_000, 2]
+  let read = 0
+  const client = {
+    /** The last change was made half an hour ago. */
+    async *history({ withinMs }: { readonly withinMs: number }) {
+      const known = withinMs === 0 ? count : Math.min(count, Math.max(0, Math.floor((withinMs - ageMs) / everyMs)))
+      for (let modRevision = count - known + 1; modRevision <= count; modRevision++) {
+        read++
+        yield { kv: { ...others, modRevision } }
+      }
+    },
+  }
+  const asked = { prefix: utf8(''), isKey: false, most: 100 }
+  const { changes, hasMore } = await parts.readPast(client, asked, new AbortController().signal)
+  assert.deepEqual([changes.length, changes[0]?.kv.modRevision, hasMore], [100, count, true])
+  assert.ok(read < count / 3, `${read} changes were read`)
+})
+
+test('changes of one moment are found although they grow older during the search', async () => {
+  const others = { key: utf8('a'), value: new Uint8Array(), createRevision: 1, version: 1, lease: 0n }
+  const [count, atMs] = [5_000, performance.now() - 30_000]
+  const client = {
+    async *history({ withinMs }: { readonly withinMs: number }) {
+      await new Promise((resolve) => setTimeout(resolve, 60))
+      if (withinMs > 0 && performance.now() - withinMs >= atMs) return
+      for (let modRevision = 1; modRevision <= count; modRevision++) yield { kv: { ...others, modRevision } }
+    },
+  }
+  const asked = { prefix: utf8(''), isKey: false, most: 100 }
+  const { changes, hasMore } = await parts.readPast(client, asked, new AbortController().signal)
+  assert.deepEqual([changes.length, changes[0]?.kv.modRevision, hasMore], [100, count, true])
+})
+
+test('JSON that is laid out anew has the same texts and numbers', () => {
+  fc.assert(
+    fc.property(fc.json(), (json) => {
+      const laidOut = parts.layOut(json)
+      assert.deepEqual(JSON.parse(laidOut), JSON.parse(json))
+      assert.equal(laidOut.replaceAll(/\s/g, ''), json.replaceAll(/\s/g, ''))
+    }),
+  )
+  assert.equal(parts.layOut('{"id":1234567890123456789,"none":[]}'), '{\n  "id": 1234567890123456789,\n  "none": []\n}')
+})
+
+test('a text is edited as text only if a page gives the same bytes back', () => {
+  for (const text of ['a\nb', '\ufeffa']) assert.equal(parts.editableText(utf8(text)), text)
+  for (const bytes of [utf8('a\r\nb'), utf8('a\0'), Uint8Array.of(0xff)])
+    assert.equal(parts.editableText(bytes), undefined)
+})
+
+test('a difference has both texts in it', () => {
+  const lines = fc.array(fc.constantFrom('a', 'b', 'c', ''), { minLength: 1, maxLength: 12 })
+  fc.assert(
+    fc.property(lines, lines, (old, fresh) => {
+      const found = parts.diffLines(old.join('\n'), fresh.join('\n'))
+      const without = (kind: Line['kind']): string[] =>
+        found.filter((line) => line.kind !== kind).map(({ text }) => text)
+      assert.deepEqual([without('added'), without('removed')], [old, fresh])
+    }),
+  )
+  const kinds = parts.diffLines('a\nb\nc\nd', 'a\nc\nx\nd').map(({ kind }) => kind)
+  assert.deepEqual(kinds, ['same', 'removed', 'same', 'added', 'same'])
+})
+
+test('an address leads to the same place again, whatever its name is', () => {
+  const names = fc.uint8Array({ maxLength: 12 })
+  fc.assert(
+    fc.property(names, fc.option(names, { nil: undefined }), (place, item) => {
+      const hasItem = item !== undefined && item.length > 0
+      const route = { view: 'data', space: 'orders', place: place.slice(), ...(hasItem && { item: item.slice() }) }
+      const read = parts.readRoute(parts.hrefOf(route))
+      const plain = ({ place, item, ...others }: Route): unknown => [others, latin1(place), item && latin1(item)]
+      assert.deepEqual(plain(read), plain(route))
+    }),
+  )
+})
+
+/** Runs commands with a `skein` that prints what it gets. */
+function inShell(skein: string, commands: readonly string[]): readonly string[] {
+  const script = [`skein() { ${skein}; }`, ...commands.flatMap((command) => [command, String.raw`printf '\1'`])].join(
+    '\n',
+  )
+  return execFileSync('sh', { input: script, encoding: 'utf8' }).split('\u0001').slice(0, -1)
+}
+
+const HOSTILE = [
+  '',
+  ' ',
+  "it's",
+  '$HOME `id` $(id)',
+  '-x',
+  '--hex',
+  '!x',
+  'a\nb',
+  '\u202ex',
+  'ü',
+  '"',
+  '\\',
+  '*',
+  '~',
+  '#a',
+  'a) = "1"',
+]
+
+test('a shell takes the names in a command for what they are', () => {
+  const anything = fc.sample(fc.string({ unit: 'binary', maxLength: 8 }), { numRuns: 100, seed: 7 })
+  const names = [...HOSTILE, ...anything]
+  const commands = names.map((name) => parts.commandOf({ words: ['get'], keys: [utf8(name)] }) ?? assert.fail())
+  const told = inShell(String.raw`printf '%s\0' "$@"`, commands).map((words) => words.split('\0').slice(0, -1))
+  for (const [i, words] of told.entries()) {
+    const last = words.at(-1) ?? assert.fail()
+    const read = words.includes('--hex') && words[1] === '--hex' ? Buffer.from(last, 'hex').toString() : last
+    assert.equal(read, names[i])
+    assert.ok(!last.startsWith('-') || words.at(-2) === '--', commands[i])
+    assert.doesNotMatch(commands[i] ?? '', /\p{Cc}|\p{Cf}/u)
+  }
+})
+
+test('the command that saves a value writes the same', () => {
+  const anything = fc.sample(fc.string({ unit: 'binary', minLength: 1, maxLength: 8 }), { numRuns: 100, seed: 7 })
+  const names = [...HOSTILE.filter((name) => name !== ''), ...anything]
+  const commands = names.map((name) => parts.saveCommand('default', utf8(name), utf8(name), undefined) ?? assert.fail())
+  for (const [i, input] of inShell('cat', commands).entries()) {
+    const { compare, success } = parseTxn(input)
+    const [operation] = success
+    assert.equal(text(compare[0]?.key ?? new Uint8Array()), names[i])
+    assert.ok(operation?.type === 'put', input)
+    assert.deepEqual([text(operation.put.key), text(operation.put.value)], [names[i], names[i]])
+  }
+})
+
+test('only a whole command is offered to be copied', () => {
+  const join = 'Start it there with skein server --join, or remove it:'
+  assert.deepEqual(parts.adviceIn(`${join} skein member remove a1`), {
+    advice: join,
+    command: 'skein member remove a1',
+  })
+  for (const text of [
+    'Name an address that leads to it from here with --endpoints, or run skein doctor where the servers run.',
+    'Nothing to do: skein member list shows who votes.',
+    'replace the server: skein member replace OLD NEW HOST:PORT, then start the new one',
+  ])
+    assert.deepEqual(parts.adviceIn(text), { advice: text })
+})

@@ -1,0 +1,24 @@
+/** `skein drain` in clusters of real servers. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { skein, startSkein } from '../../src/cli/cli.testkit.ts'
+import { Skein } from '../../src/index.ts'
+import { startCluster, until } from '../support/cluster.testkit.ts'
+
+test('it ends if somebody undoes the drain while copies are still there', async (t) => {
+  const cluster = await startCluster(1)
+  t.after(() => cluster.close())
+  const client = Skein.connect({ endpoints: cluster.endpoints })
+  t.after(() => client.close())
+  await client.spaces.create('orders', { timeoutMs: 30_000 })
+  // There is no other server that could take the copy.
+  const at = ['--endpoints', cluster.endpoints.join(',')]
+  const draining = startSkein(['drain', 'S1', ...at])
+  await until(() => draining.stderr().includes('1 copy is still on S1: orders'))
+  const undone = await skein(['drain', 'S1', '--undo', ...at])
+  assert.equal(undone.code, 0, undone.stderr)
+  const { code } = await draining.ended()
+  assert.deepEqual([code, draining.stdout()], [1, ''], draining.stderr())
+  assert.match(draining.stderr(), /somebody has let S1 have copies again, and 1 copy is still on S1: orders\n/)
+  assert.match(draining.stderr(), /\(drain-undone; see: skein explain drain-undone\)/)
+})

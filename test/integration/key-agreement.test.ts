@@ -1,0 +1,45 @@
+/**
+ * Connections that somebody records today must stay secret when there are quantum computers. Node.js agrees on keys
+ * with X25519MLKEM768 if both sides know it, as long as nothing here names other groups.
+ */
+import assert from 'node:assert/strict'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import tls from 'node:tls'
+import { Skein } from '../../src/index.ts'
+import { freePorts } from '../../src/platform/world/node/index.ts'
+import { createAuthority } from '../support/certificates.testkit.ts'
+import { missing } from '../compatibility/etcd/etcd.testkit.ts'
+
+const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
+const isTooOld = major < 24 || (major === 24 && minor < 5)
+const skip = isTooOld ? 'Node.js knows X25519MLKEM768 from 24.5 on' : missing('openssl')
+
+test('a server and a client of today agree on keys that outlast quantum computers', { skip }, async (t) => {
+  const authority = createAuthority(t)
+  const dataDirectory = mkdtempSync(join(tmpdir(), 'skein-keys-'))
+  const [port] = await freePorts(1)
+  const address = `127.0.0.1:${port}`
+  const server = await Skein.start({
+    name: 'S1',
+    listen: address,
+    cluster: [{ name: 'S1', address }],
+    dataDirectory,
+    engine: 'memory',
+    thread: false,
+    clusterKey: new Uint8Array(32).fill(5),
+    tls: { files: { ...authority.issue('server'), ca: authority.ca } },
+  })
+  t.after(async () => {
+    await server.stop()
+    rmSync(dataDirectory, { recursive: true, force: true })
+  })
+  const options = { port: Number(port), host: '127.0.0.1', ca: readFileSync(authority.ca), ALPNProtocols: ['h2'] }
+  const socket = tls.connect(options)
+  t.after(() => socket.destroy())
+  await new Promise((resolve, reject) => socket.once('secureConnect', resolve).once('error', reject))
+  assert.equal(socket.getProtocol(), 'TLSv1.3')
+  assert.equal((socket.getEphemeralKeyInfo() as { name?: string }).name, 'X25519MLKEM768')
+})

@@ -1,0 +1,35 @@
+/** The question before the way back ends, on a pseudo-terminal that util-linux's `script` provides. */
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { test } from 'node:test'
+import { LEVELS, quote } from '../../src/platform/base/index.ts'
+import { MAIN, within } from '../../src/cli/cli.testkit.ts'
+import { startCluster } from '../support/cluster.testkit.ts'
+import { missing } from '../compatibility/etcd/etcd.testkit.ts'
+
+const skip = process.platform === 'linux' ? missing('script') : 'script has other options on this system'
+
+test('on a terminal the command asks, unless it has --yes', { skip }, async (t) => {
+  const cluster = await startCluster(1, { beginsAsOlder: true })
+  t.after(() => cluster.close())
+  /** Returns the exit code, whether the command has asked, and the level afterwards. */
+  const type = async (line: string, answer: string): Promise<readonly unknown[]> => {
+    const words = [process.execPath, MAIN, ...line.split(' '), '--endpoints', cluster.endpoints.join(',')]
+    const child = spawn('script', ['-qec', words.map(quote).join(' '), '/dev/null'])
+    t.after(() => child.kill())
+    let [printed, hasAsked] = ['', false]
+    child.stdout.on('data', (bytes: Buffer) => {
+      printed += bytes.toString()
+      if (hasAsked || !printed.includes('Continue?')) return
+      hasAsked = true
+      child.stdin.write(answer)
+    })
+    const [code] = (await within(once(child, 'close'), () => printed)) as [number]
+    return [code, hasAsked, cluster.servers[0]?.running.status().level]
+  }
+  assert.deepEqual(await type('role add a', '\r'), [1, true, 0])
+  assert.deepEqual(await type('role add a', '\u0003'), [1, true, 0])
+  assert.deepEqual(await type('role add a', 'y\r'), [0, true, LEVELS.auth])
+  assert.deepEqual(await type('bucket create photos --yes', ''), [0, false, LEVELS.files])
+})

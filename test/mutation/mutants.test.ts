@@ -1,0 +1,58 @@
+/** Checks that every mutant still applies and compiles. Otherwise the compiler would find it, and not the lab. */
+import assert from 'node:assert/strict'
+import { existsSync, readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { mutated, openWorkshop, WORKER } from '../../src/cli/lab/mutants.ts'
+import { mutantsTable } from '../../src/cli/lab/mutants-table.ts'
+import { SCENARIOS } from '../../src/lab/index.ts'
+import { MUTANTS } from './mutants.ts'
+
+const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
+
+test('each text occurs exactly once, and what is made of it compiles', () => {
+  const workshop = openWorkshop(ROOT, MUTANTS, false)
+  workshop.remove()
+  assert.deepEqual(workshop.complaints, [])
+})
+
+test('a build has the file that the threads run which look for mutants', () => {
+  assert.ok(existsSync(`${ROOT}dist/${WORKER}`))
+})
+
+test('mutants are many, and each has a name, and a scenario with a number of seeds or a test that there is', () => {
+  assert.ok(MUTANTS.length >= 40, String(MUTANTS.length))
+  assert.equal(new Set(MUTANTS.map(({ name }) => name)).size, MUTANTS.length)
+  const scenarios = new Set(SCENARIOS.map(({ name }) => name))
+  for (const mutant of MUTANTS) {
+    const { name, edits } = mutant
+    if (mutant.test === undefined) assert.ok(scenarios.has(mutant.scenario) && mutant.seeds > 0, name)
+    else assert.ok(readFileSync(`${ROOT}${mutant.test.file}`, 'utf8').includes(`('${mutant.test.name}'`), name)
+    assert.ok(edits.length > 0 && /^[a-z][a-z-]*$/.test(name), name)
+    for (const { text, replacement } of edits) assert.notEqual(text, replacement, name)
+  }
+})
+
+test('a text that is not there, or there twice, is no mutant', () => {
+  const edit = { file: 'a.ts', text: 'b', replacement: 'c' }
+  assert.equal(mutated('a b', [edit]), 'a c')
+  assert.throws(() => mutated('a', [edit]), /occurs 0 times/)
+  assert.throws(() => mutated('b b', [edit]), /occurs 2 times/)
+})
+
+test('the table is made of what was printed: the last line of a mutant counts, and one that was not run says so', () => {
+  const [one, two, three] = MUTANTS.filter(({ test: named }) => named === undefined)
+  assert.ok(one && two && three)
+  const line = (name: string, found: boolean, seeds: number): string => JSON.stringify({ name, found, seeds })
+  const table = mutantsTable(MUTANTS, [
+    line(one.name, false, 9),
+    'progress',
+    line(one.name, true, 1),
+    line(two.name, false, 4),
+  ])
+  const rowOf = (name: string): string => table.split('\n').find((row) => row.startsWith(`| \`${name}\``)) ?? ''
+  assert.match(rowOf(one.name), /\| 1 seed \|/)
+  assert.match(rowOf(two.name), /\| not within 4 seeds \|/)
+  assert.match(rowOf(three.name), /\| not run \|/)
+  assert.match(table, new RegExp(`Of ${MUTANTS.length} mutants 1 are found`))
+})

@@ -1,0 +1,89 @@
+/**
+ * Known mistakes in what applications rely on: rate limits, queues and locks while servers change and answers are lost.
+ */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+export const APPLICATION_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'limit-of-last-window',
+    mistake: 'what a caller used in one window of a rate limit still counts in the next one',
+    edits: [
+      {
+        file: 'src/client/shared/rate-rules.ts',
+        text: 'const used = use?.atMs === atMs ? use.used : 0\n    if (used',
+        replacement: 'const used = use?.used ?? 0\n    if (used',
+      },
+    ],
+    scenario: 'application',
+    check: 'limit-early',
+    seeds: 5,
+  },
+  {
+    name: 'job-taken-unawares',
+    mistake:
+      'a job stays with a worker that does not know of it, because the answer was lost with which it got the job',
+    edits: [
+      {
+        file: 'src/client/queue/free-jobs.ts',
+        text: 'readClaim(text(value)).mark !== mark) continue',
+        replacement: "readClaim(text(value)).mark !== '') continue",
+      },
+    ],
+    scenario: 'application',
+    check: 'job-stuck',
+    seeds: 5,
+  },
+  {
+    name: 'limit-counts-last-call',
+    mistake: 'of the calls that a large rate limit notes together only the last ones count',
+    edits: [
+      {
+        file: 'src/client/shared/rate-rules.ts',
+        text: 'count: cost + (same?.count ?? 0)',
+        replacement: 'count: cost',
+      },
+    ],
+    test: {
+      file: 'src/client/shared/rate-rules.test.ts',
+      name: 'no sliding window has more calls than its limit, however large that is',
+    },
+  },
+  {
+    name: 'job-waits-for-vanished',
+    mistake: 'a job waits for the worker that was woken for it, although that one has vanished and others are idle',
+    edits: [
+      {
+        file: 'src/cluster/member/requests/job-lines.ts',
+        text: 'const TAKES_MS = 50',
+        replacement: 'const TAKES_MS = 5_000',
+      },
+    ],
+    scenario: 'application',
+    check: 'job-late',
+    seeds: 4,
+  },
+  {
+    name: 'lock-freed-unseen',
+    mistake: 'a client that waits for a lock misses that it was released before the client began to watch',
+    edits: [
+      {
+        file: 'src/client/scope.ts',
+        text: '{ ...keys, startRevision: revision + 1, signal, noPut }',
+        replacement: '{ ...keys, signal, noPut }',
+      },
+    ],
+    scenario: 'application',
+    check: 'lock-wait',
+    seeds: 5,
+  },
+  {
+    name: 'watch-outlives-its-call',
+    mistake: 'the watches of a client that has gone are kept, and told of all changes',
+    edits: [
+      { file: 'src/api/etcd/watch-stream.ts', text: 'onCancel: () => close(open),', replacement: 'onCancel() {},' },
+    ],
+    scenario: 'broken',
+    check: 'held',
+    seeds: 3,
+  },
+]

@@ -1,0 +1,296 @@
+/** Mistakes in the client: in retries, in watches that continue at another server, in leases and in locks. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const LINE = 'src/client/locks/line.ts'
+
+export const CLIENT_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'duplicate-after-retry',
+    mistake: 'a write that its client sends again takes effect again',
+    edits: [
+      {
+        file: 'src/replication/replica/applying/apply-command.ts',
+        text: "if (earlier !== undefined) {\n      world.probe?.('resent-write-recognised')",
+        replacement: "if (earlier !== undefined && entry.index < 0) {\n      world.probe?.('resent-write-recognised')",
+      },
+    ],
+    scenario: 'kv',
+    check: 'revisions',
+    seeds: 40,
+  },
+  {
+    name: 'number-of-another',
+    mistake: 'a write under a number of a session that stands for another one gets that one’s answer, and no effect',
+    edits: [
+      {
+        file: 'src/replication/replica/proposals/sessions.ts',
+        text: 'if (known.print !== print) {',
+        replacement: 'if (known.revision < 0) {',
+      },
+    ],
+    scenario: 'kv',
+    check: 'revisions',
+    seeds: 40,
+  },
+  {
+    name: 'resent-under-new-number',
+    mistake: 'the client numbers a write anew when it sends it again',
+    edits: [
+      {
+        file: 'src/client/calls/claim.ts',
+        text: 'if (this.#slot === undefined && !isOpen) this.#slot = this.#sessions.take(server)',
+        replacement: 'this.#slot = this.#sessions.take(server)',
+      },
+    ],
+    scenario: 'clash',
+    check: 'revisions',
+    seeds: 10,
+  },
+  {
+    name: 'resent-without-session',
+    mistake: 'the client sends a write again that no server can recognise',
+    edits: [
+      {
+        file: 'src/client/calls/claim.ts',
+        text: 'if (!isOpen) this.release()\n      return isOpen ? undefined : this.#metadata',
+        replacement: 'return this.#metadata',
+      },
+      { file: 'src/client/calls/claim.ts', text: 'return this.#slot !== undefined\n', replacement: 'return true\n' },
+    ],
+    scenario: 'clash',
+    check: 'revisions',
+    seeds: 15,
+  },
+  {
+    name: 'unknown-called-failed',
+    mistake: 'the client reports the last refusal though an earlier attempt may have taken effect',
+    edits: [
+      {
+        file: 'src/client/calls/attempts.ts',
+        text: "if (open === undefined || last.code === 'outcome-unknown') return last",
+        replacement: 'if (open === undefined || last.message.length > 0) return last',
+      },
+    ],
+    test: {
+      file: 'src/client/calls/asking.test.ts',
+      name: 'a refusal after a lost attempt says nothing about that one',
+    },
+  },
+  {
+    name: 'late-server-waited-for',
+    mistake: 'the client waits for a server that is cut off from the leader, though others would answer',
+    edits: [
+      {
+        file: 'src/client/calls/attempts.ts',
+        text: 'const LATE_AFTER_MS = 1_000',
+        replacement: 'const LATE_AFTER_MS = 60_000',
+      },
+    ],
+    scenario: 'half-cut',
+    check: 'patience',
+    seeds: 10,
+  },
+  {
+    name: 'waiter-gives-up-after-compaction',
+    mistake: 'whoever waits for a lock gives up if he was cut off while the history since then was compacted',
+    edits: [
+      {
+        file: 'src/client/scope.ts',
+        text: "!['compacted', 'wrong-cluster'].includes(error.code)",
+        replacement: "!['wrong-cluster'].includes(error.code)",
+      },
+    ],
+    scenario: 'waiting',
+    check: 'turn',
+    seeds: 3,
+  },
+  {
+    name: 'watch-lost-on-failover',
+    mistake: 'a watch goes on at the next server from that server’s revision, not from its own',
+    edits: [
+      {
+        file: 'src/client/watches/watch.ts',
+        text: 'if (next === 0) next = beginning.after(revision, found)',
+        replacement: 'next = revision + 1',
+      },
+    ],
+    scenario: 'watch',
+    check: 'watch-order',
+    seeds: 5,
+  },
+  {
+    name: 'watch-resumes-one-early',
+    mistake: 'a watch asks the next server for the last revision again, and takes what it knows',
+    edits: [
+      {
+        file: 'src/client/watches/watch.ts',
+        text: 'create: () => createRequest(options, interval, next)',
+        replacement: 'create: () => createRequest(options, interval, next > 1 ? next - 1 : next)',
+      },
+      { file: 'src/client/watches/watch.ts', text: '.filter(({ kv }) => kv.modRevision >= next)', replacement: '' },
+    ],
+    scenario: 'watch',
+    check: 'watch-order',
+    seeds: 5,
+  },
+  {
+    name: 'lease-counted-from-answer',
+    mistake: 'the client counts a lease from the answer, not from the question',
+    edits: [
+      {
+        file: 'src/client/leases/leases.ts',
+        text: 'validUntilMs: askedMs + ttlMs,',
+        replacement: 'validUntilMs: world.clock.monotonicMs() + ttlMs,',
+      },
+    ],
+    test: {
+      file: 'src/client/leases/leases.test.ts',
+      name: 'it is counted from when it was asked for, however late the answer comes',
+    },
+  },
+  {
+    name: 'lock-after-any-change',
+    mistake: 'whoever waits for a lock takes it when the one before it in the line is gone, whoever holds it',
+    edits: [
+      {
+        file: LINE,
+        text: 'await nextChange(client, { key: found.kv.key }, found.revision, scope.signal, true)',
+        replacement:
+          'return void (await nextChange(client, { key: found.kv.key }, found.revision, scope.signal, true))',
+      },
+    ],
+    scenario: 'lock',
+    check: 'lock-order',
+    seeds: 60,
+  },
+  {
+    name: 'lock-not-fenced',
+    mistake: 'the comparison that should hold while the lock is held always holds',
+    edits: [
+      {
+        file: 'src/client/locks/held.ts',
+        text: 'held: stillThere(place),',
+        replacement: 'held: stillThere({ key: new Uint8Array(1), token: 0 }),',
+      },
+    ],
+    scenario: 'lock',
+    check: 'lock-order',
+    seeds: 10,
+  },
+  {
+    name: 'lock-neighbour-unseen',
+    mistake: 'who takes its place in the line right after another does not see that one',
+    edits: [
+      {
+        file: 'src/protocol/wire/line-keys.ts',
+        text: 'createRevision < revision)',
+        replacement: 'createRevision < revision - 1)',
+      },
+    ],
+    scenario: 'lock',
+    check: 'lock-order',
+    seeds: 20,
+  },
+  {
+    name: 'job-completed-by-former-worker',
+    mistake: 'a worker completes a job that it has lost to another one',
+    edits: [
+      {
+        file: 'src/client/queue/hold.ts',
+        text: '.if(...all.map(({ hold }) => hold.held))',
+        replacement: '.if()',
+      },
+    ],
+    test: {
+      file: 'src/client/queue/job-queue.test.ts',
+      name: 'a worker that has lost its job is told, and cannot complete it',
+    },
+  },
+  {
+    name: 'job-claimed-twice',
+    mistake: 'a worker takes a job that another one has',
+    edits: [
+      {
+        file: 'src/client/queue/claims.ts',
+        text: '      versionOf(claim, COMPARE_RESULT.equal),\n',
+        replacement: '',
+      },
+      {
+        file: 'src/client/queue/look.ts',
+        text: '.filter(({ id }) => !taken.has(id))',
+        replacement: '.filter(({ id }) => !taken.has(`not ${id}`))',
+      },
+    ],
+    test: {
+      file: 'src/client/queue/job-queue.test.ts',
+      name: 'a job that one worker has is given to no other one if clients choose',
+    },
+  },
+  {
+    name: 'job-before-its-time',
+    mistake: 'jobs with a delay are given to the first who asks',
+    edits: [
+      {
+        file: 'src/client/queue/free-jobs.ts',
+        text: 'seen.due.some(({ atMs }) => atMs <= world.clock.wallMs())',
+        replacement: 'seen.due.some(({ atMs }) => atMs > 0)',
+      },
+      {
+        file: 'src/client/queue/due.ts',
+        text: 'due.filter(({ atMs }) => atMs <= nowMs)',
+        replacement: 'due.filter(({ atMs }) => atMs > 0)',
+      },
+      {
+        file: 'src/client/queue/taking.ts',
+        text: 'about.atMs > session.world.clock.wallMs()',
+        replacement: 'about.atMs < 0',
+      },
+    ],
+    scenario: 'queue',
+    check: 'queue-early',
+    seeds: 10,
+  },
+  {
+    name: 'job-tried-once-more',
+    mistake: 'a job is tried once more than it may be',
+    edits: [
+      {
+        file: 'src/client/queue/records.ts',
+        text: 'return about.version - about.value.writes',
+        replacement: 'return about.version - about.value.writes - 1',
+      },
+    ],
+    scenario: 'queue',
+    check: 'queue-tries',
+    seeds: 40,
+  },
+  {
+    name: 'counter-not-compared',
+    mistake: 'a counter is written whatever others have made of it meanwhile',
+    edits: [
+      {
+        file: 'src/client/shared/cell.ts',
+        text: "view.when('').modRevision.equals(known?.modRevision ?? 0)",
+        replacement: "view.when('').modRevision.notEquals(-1 - (known?.modRevision ?? 0))",
+      },
+    ],
+    scenario: 'counter',
+    check: 'counter',
+    seeds: 20,
+  },
+  {
+    name: 'limit-forgotten',
+    mistake: 'what a subject has used of its limit is forgotten when another client writes it',
+    edits: [
+      {
+        file: 'src/client/shared/cell.ts',
+        text: 'cell.known = result.succeeded ? { value, modRevision: revision } : result.results[0]',
+        replacement:
+          'cell.known = result.succeeded ? { value, modRevision: revision } : result.results[0] && { value: known?.value, modRevision: result.results[0].modRevision }',
+      },
+    ],
+    scenario: 'limit',
+    check: 'limit-over',
+    seeds: 20,
+  },
+]

@@ -1,0 +1,196 @@
+/** Known mistakes in the writes of devices. Random histories of devices and copies must find each of them. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const HISTORIES = {
+  test: {
+    file: 'src/client/offline/device.test.ts',
+    name: 'writes apply exactly once despite message loss',
+  },
+} as const
+
+const LOSSES = {
+  test: {
+    file: 'src/client/offline/losses.test.ts',
+    name: 'the client resends writes lost with a disk, unless they were reported as replicated',
+  },
+} as const
+
+export const DEVICE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'device-late-attempt',
+    mistake:
+      'a copy takes an attempt that it has refused before, although the device has sent the writes elsewhere since',
+    edits: [
+      {
+        file: 'src/replication/crdt/devices.ts',
+        text: 'batch.door === door && batch.attempt > (refused.get(latin1(batch.device)) ?? 0)',
+        replacement: 'batch.door === door',
+      },
+    ],
+    test: {
+      file: 'src/replication/crdt/devices.test.ts',
+      name: 'a rejected attempt stays fenced, and a later attempt is accepted',
+    },
+  },
+  {
+    name: 'device-replaces-unseen',
+    mistake: 'a write of a device replaces everything that the copy has, also what the device had not seen',
+    edits: [
+      {
+        file: 'src/replication/crdt/devices.ts',
+        text: 'const asked = { ...operation, seen: [...seen, ...ownSeen] }',
+        replacement: 'const asked = { ...operation, unseen: [...seen, ...ownSeen] }',
+      },
+    ],
+    ...HISTORIES,
+  },
+  {
+    name: 'device-asks-anybody',
+    mistake: 'a batch without an answer goes to the next server that the device reaches',
+    edits: [
+      {
+        file: 'src/client/offline/sending.ts',
+        text: '      target = { life, server, door }\n',
+        replacement:
+          '      target = { life, server, door }\n      if (state.batch !== undefined) state.batch = { ...state.batch, ...target }\n',
+      },
+    ],
+    ...HISTORIES,
+  },
+  {
+    name: 'device-taken-write-vanishes',
+    mistake: 'a write leaves the screen when a server has taken it, and comes back with the news of others',
+    edits: [
+      {
+        file: 'src/client/offline/outcomes.ts',
+        text: 'return state.mirror.includes(name) ? arrived(',
+        replacement: "return name !== '' ? arrived(",
+      },
+    ],
+    test: {
+      file: 'src/client/offline/answers.test.ts',
+      name: 'an accepted write stays visible until cached, and later writes refer to its dot',
+    },
+  },
+  {
+    name: 'device-batch-lost-unasked',
+    mistake:
+      'a copy that was started again decides alone what became of a batch, although its log may have lost it and others may have it',
+    edits: [
+      {
+        file: 'src/replication/crdt/devices.ts',
+        text: 'if (batch.door !== door) return look()',
+        replacement: 'if (batch.door !== door) return decide(batch, true, done)',
+      },
+    ],
+    ...LOSSES,
+  },
+  {
+    name: 'device-forgets-too-early',
+    mistake: 'a device forgets a write that it has read back, although only one copy has it',
+    edits: [
+      {
+        file: 'src/client/offline/keeping.ts',
+        text: 'if (isAlone) keep(',
+        replacement: 'if (isAlone && id === 0) keep(',
+      },
+    ],
+    ...LOSSES,
+  },
+  {
+    name: 'device-forgets-own-write',
+    mistake: 'after a disk was lost, a device sends a text again that its next one had replaced, and both stay',
+    edits: [
+      {
+        file: 'src/client/offline/outcomes.ts',
+        text: '      if (answer.known < lastBefore(batch)) sendAgain(',
+        replacement:
+          '      for (const name of answer.lacking) forget(state, name, records)\n      if (answer.known < lastBefore(batch)) sendAgain(',
+      },
+    ],
+    test: { file: 'src/client/offline/answers.test.ts', name: 'writes that all replicas lost with a disk are resent' },
+  },
+  {
+    name: 'device-decided-elsewhere',
+    mistake: 'a server answers for the one that was asked, which may still take the batch',
+    edits: [
+      {
+        file: 'src/api/etcd/devices.ts',
+        text: 'if (!isHere && server !== 0n && copy.isAt(memberId(server)))',
+        replacement: 'if (!isHere && server !== 0n && copy.isAt(memberId(server)) && life === 0n)',
+      },
+    ],
+    test: {
+      file: 'test/integration/devices.test.ts',
+      name: 'a batch is taken by the server that it names, whichever one passes it on',
+    },
+  },
+  {
+    name: 'device-noted-later',
+    mistake: 'what a device has sent is noted in an entry of the log after that of its writes',
+    edits: [
+      {
+        file: 'src/replication/crdt/devices.ts',
+        text: '        return taken.changes\n',
+        replacement:
+          '        writes.add({ sizeBytes: 256, make: () => taken.changes.slice(-1), done() {} })\n        return taken.changes.slice(0, -1)\n',
+      },
+    ],
+    ...HISTORIES,
+  },
+  {
+    name: 'device-vector-apart',
+    mistake: 'a device stores what it has seen before the values that belong to it',
+    edits: [
+      {
+        file: 'src/client/offline/pulling.ts',
+        text: '    if (seen.length > 0 || isReset) note.seen(records, state.mirror.seen)\n',
+        replacement:
+          '    const apart: Records = new Map()\n    note.seen(apart, state.mirror.seen)\n    commit(state, apart)\n',
+      },
+    ],
+    test: {
+      file: 'src/client/offline/answers.test.ts',
+      name: 'values and the version vector are stored atomically',
+    },
+  },
+  {
+    name: 'device-batch-grows',
+    mistake: 'a new write joins the batch that was sent already',
+    edits: [
+      {
+        file: 'src/client/offline/batches.ts',
+        text: 'const sent = ids.flatMap((id) => state.writes.get(id) ?? [])',
+        replacement: 'const sent = Array.from(state.writes.values()).filter(({ name }) => name === undefined)',
+      },
+    ],
+    ...HISTORIES,
+  },
+  {
+    name: 'device-number-not-stored',
+    mistake: 'a device goes on under the same id when its store has failed, so that numbers are used twice',
+    edits: [
+      {
+        file: 'src/client/offline/senders.ts',
+        text: 'toBase64(bytes.map((byte) => byte ^ 0xff))',
+        replacement: 'toBase64(bytes)',
+      },
+    ],
+    test: {
+      file: 'src/client/offline/answers.test.ts',
+      name: 'after a store failure, new writes use the fallback id and stored ones are held back',
+    },
+  },
+  {
+    name: 'device-store-not-in-order',
+    mistake: 'a slow store takes what is newer, although it has not taken what was before',
+    edits: [
+      {
+        file: 'src/client/offline/device.ts',
+        text: 'store: inOrder(surroundings.store)',
+        replacement: 'store: surroundings.store',
+      },
+    ],
+    test: { file: 'src/client/offline/device.test.ts', name: 'slow commits cause no duplicates or lost writes' },
+  },
+]

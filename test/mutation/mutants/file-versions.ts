@@ -1,0 +1,142 @@
+/** Mistakes with old versions of files, and with the rules that end them. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const found = (check: string, seeds: number): { scenario: string; check: string; seeds: number } => ({
+  scenario: 'files',
+  check,
+  seeds,
+})
+
+export const FILE_VERSION_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'files-version-overwritten',
+    mistake: 'a server that has not heard that a bucket keeps versions writes over the current one',
+    edits: [
+      { file: 'src/objects/s3/versions/settings.ts', text: 'deleting(bucketKey(bucket)),', replacement: '' },
+      { file: 'src/objects/s3/writing.ts', text: 'neverKept(ask.bucket), ', replacement: '' },
+    ],
+    ...found('version', 30),
+  },
+  {
+    name: 'files-late-write-replaces-version',
+    mistake: 'a bucket that keeps versions still has the record that writes of older servers demand',
+    edits: [{ file: 'src/objects/s3/versions/settings.ts', text: 'deleting(bucketKey(bucket)),', replacement: '' }],
+    test: {
+      file: 'src/objects/s3/versions/settings.test.ts',
+      name: 'a late write of an older server takes no effect once a bucket keeps versions, and a late bucket hides none',
+    },
+  },
+  {
+    name: 'files-marker-frees-parts',
+    mistake: 'a delete marker frees the content of the version that it hides',
+    edits: [
+      {
+        file: 'src/objects/s3/versions/steps.ts',
+        text: '...(content === undefined && !isNull ? []',
+        replacement: '...(content === undefined && !isNull ? freeing(nullBlobs)',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/versions/versions.test.ts',
+      name: 'a bucket whose versions are switched on and off answers as a plain list of versions would',
+    },
+  },
+  {
+    name: 'files-null-twice',
+    mistake: 'a new null version does not take the place of an old one',
+    edits: [
+      {
+        file: 'src/objects/s3/versions/steps.ts',
+        text: "isNull && oldNull !== '' ?",
+        replacement: "isNull && oldNull === '!' ?",
+      },
+    ],
+    ...found('past', 10),
+  },
+  {
+    name: 'files-next-not-compared',
+    mistake: 'an old version becomes the current one again although it was removed meanwhile',
+    edits: [
+      {
+        file: 'src/objects/s3/versions/removing.ts',
+        text: 'newest === undefined ? [] : [unchanged(newest.key, newest.modRevision)]',
+        replacement: 'newest === undefined ? [] : [unchanged(newest.key, newest.modRevision)].slice(1)',
+      },
+    ],
+    ...found('past', 30),
+  },
+  {
+    name: 'files-id-comes-again',
+    mistake: 'a name that begins anew gets the ids of versions that were removed',
+    edits: [
+      {
+        file: 'src/objects/metadata/versions.ts',
+        text: 'return own + random.slice(0, ID_DIGITS - NUMBER_DIGITS)',
+        replacement: "return own + random.replaceAll(/./g, '0').slice(0, ID_DIGITS - NUMBER_DIGITS)",
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/versions/versions.test.ts',
+      name: 'a bucket whose versions are switched on and off answers as a plain list of versions would',
+    },
+  },
+  {
+    name: 'files-versions-same-time',
+    mistake: 'two versions of a name that follow each other at once have the same time',
+    edits: [
+      {
+        file: 'src/objects/s3/versions/steps.ts',
+        text: 'Math.max(made.modifiedMs, (current?.modifiedMs ?? 0) + 1)',
+        replacement: 'Math.max(made.modifiedMs, current?.modifiedMs ?? 0)',
+      },
+    ],
+    ...found('times', 100),
+  },
+  {
+    name: 'files-undelete-over-new',
+    mistake: 'a file that is put back hides what was written meanwhile',
+    edits: [
+      {
+        file: 'src/objects/s3/versions/undelete.ts',
+        text: 'unchanged(markerKey(ask.bucket, ask.key), marker.modRevision),',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/versions/undelete.test.ts',
+      name: 'a file that is written while an old one is put back stays',
+    },
+  },
+  {
+    name: 'files-rule-by-own-clock',
+    mistake: 'rules go by the clock of the server that applies them',
+    edits: [{ file: 'src/server/files.ts', text: 'clock: server.clock }', replacement: 'clock: world.clock }' }],
+    ...found('rule', 30),
+  },
+  {
+    name: 'files-rule-counts-markers',
+    mistake: 'markers count towards the number of old versions that a rule leaves',
+    edits: [
+      {
+        file: 'src/objects/s3/rules/walk.ts',
+        text: 'if (!isLatest && !head.isMarker) newer++',
+        replacement: 'if (!isLatest) newer++',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/versions/undelete.test.ts',
+      name: 'a number of old versions stays, and markers do not count',
+    },
+  },
+  {
+    name: 'files-check-skips-versions',
+    mistake: 'the check of all files leaves out the content of versions that have an id',
+    edits: [
+      { file: 'src/objects/s3/checking.ts', text: '[LISTS, NAMED_LISTS] as const', replacement: '[LISTS] as const' },
+    ],
+    test: {
+      file: 'src/objects/s3/checking.test.ts',
+      name: 'every file that is lost or endangered is named once, in pages that come in time',
+    },
+  },
+]

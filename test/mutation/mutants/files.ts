@@ -1,0 +1,380 @@
+/**
+ * Mistakes with files: a condition that holds too early, a write that counts twice or too late, and reads of old or
+ * foreign content.
+ */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const found = (check: string, seeds: number): { scenario: string; check: string; seeds: number } => ({
+  scenario: 'files',
+  check,
+  seeds,
+})
+
+export const FILES_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'files-condition-judged-before',
+    mistake: 'the condition of a write is judged before the transaction, and not in it',
+    edits: [
+      {
+        file: 'src/objects/s3/writing.ts',
+        text: '[unchanged(headKey(ask.bucket, ask.key), seen.modRevision)]',
+        replacement: '[unchanged(headKey(ask.bucket, ask.key), seen.modRevision)].slice(1)',
+      },
+    ],
+    ...found('lock', 10),
+  },
+  {
+    name: 'files-winner-locked-out',
+    mistake:
+      'a client that has created an object, and asks again because the answer was lost, is told that there is one',
+    edits: [
+      {
+        file: 'src/objects/s3/writing.ts',
+        text: "invocation !== '' && head?.invocation === invocation",
+        replacement: "invocation === '' && head?.invocation === invocation",
+      },
+    ],
+    ...found('lock', 30),
+  },
+  {
+    name: 'files-late-write-counts',
+    mistake: 'a write that was held up between the servers replaces what its client has written since',
+    edits: [
+      {
+        file: 'src/objects/s3/writing.ts',
+        text: 'tries > 1 ? heads.map(',
+        replacement: 'tries > TRIES ? heads.map(',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/writing.test.ts',
+      name: 'a write without conditions leaves an object alone that is newer, unless its client is still there',
+    },
+  },
+  {
+    name: 'files-read-from-any-copy',
+    mistake: 'an object is read from a copy that may be behind',
+    edits: [
+      {
+        file: 'src/objects/metadata/transactions.ts',
+        text: 'limit, withoutCount: true }',
+        replacement: 'limit, withoutCount: true, serializable: true }',
+      },
+    ],
+    ...found('linearizable', 30),
+  },
+  {
+    name: 'files-answered-after-one-disk',
+    mistake: 'a blob of an object counts once one server has it on disk',
+    edits: [{ file: 'src/platform/base/defaults.ts', text: 'SAFE_COPIES = 2', replacement: 'SAFE_COPIES = 1' }],
+    ...found('outlives', 10),
+  },
+  {
+    name: 'files-one-disk-while-growing',
+    mistake: 'one disk is enough for a blob until a second copy has everything',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/records.ts',
+        text: 'Math.max(1, count(able()))',
+        replacement: 'neededCopies(record)',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/records.test.ts',
+      name: 'while a cluster of one server grows, a blob needs a second disk as soon as there is one',
+    },
+  },
+  {
+    name: 'files-removed-after-a-stale-read',
+    mistake: 'a file is removed because a copy of the space that may be behind has no record of it',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/shard-reading.ts',
+        text: '[range(shardKey(number)), ...pages]',
+        replacement: '[range(shardKey(number)), ...pages].map((one) => ({ ...one, serializable: true }))',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/keeper.test.ts',
+      name: 'a file stays that a copy of the space for files which is behind does not know yet',
+    },
+  },
+  {
+    name: 'files-of-another-life-removed',
+    mistake: 'the content of an earlier life of the space is taken for surplus',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/shards.ts',
+        text: 'openChunks(life.value.toString(16))',
+        replacement: "openChunks('all')",
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/lives.test.ts',
+      name: 'a server removes no content of another life of the space for files',
+    },
+  },
+  {
+    name: 'files-copy-stays-early',
+    mistake: 'a copy of a shard counts as whole before it has every blob',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/keeper.ts',
+        text: 'if (compared.late > 0) return',
+        replacement: 'if (compared.late < 0) return',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/keeper.test.ts',
+      name: 'a copy stays only once it has everything that exists',
+    },
+  },
+  {
+    name: 'files-part-not-compared',
+    mistake: 'an object names a blob without a look at whether it still exists, and whether its shard has moved',
+    edits: [
+      {
+        file: 'src/objects/s3/writing.ts',
+        text: 'compare: [isFirst(blobKey(blob)), unchanged(shardKey(blob.shard), blob.shardRevision)]',
+        replacement: 'compare: [isFirst(blobKey(blob)), unchanged(shardKey(blob.shard), blob.shardRevision)].slice(2)',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/copying.test.ts',
+      name: 'an object never names a blob whose record is gone, or whose shard has moved',
+    },
+  },
+  {
+    name: 'files-copy-frees-content',
+    mistake: 'the content of an object that is copied onto itself is freed',
+    edits: [
+      {
+        file: 'src/objects/s3/writing.ts',
+        text: 'if (head !== undefined && content === undefined) return',
+        replacement: 'if (head !== undefined && content === undefined && blobs.length === 0) return',
+      },
+    ],
+    test: { file: 'src/objects/s3/copying.test.ts', name: 'an object that is copied onto itself keeps its content' },
+  },
+  {
+    name: 'objects-metadata-of-old-content',
+    mistake: 'a copy onto itself writes its metadata although the content was replaced meanwhile',
+    edits: [
+      {
+        file: 'src/objects/s3/writing.ts',
+        text: 'judge(context, change, now.value, done) : done(CHANGED)',
+        replacement: 'judge(context, change, now.value, done) : write(context, change, now.value, done)',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/copy-requests.test.ts',
+      name: 'a copy onto itself never undoes a concurrent write or deletion',
+    },
+  },
+  {
+    name: 'objects-copy-undoes-deletion',
+    mistake: 'in a bucket with versions, a copy onto itself does not check that its source is still current',
+    edits: [
+      {
+        file: 'src/objects/s3/versions/writing.ts',
+        text: 'basis.modRevision !== state.revisions[0]',
+        replacement: 'basis.modRevision < 0',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/copy-requests.test.ts',
+      name: 'a copy onto itself never undoes a concurrent write or deletion',
+    },
+  },
+  {
+    name: 'objects-replaced-server-leaves',
+    mistake: 'a replaced server is removed while it still has blobs',
+    edits: [
+      {
+        file: 'src/replication/replica/members/member-changes.ts',
+        text: 'context.mayHaveFiles(server))',
+        replacement: 'false)',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/leaving-servers.long.test.ts',
+      name: 'a replaced server stays a member until its objects are on three others',
+    },
+  },
+  {
+    name: 'objects-drained-replicas-count',
+    mistake: 'replicas on servers that were drained during an upload count towards its durability',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/records.ts',
+        text: 'return count(having) >=',
+        replacement: 'return having.length >=',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/leaving-servers.long.test.ts',
+      name: 'an object survives the drain of its receivers',
+    },
+  },
+  {
+    name: 'objects-outer-prefix-ignored',
+    mistake: 'a lifecycle rule with a prefix beside an empty filter expires the whole bucket',
+    edits: [{ file: 'src/objects/s3/rules/filter.ts', text: ", ...conditionsOf(rule, 'Prefix')]", replacement: ']' }],
+    test: {
+      file: 'src/objects/s3/rules/rules.test.ts',
+      name: 'a rule that an older version has stored never expires more than it did, and is reported',
+    },
+  },
+  {
+    name: 'files-name-not-durable',
+    mistake: 'a chunk is answered before the directory with its name is on disk',
+    edits: [
+      {
+        file: 'src/storage/blobs/blob-writer.ts',
+        text: '(ended) => disk.syncDirectory(directoryOf(context, blob.shard), ended)',
+        replacement: '(ended) => disk.makeDirectory(directoryOf(context, blob.shard), ended)',
+      },
+    ],
+    test: {
+      file: 'src/storage/blobs/store.test.ts',
+      name: 'a completed blob survives a crash, and incomplete ones leave no partial chunk',
+    },
+  },
+  {
+    name: 'files-last-block-unchecked',
+    mistake: 'the checksum of the last block of a chunk is not compared',
+    edits: [
+      {
+        file: 'src/storage/blobs/layout.ts',
+        text: 'content.length === 0 || readU32',
+        replacement: 'content.length === 0 || (at + step < bytes.length && readU32',
+      },
+      {
+        file: 'src/storage/blobs/layout.ts',
+        text: 'seedOf(context, name, number)))',
+        replacement: 'seedOf(context, name, number))))',
+      },
+    ],
+    test: { file: 'src/storage/blobs/store.test.ts', name: 'no byte of a corrupt block is returned' },
+  },
+  {
+    name: 'files-changed-on-the-way',
+    mistake: 'a server takes what another one sends without comparing the checksum',
+    edits: [
+      {
+        file: 'src/protocol/wire/summed-stream.ts',
+        text: 'if (sum !== readU32(head, 4)) return false',
+        replacement: 'sum = readU32(head, 4)',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/changed-bytes.test.ts',
+      name: 'flipped bits on the way between servers are neither stored nor served',
+    },
+  },
+  {
+    name: 'files-moved-to-full-disk',
+    mistake: 'a copy of files moves to a server that takes no more of them',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/rooms.ts',
+        text: 'roomAndOne === 0 ? ENDLESS : roomAndOne - 1',
+        replacement: 'roomAndOne < 0 ? roomAndOne : ENDLESS',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/rooms.test.ts',
+      name: 'a copy that has come since the servers were asked takes room there',
+    },
+  },
+  {
+    name: 'files-late-part-stays',
+    mistake: 'a blob that comes after its record has gone stays for a day',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/deletions.ts',
+        text: 'has: ({ id }) => known.has(id)',
+        replacement: 'has: () => false',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/keeper.test.ts',
+      name: 'a blob whose record has gone does not stay, whether it is still being written or comes later',
+    },
+  },
+  {
+    name: 'backup-forgets-too-much',
+    mistake: 'forgetting old backups also removes the content of files that later ones need',
+    edits: [
+      {
+        file: 'src/ops/backup/forget.ts',
+        text: 'if (needed.has(name)) continue',
+        replacement: "if (needed.has(name) && name.startsWith('pieces/')) continue",
+      },
+    ],
+    scenario: 'backups',
+    check: 'restored',
+    seeds: 2,
+  },
+  {
+    name: 'prune-lists-before-lock',
+    mistake:
+      'pruning lists the backups before it has the lock, and deletes the content of one that completes meanwhile',
+    edits: [
+      { file: 'src/ops/backup/forget.ts', text: 'const all = await readMoments(context)', replacement: '' },
+      {
+        file: 'src/ops/backup/forget.ts',
+        text: 'const lock = await takeLock(',
+        replacement: 'const all = await readMoments(context); const lock = await takeLock(',
+      },
+    ],
+    test: {
+      file: 'src/ops/backup/forget.test.ts',
+      name: 'a backup that completes while pruning waits for the lock keeps its content',
+    },
+  },
+  {
+    name: 'restore-overwrites-new-object',
+    mistake: 'a restore replaces an object that was written after the restore had found its key free',
+    edits: [
+      {
+        file: 'src/objects/s3/saving/restored-file.ts',
+        text: 'if (there !== undefined && !replaces)',
+        replacement: 'if (there !== undefined && !replaces && there.modRevision < heldSince)',
+      },
+    ],
+    test: {
+      file: 'src/ops/backup/restore.test.ts',
+      name: 'an object that is written while it is being restored stays, with or without versioning',
+    },
+  },
+  {
+    name: 'backup-reads-names-once',
+    mistake: 'a backup lacks the files that were deleted while it was made',
+    edits: [
+      {
+        file: 'src/ops/backup/save.ts',
+        text: '[last.listing, first.listing]',
+        replacement: '[last.listing]',
+      },
+    ],
+    scenario: 'backups',
+    check: 'restored',
+    seeds: 3,
+  },
+  {
+    name: 'backup-lock-sleeps',
+    mistake: 'a command whose machine has slept goes on removing content, although another one has taken over',
+    edits: [
+      {
+        file: 'src/ops/backup/context.ts',
+        text: 'clock.wallMs() - wallMs)',
+        replacement: 'clock.wallMs() - clock.wallMs() - wallMs)',
+      },
+    ],
+    test: {
+      file: 'src/ops/backup/lock.test.ts',
+      name: 'a command whose machine has slept learns that another one has taken over, before it removes anything',
+    },
+  },
+]

@@ -1,0 +1,247 @@
+/**
+ * Mistakes that only some checks of the lab look for: what servers say about themselves, what their small files hold,
+ * holders that die, addresses that change, and members that are changed again before they start.
+ */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const READINESS = 'src/cluster/member/members/readiness.ts'
+
+export const LAB_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'ready-for-ever',
+    mistake: 'a server that had caught up once calls itself ready, however far behind it is',
+    edits: [
+      {
+        file: READINESS,
+        text: "return caughtUpMs === undefined || isLate() ? 'catching up' : undefined",
+        replacement: 'return undefined',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/readiness.test.ts',
+      name: 'a server that falls behind later says so, and is ready again once it has caught up',
+    },
+  },
+  {
+    name: 'durable-before-the-disk',
+    mistake: 'the status calls durable what is still being written',
+    edits: [
+      {
+        file: 'src/replication/replica/replica.ts',
+        text: 'durableIndex: persisted,',
+        replacement: 'durableIndex: lastIndex,',
+      },
+    ],
+    scenario: 'holders',
+    check: 'reports',
+    seeds: 5,
+  },
+  {
+    name: 'peers-not-remembered',
+    mistake: 'a server answers a peer before it has its instance id on disk, and never writes it',
+    edits: [
+      {
+        file: 'src/cluster/member/members/peer-events.ts',
+        text: 'identity.change({ peers }, (saved) => done(saved.ok))',
+        replacement: 'done(peers.size > 0)',
+      },
+    ],
+    scenario: 'holders',
+    check: 'files',
+    seeds: 2,
+  },
+  {
+    name: 'peers-remembered-late',
+    mistake: 'a server answers a peer while it is still writing down which instance that is',
+    edits: [
+      {
+        file: 'src/cluster/member/members/peer-events.ts',
+        text: 'identity.change({ peers }, (saved) => done(saved.ok))',
+        replacement: 'identity.change({ peers }, () => {})\n      done(true)',
+      },
+    ],
+    scenario: 'young',
+    check: 'files',
+    seeds: 2,
+  },
+  {
+    name: 'beginning-not-noted',
+    mistake: 'a server takes part without noting that it does, and after a restart would not miss its log',
+    edits: [
+      {
+        file: 'src/cluster/member/opening.ts',
+        text: 'return member.identity.change({ founded: true }, serve)',
+        replacement: 'return serve(kept)',
+      },
+    ],
+    scenario: 'young',
+    check: 'files',
+    seeds: 2,
+  },
+  {
+    name: 'missing-log-unnoticed',
+    mistake: 'a server whose log is gone begins again, and votes although it has forgotten its promises',
+    edits: [
+      {
+        file: 'src/cluster/member/opening.ts',
+        text: 'identity.founded && !hasHomeGroup',
+        replacement: 'identity.removed && !hasHomeGroup',
+      },
+    ],
+    scenario: 'young',
+    check: 'raft promises',
+    seeds: 10,
+  },
+  {
+    name: 'farewell-forgotten',
+    mistake: 'a server that was removed stops without noting it',
+    edits: [
+      {
+        file: 'src/cluster/member/members/leaving.ts',
+        text: 'identity.change({ [why]: true }, ',
+        replacement: 'identity.change({}, ',
+      },
+    ],
+    scenario: 'regroup',
+    check: 'files',
+    seeds: 10,
+  },
+  {
+    name: 'list-at-start-ignored',
+    mistake: 'a server looks for the others only where they were before, and not where its list says that they are',
+    edits: [
+      {
+        file: 'src/cluster/member/members/membership.ts',
+        text: '...given.filter((member) => member.name === name).map(({ address }) => address),',
+        replacement: '',
+      },
+    ],
+    scenario: 'moved',
+    check: 'alive',
+    seeds: 20,
+  },
+  {
+    name: 'move-not-told',
+    mistake: 'a server that has moved does not tell its new address, so that all others remember the old one',
+    edits: [
+      {
+        file: 'src/cluster/member/members/publisher.ts',
+        text: 'entry.peerUrls.length === 0 || hasMoved',
+        replacement: 'entry.peerUrls.length === 0',
+      },
+    ],
+    scenario: 'moved',
+    check: 'addresses',
+    seeds: 5,
+  },
+  {
+    name: 'move-forgotten-in-restart',
+    mistake: 'a server that restarts before it could tell its new address never tells it',
+    edits: [
+      {
+        file: 'src/cluster/member/members/identity.ts',
+        text: 'found.hasMoved || (found.address',
+        replacement: '(found.address',
+      },
+    ],
+    scenario: 'moved',
+    check: 'addresses',
+    seeds: 10,
+  },
+  {
+    name: 'agreed-addresses-ignored',
+    mistake: 'a server looks for the others where its list says, and not where they have told that they are',
+    edits: [
+      {
+        file: 'src/cluster/member/members/membership.ts',
+        text: '[...urls.map(addressOfUrl), ...knownAddresses(id, name)]',
+        replacement: '[...knownAddresses(id, name), ...urls.map(addressOfUrl)].slice(0, 1)',
+      },
+    ],
+    scenario: 'moved',
+    check: 'addresses',
+    seeds: 5,
+  },
+  {
+    name: 'removal-forgotten-in-restart',
+    mistake: 'servers that restart forget who was removed, so that one that was down then is never told',
+    edits: [
+      {
+        file: 'src/replication/replica/members/members.ts',
+        text: "scan(reader, space, 'memberRemoved')) removed.add(id)",
+        replacement: "scan(reader, space, 'memberRemoved')) if (id < 0n) removed.add(id)",
+      },
+    ],
+    scenario: 'returned',
+    check: 'members',
+    seeds: 10,
+  },
+  {
+    name: 'newcomer-not-readdressed',
+    mistake: 'the address of a member that has not started yet cannot be changed, and nobody says so',
+    edits: [
+      {
+        file: 'src/replication/replica/members/members.ts',
+        text: 'return { ...before, peerUrls: change.peerUrls }',
+        replacement: "return before.name === '' ? before : { ...before, peerUrls: change.peerUrls }",
+      },
+    ],
+    scenario: 'regroup',
+    check: 'members',
+    seeds: 20,
+  },
+  {
+    name: 'proclaimed-without-lease',
+    mistake: 'what an elected client proclaims does not end with its lease',
+    edits: [
+      {
+        file: 'src/client/locks/election.ts',
+        text: 'const put = { ...PUT_DEFAULTS, key: place.key, value, lease }',
+        replacement: 'const put = { ...PUT_DEFAULTS, key: place.key, value }',
+      },
+    ],
+    test: {
+      file: 'src/client/locks/election.test.ts',
+      name: 'what a leader proclaims is seen by others, and ends with its lease',
+    },
+  },
+  {
+    name: 'lease-of-first-version',
+    mistake: 'a key that is written again with its lease is no longer deleted together with it',
+    edits: [
+      {
+        file: 'src/storage/mvcc/write.ts',
+        text: 'before === undefined ? 0n : storedLease(before), lease ?? 0n)',
+        replacement:
+          'before === undefined ? 0n : storedLease(before), before !== undefined && storedLease(before) === lease ? 0n : (lease ?? 0n))',
+      },
+    ],
+    scenario: 'holders',
+    check: 'heirs',
+    seeds: 10,
+  },
+  {
+    name: 'short-outage-untold',
+    mistake: 'a time without writes is told only if it is longer than five seconds',
+    edits: [
+      { file: 'src/ops/health/story.ts', text: 'const OUTAGE_MS = 1_000', replacement: 'const OUTAGE_MS = 5_000' },
+    ],
+    scenario: 'past',
+    check: 'untold',
+    seeds: 6,
+  },
+  {
+    name: 'outage-ends-late',
+    mistake: 'an outage ends three seconds after the next leader has committed its first entry',
+    edits: [
+      {
+        file: 'src/cluster/member/past/past.ts',
+        text: 'number: ++count, atMs: Math.round(atMs + aheadMs) }',
+        replacement: "number: ++count, atMs: Math.round(atMs + aheadMs) + (news.type === 'leads' ? 3_000 : 0) }",
+      },
+    ],
+    scenario: 'past',
+    check: 'untold',
+    seeds: 6,
+  },
+]

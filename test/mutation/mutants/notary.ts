@@ -1,0 +1,87 @@
+/** Known mistakes in notaries and in the check of their proofs. Most are mistakes that other systems have made. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+export const NOTARY_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'notary-nodes-like-leaves',
+    mistake: 'inner nodes are hashed like leaves, so that two hashes can be passed off as a change',
+    edits: [
+      {
+        file: 'src/ops/proof/hashes.ts',
+        text: 'const NODE: Readonly<Uint8Array> = Uint8Array.of(1)',
+        replacement: 'const NODE: Readonly<Uint8Array> = LEAF',
+      },
+    ],
+    test: { file: 'src/ops/proof/hashes.test.ts', name: 'roots are the published ones' },
+  },
+  {
+    name: 'notary-old-root-believed',
+    mistake: 'a reader takes the old root from the proof, and does not compare it with the one that he has kept',
+    edits: [
+      {
+        file: 'src/ops/proof/verify.ts',
+        text: '!equalBytes(roots[0], old.root) || ',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/ops/proof/proof.test.ts',
+      name: 'an extended tree verifies and a rewritten one does not, even if the notary signed both',
+    },
+  },
+  {
+    name: 'notary-begins-behind',
+    mistake: 'after a restart a notary goes on behind the last signed change, whatever stands at its revision now',
+    edits: [
+      {
+        file: 'src/ops/notary/follow.ts',
+        text: 'startRevision: Math.max(last, note.first)',
+        replacement: 'startRevision: Math.max(last + 1, note.first)',
+      },
+      { file: 'src/ops/notary/follow.ts', text: 'let isKnown = last === 0', replacement: 'let isKnown = true' },
+    ],
+    test: {
+      file: 'src/ops/notary/notary.test.ts',
+      name: 'a different last change, or a compaction past the notary, closes the tree',
+    },
+  },
+  {
+    name: 'notary-signs-unsynced',
+    mistake: 'a notary signs changes that are not on its disk yet',
+    edits: [
+      {
+        file: 'src/ops/notary/leaves.ts',
+        text: 'await promised<void>((done) => file.datasync(done))',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/ops/notary/notary.test.ts',
+      name: 'all signed changes survive a crash',
+    },
+  },
+  {
+    name: 'notary-adds-twice',
+    mistake: 'changes that a full disk has taken, but not their signature, are added once more when it has room',
+    edits: [
+      { file: 'src/ops/notary/journal.ts', text: 'if (tree.size === size) {', replacement: 'if (tree.size >= size) {' },
+    ],
+    scenario: 'notary',
+    check: 'notary',
+    seeds: 10,
+  },
+  {
+    name: 'notary-doubts-what-is-new',
+    mistake: 'a notary that starts again compares changes that it has signed since with a reading from before',
+    edits: [
+      {
+        file: 'src/ops/notary/audit.ts',
+        text: 'const signed = journal.between(from, to)',
+        replacement: 'to = journal.revision\n  const signed = journal.between(from, to)',
+      },
+    ],
+    scenario: 'notary',
+    check: 'notary',
+    seeds: 10,
+  },
+]

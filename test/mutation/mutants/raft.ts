@@ -1,0 +1,378 @@
+/** Mistakes in consensus. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const COMMIT = 'src/raft/commit.ts'
+const ELECTION = 'src/raft/election.ts'
+const APPENDS = 'src/raft/appends.ts'
+const READIES = 'src/raft/readies.ts'
+const READS = 'src/raft/reads.ts'
+const QUORUM = 'src/raft/quorum.ts'
+const PROPOSALS = 'src/raft/proposals.ts'
+const LIMITS = 'src/cluster/member/limits.ts'
+
+export const RAFT_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'commit-older-term',
+    mistake: 'an entry of an older term is committed by counting (Raft 5.4.2)',
+    edits: [
+      {
+        file: COMMIT,
+        text: 'if (reached > core.commit && log.termAt(reached) === core.term) commitTo',
+        replacement: 'if (reached > core.commit) commitTo',
+      },
+    ],
+    scenario: 'kv',
+    check: 'raft commit-rule',
+    seeds: 20,
+  },
+  {
+    name: 'commit-undurable',
+    mistake: 'the leader counts entries that are not on its own disk yet',
+    edits: [
+      { file: COMMIT, text: 'id === core.id ? log.persisted :', replacement: 'id === core.id ? log.lastIndex :' },
+    ],
+    scenario: 'kv',
+    check: 'raft commit-rule',
+    seeds: 10,
+  },
+  {
+    name: 'commit-by-half',
+    mistake: 'half of an even number of voters counts as a majority',
+    edits: [
+      {
+        file: QUORUM,
+        text: 'values[Math.floor(voters.length / 2)]',
+        replacement: 'values[Math.floor((voters.length - 1) / 2)]',
+      },
+    ],
+    scenario: 'members',
+    check: 'raft commit-rule',
+    seeds: 10,
+  },
+  {
+    name: 'joint-left-early',
+    mistake: 'joint consensus is left before the new configuration is committed',
+    edits: [
+      {
+        file: COMMIT,
+        text: '  updatePeers(core, true)\n  return index',
+        replacement:
+          '  updatePeers(core, true)\n  if (isJoint(config) && config.autoLeave) appendConfig(core, leave(config))\n  return index',
+      },
+    ],
+    scenario: 'members',
+    check: 'raft membership',
+    seeds: 10,
+  },
+  {
+    name: 'joint-commit-by-one-half',
+    mistake: 'in a joint configuration a majority of the new half commits',
+    edits: [
+      {
+        file: QUORUM,
+        text: 'Math.min(reachedByHalf(config.voters, value), reachedByHalf(config.votersOutgoing, value))',
+        replacement: 'reachedByHalf(config.voters, value)',
+      },
+    ],
+    scenario: 'members',
+    check: 'raft commit-rule',
+    seeds: 40,
+  },
+  {
+    name: 'joint-vote-by-one-half',
+    mistake: 'in a joint configuration a majority of the new half elects',
+    edits: [
+      {
+        file: QUORUM,
+        text: "return incoming === 'won' && outgoing === 'won' ? 'won' : 'pending'",
+        replacement: "return incoming === 'won' ? 'won' : outgoing === 'won' ? 'pending' : 'pending'",
+      },
+    ],
+    scenario: 'regroup',
+    check: 'raft votes',
+    seeds: 15,
+  },
+  {
+    name: 'change-without-joint',
+    mistake: 'one voter takes the place of another in a single step',
+    edits: [
+      {
+        file: 'src/raft/config.ts',
+        text: 'if (added.length + removed.length <= 1 &&',
+        replacement: 'if (added.length + removed.length <= 2 &&',
+      },
+    ],
+    scenario: 'members',
+    check: 'raft membership',
+    seeds: 10,
+  },
+  {
+    name: 'change-while-open',
+    mistake: 'a membership change is begun before the last one is committed',
+    edits: [
+      {
+        file: PROPOSALS,
+        text: 'if (log.configIndex > core.commit) {',
+        replacement: 'if (log.configIndex > log.lastIndex) {',
+      },
+      {
+        file: 'src/replication/replica/members/member-changes.ts',
+        text: 'configIndex <= commit && configIndex <= applier.appliedIndex && config.votersOutgoing.length === 0',
+        replacement: 'configIndex >= 0 && commit >= 0 && config.votersOutgoing.length === 0',
+      },
+    ],
+    scenario: 'regroup',
+    check: 'raft membership',
+    seeds: 10,
+  },
+  {
+    name: 'change-before-own-commit',
+    mistake: 'a new leader changes the membership before it has committed anything (erratum of 2015)',
+    edits: [{ file: PROPOSALS, text: 'if (log.termAt(core.commit) !== term) {', replacement: 'if (term < 0) {' }],
+    scenario: 'members',
+    check: 'raft membership',
+    seeds: 60,
+  },
+  {
+    name: 'vote-not-persisted',
+    mistake: 'a vote is not on disk when it is given: after a crash it is given again',
+    edits: [
+      {
+        file: READIES,
+        text: 'return { snapshot, entries, hardState, messagesAfterPersist }',
+        replacement: 'return { snapshot, entries, hardState: { ...hardState, vote: undefined }, messagesAfterPersist }',
+      },
+    ],
+    scenario: 'kv',
+    check: 'raft promises',
+    seeds: 10,
+  },
+  {
+    name: 'vote-before-durable',
+    mistake: 'a vote is sent while it is being written',
+    edits: [
+      {
+        file: ELECTION,
+        text: "sendOnceDurable(core, received.from, { type: 'voteReply', preVote: false, granted })",
+        replacement: "core.messages.push(message(core, received.from, { type: 'voteReply', preVote: false, granted }))",
+      },
+    ],
+    scenario: 'kv',
+    check: 'raft promises',
+    seeds: 10,
+  },
+  {
+    name: 'vote-to-stale-log',
+    mistake: 'a vote is given to a candidate whose log is behind',
+    edits: [
+      {
+        file: ELECTION,
+        text: 'const granted = free && upToDate',
+        replacement: 'const granted = free || (free && upToDate)',
+      },
+    ],
+    scenario: 'kv',
+    check: 'raft votes',
+    seeds: 20,
+  },
+  {
+    name: 'vote-twice',
+    mistake: 'a second candidate of the same term gets a vote too',
+    edits: [
+      {
+        file: ELECTION,
+        text: ': core.vote === received.from || (core.vote === undefined && core.leader === undefined)',
+        replacement: ': core.vote === received.from || core.leader === undefined',
+      },
+    ],
+    scenario: 'clash',
+    check: 'raft votes',
+    seeds: 10,
+  },
+  {
+    name: 'ack-before-durable',
+    mistake: 'a follower acknowledges entries that are still being written',
+    edits: [
+      {
+        file: APPENDS,
+        text: 'const out = index <= core.log.persisted && core.durableTerm >= core.term ? core.messages : core.messagesAfterPersist',
+        replacement: 'const out = core.messages',
+      },
+    ],
+    scenario: 'kv',
+    check: 'raft promises',
+    seeds: 10,
+  },
+  {
+    name: 'committed-truncated',
+    mistake: 'an append that comes late cuts off what is committed',
+    edits: [
+      {
+        file: APPENDS,
+        text: 'acceptEntries(core, received.entries.slice(core.commit - received.prevIndex))',
+        replacement: 'acceptEntries(core, received.entries)',
+      },
+      {
+        file: APPENDS,
+        text: 'if (log.termAt(entry.index) !== entry.term) break',
+        replacement: 'if (entry.index > 0) break',
+      },
+      {
+        file: APPENDS,
+        text: 'invariant(first.index > core.commit,',
+        replacement: 'invariant(first.index > log.base.index,',
+      },
+    ],
+    scenario: 'clash',
+    check: 'raft append-only',
+    seeds: 10,
+  },
+  {
+    name: 'uncommitted-truncated',
+    mistake: 'an append that comes late cuts off what came after it and was acknowledged',
+    edits: [
+      {
+        file: APPENDS,
+        text: 'if (log.termAt(entry.index) !== entry.term) break',
+        replacement: 'if (entry.index > 0) break',
+      },
+    ],
+    scenario: 'clash',
+    check: 'raft append-only',
+    seeds: 10,
+  },
+  {
+    name: 'snapshot-over-newer',
+    mistake: 'a snapshot that is older than the state replaces it',
+    edits: [
+      { file: APPENDS, text: 'if (meta.index > core.commit) {', replacement: 'if (meta.index > 0) {' },
+      {
+        file: APPENDS,
+        text: 'if (log.termAt(meta.index) === meta.term) commitTo',
+        replacement: 'if (meta.index < 0) commitTo',
+      },
+    ],
+    test: {
+      file: 'src/raft/paper.test.ts',
+      name: '7: a snapshot of what a follower has already keeps the entries after it',
+    },
+  },
+  {
+    name: 'heartbeat-commits-all',
+    mistake: 'a heartbeat commits at a follower what it may not have',
+    edits: [
+      {
+        file: 'src/raft/replication.ts',
+        text: 'const commit = peer.match < core.commit ? peer.match : core.commit',
+        replacement: 'const { commit } = core',
+      },
+    ],
+    scenario: 'kv',
+    check: 'invariant commit-within-log',
+    seeds: 20,
+  },
+  {
+    name: 'apply-before-durable',
+    mistake: 'entries are applied that are committed and not on this disk yet',
+    edits: [
+      {
+        file: READIES,
+        text: 'const to = commit < log.persisted ? commit : log.persisted',
+        replacement: 'const to = commit',
+      },
+    ],
+    scenario: 'kv',
+    check: 'raft promises',
+    seeds: 20,
+  },
+  {
+    name: 'read-unconfirmed',
+    mistake: 'a leader answers reads without making certain that it still leads',
+    edits: [{ file: READS, text: 'reads.confirm(quorumRound(core))', replacement: 'reads.confirm(Number.MAX_VALUE)' }],
+    scenario: 'clash',
+    check: 'revisions',
+    seeds: 10,
+  },
+  {
+    name: 'read-before-own-commit',
+    mistake: 'a new leader answers reads before it has committed anything in its term',
+    edits: [{ file: READS, text: '|| core.log.termAt(core.commit) !== core.term) return', replacement: ') return' }],
+    scenario: 'kv',
+    check: 'linearizable',
+    seeds: 60,
+  },
+  {
+    name: 'no-prevote',
+    mistake: 'PreVote is left out: a server that was cut off deposes a working leader',
+    edits: [{ file: LIMITS, text: 'preVote: true', replacement: 'preVote: false' }],
+    scenario: 'leader',
+    check: 'undisturbed',
+    seeds: 5,
+  },
+  {
+    name: 'elections-without-end',
+    mistake: 'a server that does not hear the leader calls for elections again and again, and others vote',
+    edits: [
+      { file: LIMITS, text: 'preVote: true', replacement: 'preVote: false' },
+      {
+        file: ELECTION,
+        text: 'if (received.transfer) return false',
+        replacement: 'if (core.term > 0) return false',
+      },
+    ],
+    scenario: 'outages',
+    check: 'undisturbed',
+    seeds: 2,
+  },
+  {
+    name: 'acknowledged-alone',
+    mistake: 'the leader acknowledges what no other server has yet, as databases do that copy later',
+    edits: [
+      {
+        file: COMMIT,
+        text: 'if (reached > core.commit && log.termAt(reached) === core.term) commitTo(core, reached)',
+        replacement:
+          'if (log.persisted > core.commit && reached >= 0 && log.termAt(log.persisted) === core.term) commitTo(core, log.persisted)',
+      },
+    ],
+    scenario: 'outages',
+    check: 'lost',
+    seeds: 2,
+  },
+  {
+    name: 'no-check-quorum',
+    mistake: 'CheckQuorum is left out: a leader that is cut off does not step down',
+    edits: [{ file: LIMITS, text: 'checkQuorum: true', replacement: 'checkQuorum: false' }],
+    scenario: 'leader',
+    check: 'steps-down',
+    seeds: 5,
+  },
+  {
+    name: 'no-stickiness',
+    mistake: 'whoever hears a working leader helps to depose it',
+    edits: [
+      {
+        file: ELECTION,
+        text: 'if (received.transfer) return false',
+        replacement: 'if (core.term > 0) return false',
+      },
+    ],
+    scenario: 'leader',
+    check: 'undisturbed',
+    seeds: 10,
+  },
+  {
+    name: 'no-no-op',
+    mistake: 'a new leader appends nothing: no reads until a client writes',
+    edits: [
+      {
+        file: ELECTION,
+        text: 'appendData(core, [NO_OP])',
+        replacement: 'if (core.term < 0) appendData(core, [NO_OP])',
+      },
+    ],
+    scenario: 'leader',
+    check: 'reads-at-once',
+    seeds: 5,
+  },
+]

@@ -1,0 +1,535 @@
+/** Bugs in situations that random campaigns rarely reach. Each has a test that brings its situation about on purpose. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+export const RARE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'snapshot-flag-kept',
+    mistake: 'the mark of a freshly installed snapshot stays while term and configuration do',
+    edits: [
+      {
+        file: 'src/replication/replica/applying/applier.ts',
+        text: ' && !position.restored) return',
+        replacement: ') return',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/lost-log-tail.test.ts',
+      name: 'a server does not start if its log lacks entries that it applied after a snapshot',
+    },
+  },
+  {
+    name: 'snapshot-flag-inherited',
+    mistake: 'applying entries carries the mark of a freshly installed snapshot over',
+    edits: [
+      {
+        file: 'src/replication/replica/applying/applier.ts',
+        text: 'term: last.term, restored: false }',
+        replacement: 'term: last.term, restored: position.restored }',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/lost-log-tail.test.ts',
+      name: 'a server does not start if its log lacks entries that it applied after a snapshot',
+    },
+  },
+  {
+    name: 'snapshot-flag-unread',
+    mistake: 'after a restart the applier does not know that the mark of a snapshot is still stored',
+    edits: [
+      {
+        file: 'src/replication/replica/applying/applier.ts',
+        text: 'const position = readPosition(engine, space) ?? { term, config, restored: false }',
+        replacement: 'const position = { ...(readPosition(engine, space) ?? { term, config }), restored: false }',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/lost-log-tail.test.ts',
+      name: 'a restart right after a snapshot does not excuse a later loss of the log tail',
+    },
+  },
+  {
+    name: 'lost-tail-taken-for-snapshot',
+    mistake: 'a log that ends before the applied index is reset, as after a snapshot',
+    edits: [
+      {
+        file: 'src/replication/replica/recovery.ts',
+        text: 'if (!position.restored) {',
+        replacement: 'if (!position.restored && recovered.base.index === 0) {',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/lost-log-tail.test.ts',
+      name: 'a server does not start if its log lacks entries that it applied after a snapshot',
+    },
+  },
+  {
+    name: 'lost-tail-has-last-term',
+    mistake: 'entries beyond the end of the log are assumed to have its last term',
+    edits: [
+      {
+        file: 'src/replication/replica/recovery.ts',
+        text: ' || index > recovered.lastIndex) return undefined',
+        replacement: ') return undefined',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/lost-log-tail.test.ts',
+      name: 'a server does not start if its log lacks entries that it applied after a snapshot',
+    },
+  },
+  {
+    name: 'address-update-ends-joining',
+    mistake: 'a joining server whose address is corrected is never promoted',
+    edits: [
+      {
+        file: 'src/replication/replica/members/members.ts',
+        text: 'return { ...before, peerUrls: change.peerUrls }',
+        replacement: 'return { ...before, peerUrls: change.peerUrls, joining: false }',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/joining-address.test.ts',
+      name: 'a joining server whose address is corrected is promoted once it has caught up',
+    },
+  },
+  {
+    name: 'address-update-forgets-predecessor',
+    mistake: 'a successor whose address is corrected no longer replaces a member',
+    edits: [
+      {
+        file: 'src/replication/replica/members/members.ts',
+        text: 'return { ...before, peerUrls: change.peerUrls }',
+        replacement: 'return { ...before, peerUrls: change.peerUrls, replaces: undefined }',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/joining-address.test.ts',
+      name: 'a successor whose address is corrected still replaces its predecessor, also after restarts',
+    },
+  },
+  {
+    name: 'address-update-forgets-instance',
+    mistake: 'a member whose address is corrected counts as never started',
+    edits: [
+      {
+        file: 'src/replication/replica/members/members.ts',
+        text: 'return { ...before, peerUrls: change.peerUrls }',
+        replacement: 'return { ...before, peerUrls: change.peerUrls, instance: undefined }',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/joining-address.test.ts',
+      name: 'a learner whose address is corrected keeps its name and stays a learner',
+    },
+  },
+  {
+    name: 'address-update-gives-vote',
+    mistake: 'a server becomes a voter when its address is corrected, before it has started',
+    edits: [
+      {
+        file: 'src/replication/replica/members/member-rules.ts',
+        text: "case 'update':\n      return refuseUrls(change.peerUrls, id, known, health.config) ?? ok(same)",
+        replacement:
+          "case 'update':\n      return refuseUrls(change.peerUrls, id, known, health.config) ?? ok(afterPromotion(id, record, health.config))",
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/joining-address.test.ts',
+      name: 'a joining server whose address is corrected is promoted once it has caught up',
+    },
+  },
+  {
+    name: 'address-update-not-stored',
+    mistake: 'a corrected address is lost at a restart',
+    edits: [
+      {
+        file: 'src/replication/replica/members/members.ts',
+        text: 'if (records.get(id) !== record) writer',
+        replacement: "if (records.get(id) !== record && change?.type !== 'update') writer",
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/joining-address.test.ts',
+      name: 'a successor whose address is corrected still replaces its predecessor, also after restarts',
+    },
+  },
+  {
+    name: 'shrink-keeps-dead-replicas',
+    mistake: 'a space that shrinks drops live replicas and keeps dead ones',
+    edits: [
+      {
+        file: 'src/cluster/placement/plan.ts',
+        text: '(isSilent(copy) ? 2e6 : 0)',
+        replacement: '(isSilent(copy) ? 0 : 0)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/shrinking.long.test.ts',
+      name: 'a space that shrinks drops the replicas of dead servers first, wherever they are listed',
+    },
+  },
+  {
+    name: 'shrink-loses-quorum',
+    mistake: 'a replica is removed although most of the remaining ones are dead',
+    edits: [
+      {
+        file: 'src/replication/replica/members/member-rules.ts',
+        text: 'if (active >= majorityOf(staying.length)) return undefined',
+        replacement: 'if (health.isOfCopies || active >= majorityOf(staying.length)) return undefined',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/shrinking.long.test.ts',
+      name: 'a space keeps surplus replicas while its quorum depends on them',
+    },
+  },
+  {
+    name: 'shrink-half-is-quorum',
+    mistake: 'a replica is removed if half of the remaining ones answer',
+    edits: [
+      {
+        file: 'src/replication/replica/members/member-rules.ts',
+        text: 'if (active >= majorityOf(staying.length)) return undefined',
+        replacement: 'if (active >= staying.length / 2) return undefined',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/shrinking.long.test.ts',
+      name: 'a space keeps surplus replicas while its quorum depends on them',
+    },
+  },
+  {
+    name: 'shrink-tries-two-replicas',
+    mistake: 'only the first two leaving replicas are tried, although the quorum needs both',
+    edits: [
+      {
+        file: 'src/cluster/spaces/regroup.ts',
+        text: 'unreplaced[unreplaced.findIndex(({ id }) => id === refused) + 1]',
+        replacement: 'unreplaced.find(({ id }) => id !== refused)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/shrinking.long.test.ts',
+      name: 'a space removes its dead replicas although two live ones are listed to leave before them',
+    },
+  },
+  {
+    name: 'distant-replica-down-counts',
+    mistake: 'appends to a distant replica are delayed because of another one that is down',
+    edits: [
+      {
+        file: 'src/raft/spares.ts',
+        text: '  for (const other of core.progress.values()) {\n',
+        replacement:
+          '  for (const other of core.progress.values()) {\n    if (isQuicker(other, peer)) farthest = Math.max(farthest, distanceTo(other.id) ?? -1)\n',
+      },
+    ],
+    test: {
+      file: 'src/raft/spares.test.ts',
+      name: 'if one of two distant replicas is unreachable, the other gets every entry at once until it is back',
+    },
+  },
+  {
+    name: 'distant-replica-late-by-newest',
+    mistake: 'a silent replica counts as prompt as long as it is sent new appends',
+    edits: [
+      { file: 'src/raft/spares.ts', text: 'peer.inflight[0]?.sentMs', replacement: 'peer.inflight.at(-1)?.sentMs' },
+    ],
+    test: {
+      file: 'src/raft/spares.test.ts',
+      name: 'if one of two distant replicas is silent, the other gets entries at once although a quorum answers',
+    },
+  },
+  {
+    name: 'distant-replica-paused-counts',
+    mistake: 'a replica whose window is full counts as prompt',
+    edits: [
+      {
+        file: 'src/raft/spares.ts',
+        text: "peer.state !== 'replicate' || isPaused(peer, options)",
+        replacement: "peer.state !== 'replicate'",
+      },
+    ],
+    test: {
+      file: 'src/raft/spares.test.ts',
+      name: 'a distant replica whose window of appends is full does not stand in for the other',
+    },
+  },
+  {
+    name: 'restart-drops-lease',
+    mistake: 'recovery does not pass the stored lease promise on to Raft',
+    edits: [
+      {
+        file: 'src/replication/replica/recovery.ts',
+        text: '    ...(promiseMs !== undefined && { promiseMs }),\n',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/leader-lease.test.ts',
+      name: 'a follower that restarts within a lease helps to elect no other leader before it expires',
+    },
+  },
+  {
+    name: 'restart-twice-drops-lease',
+    mistake: 'the first write after a restart erases the stored lease promise',
+    edits: [
+      {
+        file: 'src/raft/core.ts',
+        text: 'NEGATIVE_INFINITY,\n    promiseMs,',
+        replacement: 'NEGATIVE_INFINITY,\n    promiseMs: 0,',
+      },
+    ],
+    test: {
+      file: 'src/raft/dissertation-reads.test.ts',
+      name: '6.4.1: a follower that restarts again and again within a lease grants no pre-vote either',
+    },
+  },
+  {
+    name: 'restart-grants-pre-vote',
+    mistake: 'a follower grants pre-votes within a lease',
+    edits: [
+      {
+        file: 'src/raft/election.ts',
+        text: 'if (hasPromised(core)) return true',
+        replacement: 'if (hasPromised(core) && !received.preVote) return true',
+      },
+    ],
+    test: {
+      file: 'src/raft/dissertation-reads.test.ts',
+      name: '6.4.1: a follower that restarts again and again within a lease grants no pre-vote either',
+    },
+  },
+  {
+    name: 'restart-before-lease-durable',
+    mistake: 'a lease promise is confirmed before its write has begun',
+    edits: [{ file: 'src/raft/promises.ts', text: 'core.durablePromiseMs >= leastMs && ', replacement: '' }],
+    test: {
+      file: 'src/raft/dissertation-reads.test.ts',
+      name: '6.4.1: a follower whose disk has not stored the promise before a restart does not confirm it afterwards',
+    },
+  },
+  {
+    name: 'restart-shortens-lease',
+    mistake: 'a shorter lease promise replaces a longer one on disk',
+    edits: [
+      { file: 'src/raft/promises.ts', text: 'Math.max(promiseInForce(core), durationMs)', replacement: 'durationMs' },
+    ],
+    test: {
+      file: 'src/raft/dissertation-reads.test.ts',
+      name: '6.4.1: a follower with a short election timeout waits out the lease of its leader after a restart',
+    },
+  },
+  {
+    name: 'compacted-waiter-takes-lock',
+    mistake: 'a waiter takes a compaction for the release of the lock',
+    edits: [
+      {
+        file: 'src/client/locks/line.ts',
+        text: 'found.revision, scope.signal, true)\n',
+        replacement: 'found.revision, scope.signal, true)\n    return\n',
+      },
+    ],
+    test: {
+      file: 'src/client/locks/compaction.test.ts',
+      name: 'a waiter whose revision was compacted reads the queue once, and goes on waiting',
+    },
+  },
+  {
+    name: 'compacted-waiter-spins',
+    mistake: 'a waiter watches again from a compacted revision',
+    edits: [
+      {
+        file: 'src/client/locks/line.ts',
+        text: 'found.revision, scope.signal, true)',
+        replacement: 'place.token, scope.signal, true)',
+      },
+    ],
+    test: {
+      file: 'src/client/locks/compaction.test.ts',
+      name: 'a waiter whose revision was compacted reads the queue once, and goes on waiting',
+    },
+  },
+  {
+    name: 'compacted-waiter-fails',
+    mistake: 'a waiter fails although the lock is free after a compaction',
+    edits: [{ file: 'src/client/scope.ts', text: "['compacted', 'wrong-cluster']", replacement: "['wrong-cluster']" }],
+    test: {
+      file: 'src/client/locks/compaction.test.ts',
+      name: 'a waiter gets the lock although the release was compacted',
+    },
+  },
+  {
+    name: 'compacted-waiter-without-key',
+    mistake: 'a waiter gets the lock although its own key is gone',
+    edits: [
+      { file: 'src/client/locks/line.ts', text: 'ranges, { signal }, place))', replacement: 'ranges, { signal }))' },
+    ],
+    test: {
+      file: 'src/client/locks/compaction.test.ts',
+      name: 'a waiter whose own key was deleted in the compacted history does not get the lock',
+    },
+  },
+  {
+    name: 'compacted-service-grants-lock',
+    mistake: 'the Lock service takes a compaction for the release of the lock',
+    edits: [
+      {
+        file: 'src/api/etcd/line.ts',
+        text: 'outOfRange) return look()',
+        replacement: 'outOfRange) return done(undefined)',
+      },
+    ],
+    test: {
+      file: 'src/api/etcd/lock.test.ts',
+      name: 'a waiter of the Lock service keeps its place when its server installs a compacted snapshot',
+    },
+  },
+  {
+    name: 'compacted-service-fails',
+    mistake: 'the Lock service does not recognise a compaction',
+    edits: [
+      { file: 'src/api/etcd/inner-calls.ts', text: 'compactRevision > 0 ?', replacement: 'compactRevision < 0 ?' },
+    ],
+    test: {
+      file: 'src/api/etcd/lock.test.ts',
+      name: 'a waiter of the Lock service keeps its place when its server installs a compacted snapshot',
+    },
+  },
+  {
+    name: 'split-refuses-lagging-watch',
+    mistake: 'a watch that resumes from before a split is sent to the child at once',
+    edits: [
+      {
+        file: 'src/cluster/spaces/parts/part-requests.ts',
+        text: '(spec.startRevision === 0 || spec.startRevision > gift.revision)',
+        replacement: 'spec.startRevision >= 0',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      name: 'a watcher that stops reading misses nothing over two splits',
+    },
+  },
+  {
+    name: 'split-keeps-resumed-watch',
+    mistake: 'a watch that resumes from before a split is never sent to the child',
+    edits: [
+      {
+        file: 'src/cluster/spaces/parts/part-requests.ts',
+        text: '      if (gift !== undefined) stream.whenSynced()\n',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      name: 'a watcher that stops reading misses nothing over two splits',
+    },
+  },
+  {
+    name: 'split-skips-child-changes',
+    mistake: 'a watch begins in the child shard at its present revision',
+    edits: [
+      { file: 'src/client/wide/wide-watch.ts', text: 'isNew ? undefined : revision + 1', replacement: 'undefined' },
+    ],
+    test: {
+      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      name: 'a watcher that stops reading misses nothing over two splits',
+    },
+  },
+  {
+    name: 'split-cancels-unsynced-watch',
+    mistake: 'a split ends a watch that has not received all changes of the parent',
+    edits: [
+      {
+        file: 'src/cluster/spaces/parts/part-requests.ts',
+        text: 'if (stream.isSynced(watchId)) {',
+        replacement: 'if (stream.isSynced(watchId) || !isLate) {',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      name: 'a watcher on a congested connection drains the parent before it follows the child',
+    },
+  },
+  {
+    name: 'split-forgets-unsynced-watch',
+    mistake: 'a watch that lags at a split is not sent to the child once it has caught up',
+    edits: [
+      {
+        file: 'src/cluster/spaces/parts/part-requests.ts',
+        text: '    if (isLate) stream.whenSynced()\n',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      name: 'a watcher on a congested connection drains the parent before it follows the child',
+    },
+  },
+  {
+    name: 'split-skips-last-revision',
+    mistake: 'a watch that needs only the last revision before a split misses it',
+    edits: [
+      {
+        file: 'src/cluster/spaces/parts/part-requests.ts',
+        text: 'spec.startRevision > gift.revision',
+        replacement: 'spec.startRevision >= gift.revision',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      name: 'a watch resumes from its token before, at and after the last revision of a split',
+    },
+  },
+  {
+    name: 'split-hides-dropped-change',
+    mistake: 'a watch is not told that the last change before a split was dropped',
+    edits: [
+      {
+        file: 'src/storage/mvcc/handover.ts',
+        text: 'const after = revision + 1',
+        replacement: 'const after = revision',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      name: 'a watcher that lags until the parent has dropped the moved keys fails, and skips nothing',
+    },
+  },
+  {
+    name: 'peer-ttl-unchecked',
+    mistake: 'a TTL from a peer may be so large that it cannot be stored',
+    edits: [{ file: 'src/replication/crdt/validation.ts', text: ' || endsMs > MAX_NUMBER', replacement: '' }],
+    test: {
+      file: 'src/replication/crdt/validation.test.ts',
+      name: 'a message with a number out of range changes nothing',
+    },
+  },
+  {
+    name: 'peer-advances-own-actor',
+    mistake: 'a snapshot from a peer may raise the sequence number of this replica',
+    edits: [
+      { file: 'src/replication/crdt/validation.ts', text: 'lastOwn.number + 1 }', replacement: 'MAX_NUMBER + 1 }' },
+    ],
+    test: {
+      file: 'src/replication/crdt/validation.test.ts',
+      name: 'a peer cannot advance the sequence number of this replica',
+    },
+  },
+  {
+    name: 'peer-changes-snapshot-vector',
+    mistake: 'a later message of a snapshot may have values that the first vector does not cover',
+    edits: [
+      {
+        file: 'src/replication/crdt/adoption.ts',
+        text: '!covers(merge.theirs, message.vector)',
+        replacement: '!covers(message.vector, merge.theirs)',
+      },
+    ],
+    test: {
+      file: 'src/replication/crdt/validation.test.ts',
+      name: 'a snapshot with a value that its vector does not cover is rejected',
+    },
+  },
+]

@@ -1,0 +1,235 @@
+/** Mistakes in the replica: forwarding, applied proposals, snapshots, leases. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const COMMANDS = 'src/replication/replica/applying/apply-command.ts'
+const PROPOSALS = 'src/replication/replica/proposals/proposals.ts'
+const KEEPER = 'src/replication/replica/leases/lease-keeper.ts'
+
+export const REPLICA_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'proposal-applied-twice',
+    mistake: 'a proposal that reached the log twice takes effect twice',
+    edits: [
+      {
+        file: COMMANDS,
+        text: 'if (!state.windows.isNew(command)) {',
+        replacement: 'if (!state.windows.isNew(command) && entry.index < 0) {',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/twice.test.ts',
+      name: 'a write that reaches the log twice takes effect once',
+    },
+  },
+  {
+    name: 'window-not-from-snapshot',
+    mistake: 'after a snapshot a server knows only the proposals that it had applied before',
+    edits: [
+      {
+        file: 'src/replication/replica/applying/applier.ts',
+        text: 'state.windows = loadWindows(environment, options)',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/snapshots.test.ts',
+      name: 'snapshot: a write that is in it, and that the follower sends again, takes effect once',
+    },
+  },
+  {
+    name: 'refused-though-open',
+    mistake: 'a refusal is passed on while another attempt may still take effect',
+    edits: [
+      {
+        file: PROPOSALS,
+        text: 'if (lasting && entry.open === 0) {',
+        replacement: 'if (lasting || entry.open === 0) {',
+      },
+    ],
+    test: {
+      file: 'src/replication/replica/proposals/proposals.test.ts',
+      name: 'a refusal is passed on only where no other attempt can take effect',
+    },
+  },
+  {
+    name: 'late-called-failed',
+    mistake: 'a write that was not agreed in time is reported as one without effect',
+    edits: [
+      {
+        file: PROPOSALS,
+        text: "return failure('timed-out', `${late}; whether it takes effect is unknown`)",
+        replacement: "return failure('no-leader', late)",
+      },
+    ],
+    test: {
+      file: 'src/replication/replica/proposals/proposals.test.ts',
+      name: 'what was never sent certainly has no effect; what was sent is unknown at its deadline',
+    },
+  },
+  {
+    name: 'stopping-called-failed',
+    mistake: 'a server that stops reports open writes as ones without effect',
+    edits: [
+      {
+        file: PROPOSALS,
+        text: 'entry.open === 0\n              ? error\n              : failure(',
+        replacement: 'entry.open < 1e9\n              ? error\n              : failure(',
+      },
+    ],
+    test: { file: 'src/replication/replica/proposals/proposals.test.ts', name: 'closing tells sent from unsent' },
+  },
+  {
+    name: 'snapshot-loses-pairs',
+    mistake: 'the pair at which a chunk is full is in neither that chunk nor the next one',
+    edits: [
+      {
+        file: 'src/replication/replica/snapshots/snapshot-sender.ts',
+        text: 'while (sizeBytes < CHUNK_BYTES && pairs.length < CHUNK_PAIRS && stream.cursor.next()) {',
+        replacement: 'while (stream.cursor.next() && sizeBytes < CHUNK_BYTES && pairs.length < CHUNK_PAIRS) {',
+      },
+    ],
+    scenario: 'kv',
+    check: 'state equal',
+    seeds: 40,
+  },
+  {
+    name: 'snapshot-labelled-older',
+    mistake: 'a snapshot says that it is of the log’s beginning and not of the state’s index',
+    edits: [
+      {
+        file: 'src/replication/replica/snapshots/snapshot-sender.ts',
+        text: 'const index = snapshot.appliedIndex(options.group)',
+        replacement: 'const { index } = message.meta',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/snapshots.test.ts',
+      name: 'a follower that is far behind gets a snapshot, once',
+    },
+  },
+  {
+    name: 'snapshot-reset-unmarked',
+    mistake: 'after a crash between the new state and the log’s reset to it nothing tells of that',
+    edits: [
+      {
+        file: 'src/replication/replica/snapshots/snapshot-sender.ts',
+        text: 'restored: true',
+        replacement: 'restored: false',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/snapshots.test.ts',
+      name: 'snapshot: the follower loses power after each disk operation on the way',
+    },
+  },
+  {
+    name: 'lease-expired-by-deposed',
+    mistake: 'what a deposed leader says about a lease’s end takes effect',
+    edits: [
+      {
+        file: COMMANDS,
+        text: 'if (leaderTerm !== undefined && leaderTerm !== entry.term)',
+        replacement: 'if (leaderTerm !== undefined && leaderTerm > entry.term)',
+      },
+    ],
+    test: {
+      file: 'src/replication/replica/leases/lease-terms.test.ts',
+      name: 'an expiry or a checkpoint of another term has no effect, one of the leader’s own has',
+    },
+  },
+  {
+    name: 'lease-expired-by-follower',
+    mistake: 'followers, who hear of no keep-alive, expire leases',
+    edits: [
+      {
+        file: COMMANDS,
+        text: 'if (leaderTerm !== undefined && leaderTerm !== entry.term)',
+        replacement: 'if (leaderTerm !== undefined && leaderTerm > entry.term)',
+      },
+      {
+        file: 'src/replication/replica/turn.ts',
+        text: "const leadsWholeState = replica.role === 'leader' && applier.appliedTerm === replica.term",
+        replacement: 'const leadsWholeState = applier.appliedTerm >= 0',
+      },
+    ],
+    scenario: 'lease',
+    check: 'lease-early',
+    seeds: 10,
+  },
+  {
+    name: 'lease-renewed-unconfirmed',
+    mistake: 'a leader keeps leases alive without making certain that it still leads',
+    edits: [
+      {
+        file: KEEPER,
+        text: 'keeper.confirm(keeper.now() + CONFIRM_MS, (confirmed) => {',
+        replacement:
+          ';((_atMs: number, done: (result: Result<void>) => void) => done({ ok: true, value: undefined }))(keeper.now() + CONFIRM_MS, (confirmed) => {',
+      },
+    ],
+    test: {
+      file: 'src/replication/replica/leases/lease-keeper.test.ts',
+      name: 'a keep-alive is answered once leadership is confirmed, and not before',
+    },
+  },
+  {
+    name: 'lease-renewed-too-late',
+    mistake: 'a lease is kept alive after its end was proposed',
+    edits: [
+      {
+        file: 'src/replication/replica/leases/lessor.ts',
+        text: "if (entry.expiryMs <= nowMs) return 'wait'",
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/replication/replica/leases/lessor.test.ts',
+      name: 'renewed, it lasts from then on; expired, it is renewed no more, whether its revocation is under way or not',
+    },
+  },
+  {
+    name: 'lease-forgotten-by-new-leader',
+    mistake: 'a new leader does not take in the leases that there are',
+    edits: [
+      {
+        file: KEEPER,
+        text: '      load(keeper, keeper.leading)\n',
+        replacement: '      if (leads < 0) load(keeper, keeper.leading)\n',
+      },
+    ],
+    scenario: 'lease',
+    check: 'lease-immortal',
+    seeds: 20,
+  },
+  {
+    name: 'voter-at-once',
+    mistake: 'a server that joins votes before it has caught up, or even runs',
+    edits: [
+      {
+        file: 'src/replication/replica/members/member-rules.ts',
+        text: 'return refused ?? ok({ voters, learners: [...learners, change.id] })',
+        replacement: 'return refused ?? ok({ voters: [...voters, change.id], learners })',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/members.test.ts',
+      name: 'one server grows to three and five, and shrinks to three again',
+    },
+  },
+  {
+    name: 'slow-answer-to-read-ignored',
+    mistake:
+      'an answer to a read counts for nothing once the question was repeated: far from the leader none ever counts',
+    edits: [
+      {
+        file: 'src/replication/replica/reads.ts',
+        text: 'asked.set(context, { askedMs: undefined, reads })',
+        replacement: 'if (reads.length > 0) again(context)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/partitions.test.ts',
+      name: 'a read through a server that is far from the leader is answered',
+    },
+  },
+]

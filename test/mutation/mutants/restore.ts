@@ -1,0 +1,76 @@
+/** Bugs in the restore of a strong space with its revisions. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const RESTORING = 'src/replication/replica/spaces/restoring.ts'
+const APPLIER = 'src/replication/replica/applying/applier.ts'
+const file = 'src/cli/backup/restore-revisions.test.ts'
+const FAULTS = { file, name: 'a restored space equals its backup despite faults' } as const
+
+export const RESTORE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'restore-applies-duplicates',
+    mistake: 'records of a restore that are sent again are not recognised',
+    edits: [
+      {
+        file: RESTORING,
+        text: 'entry.records.filter(({ key }) => compareBytes(key, restore.last) > 0)',
+        replacement: 'entry.records',
+      },
+    ],
+    test: FAULTS,
+  },
+  {
+    name: 'restore-visible-after-restart',
+    mistake: 'a replica that restarts during a restore shows the revisions that it has so far',
+    edits: [
+      {
+        file: APPLIER,
+        text: 'isLoading: isRestoring(restore),',
+        replacement: 'isLoading: isRestoring(restore) && false,',
+      },
+    ],
+    test: FAULTS,
+  },
+  {
+    name: 'restore-progress-not-from-snapshot',
+    mistake: 'a replica that installs a snapshot during a restore keeps its old progress',
+    edits: [{ file: APPLIER, text: '    state.restore = loadRestore(engine, options)\n', replacement: '' }],
+    test: FAULTS,
+  },
+  {
+    name: 'restore-detaches-keys',
+    mistake: 'restored keys are not attached to their leases',
+    edits: [
+      {
+        file: 'src/storage/mvcc/loading.ts',
+        text: 'if (lease !== 0n) writer.put(',
+        replacement: 'if (lease === 0n) writer.put(',
+      },
+    ],
+    test: FAULTS,
+  },
+  {
+    name: 'restore-begins-open',
+    mistake: 'a space that is created for a restore accepts clients until the restore begins',
+    edits: [
+      {
+        file: 'src/cluster/spaces/group-options.ts',
+        text: 'isReserved: home.isReserved(number),',
+        replacement: 'isReserved: false,',
+      },
+    ],
+    test: { file, name: 'a space rejects clients from its creation until its users are in place' },
+  },
+  {
+    name: 'restore-accepts-gap',
+    mistake: 'a restore accepts records although earlier ones are missing',
+    edits: [
+      {
+        file: RESTORING,
+        text: 'compareBytes(entry.after, restore.last) > 0',
+        replacement: 'compareBytes(entry.after, entry.after) > 0',
+      },
+    ],
+    test: { file, name: 'malformed records, gaps and other backups are rejected without effect' },
+  },
+]

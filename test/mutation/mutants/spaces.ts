@@ -1,0 +1,300 @@
+/**
+ * Mistakes with spaces. Copies and spaces can be deleted and created again, and what belongs to an earlier one must
+ * never reach a later one.
+ */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const CATALOGUE = { file: 'src/replication/replica/spaces/catalogue.test.ts' } as const
+
+const CHANGES = 'src/replication/replica/members/member-changes.ts'
+const LEAVING = { file: 'src/replication/replica/members/leaving-model.test.ts' } as const
+
+export const SPACES_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'space-deleted-by-name',
+    mistake: 'a late deletion also deletes a space that was made under the same name since',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/lives.ts',
+        text: 'spaceNameOf(one) === name && (one.part?.first ?? one.number) === number',
+        replacement: 'spaceNameOf(one) === name && number >= 0',
+      },
+    ],
+    test: {
+      ...CATALOGUE,
+      name: 'a deletion that arrives late leaves a space alone that was made under the same name since',
+    },
+  },
+  {
+    name: 'space-placement-of-old-catalogue',
+    mistake: 'a placement that was computed from an old catalogue counts, and can bring back a copy whose data is gone',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/catalogue.ts',
+        text: 'version !== change.version || ',
+        replacement: '',
+      },
+    ],
+    test: { ...CATALOGUE, name: 'a placement counts only if it follows from the one that there is' },
+  },
+  {
+    name: 'server-leaves-if-others-answer',
+    mistake:
+      'a server leaves the cluster if the other copies of its spaces answer at that moment, which may change before it has left',
+    edits: [
+      {
+        file: CHANGES,
+        text: 'copies.some((copy) => copy.server === server))',
+        replacement:
+          'copies.some((copy) => copy.server === server) && copies.filter((copy) => copy.server !== server && healthOf(raft.status()).isActive(copy.server)).length <= copies.length / 2)',
+      },
+    ],
+    test: { ...LEAVING, name: 'copies move while a server is replaced, and their space keeps its majority' },
+  },
+  {
+    name: 'replaced-server-leaves-with-copies',
+    mistake: 'a server that was replaced leaves as soon as its successor votes, whatever is still on it',
+    edits: [{ file: CHANGES, text: 'isHeld: hasCopies', replacement: 'isHeld: (server) => server < 0n' }],
+    scenario: 'leaving',
+    check: 'majority',
+    seeds: 3,
+  },
+  {
+    name: 'space-made-on-leaving-server',
+    mistake: 'a new space gets a copy on a server that is a member only in the old half of a joint configuration',
+    edits: [
+      {
+        file: CHANGES,
+        text: 'new Set([...voters, ...learners, ...learnersNext])',
+        replacement: 'new Set([...voters, ...learners, ...learnersNext, ...membersOf(raft.status().config)])',
+      },
+    ],
+    test: { ...LEAVING, name: 'a space is made while a server is replaced, and keeps its majority' },
+  },
+  {
+    name: 'server-leaves-before-new-space-is-known',
+    mistake: 'a server leaves although a change that gives it a copy is in the log and not applied',
+    edits: [
+      {
+        file: CHANGES,
+        text: 'applier.appliedTerm === raft.status().term && applier.appliedIndex >= lastCatalogueIndex',
+        replacement: 'applier.appliedTerm >= 0 && lastCatalogueIndex >= 0',
+      },
+    ],
+    test: { ...LEAVING, name: 'a space is made while a server is replaced, and keeps its majority' },
+  },
+  {
+    name: 'space-copy-takes-place-of-earlier',
+    mistake: 'a copy answers what was meant for an earlier copy on the same server',
+    edits: [
+      {
+        file: 'src/cluster/member/groups/groups.ts',
+        text: '(message.to !== self || !addresses.accepts(from, message.from))',
+        replacement: '(self < 0n || !addresses.accepts(from, message.from))',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/groups.test.ts',
+      name: 'what is meant for an earlier copy on this server, or comes from one, does not reach the present copy',
+    },
+  },
+  {
+    name: 'space-copy-unlisted-unheard',
+    mistake: 'a server with an old catalogue does not hear the copies that are new since, so their space has no leader',
+    edits: [
+      {
+        file: 'src/cluster/member/groups/copy-addresses.ts',
+        text: 'unlisted.set(server, copy)',
+        replacement: 'if (copy > 0n) return false',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/old-catalogue.test.ts',
+      name: 'the server of a copy that the catalogue does not list is known once the copy has spoken',
+    },
+  },
+  {
+    name: 'space-copy-deleted-early',
+    mistake: 'a server deletes its copy as soon as that is to leave, while it still counts in its group',
+    edits: [
+      {
+        file: 'src/cluster/spaces/catalogue-follower.ts',
+        text: 'space.copies.findLast(({ server }) => server === member.self)?.id',
+        replacement: "space.copies.findLast((copy) => copy.server === member.self && copy.state !== 'leaving')?.id",
+      },
+    ],
+    scenario: 'spaces',
+    check: 'copies',
+    seeds: 10,
+  },
+  {
+    name: 'space-copy-forgotten-early',
+    mistake: 'a copy that leaves vanishes from the catalogue before its group has agreed to go on without it',
+    edits: [
+      {
+        file: 'src/cluster/spaces/regroup.ts',
+        text: "state !== 'leaving' || !removed.has(id)",
+        replacement: "state !== 'leaving'",
+      },
+    ],
+    scenario: 'spaces',
+    check: 'copies',
+    seeds: 10,
+  },
+  {
+    name: 'space-catalogue-not-confirmed',
+    mistake: 'a server deletes copies by a catalogue that may be old: after a restart also those that were made lately',
+    edits: [
+      {
+        file: 'src/cluster/spaces/catalogue-follower.ts',
+        text: 'if (isDifferent) confirm(follower)',
+        replacement: 'if (isDifferent) settle(follower)',
+      },
+    ],
+    scenario: 'spaces',
+    check: 'copies',
+    seeds: 20,
+  },
+  {
+    name: 'space-copy-not-noted',
+    mistake:
+      'a copy takes part before its server has noted it: after a crash it begins again, with nothing of what it promised',
+    edits: [
+      {
+        file: 'src/cluster/spaces/catalogue-follower.ts',
+        text: '(begin) => note(follower, one, begin)',
+        replacement: '(begin) => begin()',
+      },
+    ],
+    scenario: 'spaces',
+    check: 'raft promises',
+    seeds: 20,
+  },
+  {
+    name: 'space-copies-of-dead-left',
+    mistake: 'copies on a server that stays away are not made again',
+    edits: [
+      {
+        file: 'src/cluster/placement/plan.ts',
+        text: "if (site.awayMs > limitMs) return 'away'",
+        replacement: "if (site.awayMs > limitMs * 1e6) return 'away'",
+      },
+    ],
+    scenario: 'spaces',
+    check: 'copies',
+    seeds: 5,
+  },
+  {
+    name: 'space-copies-of-absent-moved',
+    mistake: 'copies move away from a server that has just been lost, and may be back at once',
+    edits: [
+      {
+        file: 'src/cluster/placement/plan.ts',
+        text: "if (site.awayMs > limitMs) return 'away'",
+        replacement: "if (site.awayMs > limitMs / 1e6) return 'away'",
+      },
+    ],
+    scenario: 'spaces',
+    check: 'moves',
+    seeds: 10,
+  },
+  {
+    name: 'space-copies-moved-for-nothing',
+    mistake: 'copies move between servers that have equally many',
+    edits: [
+      {
+        file: 'src/cluster/placement/plan.ts',
+        text: 'load(full.server) < IMBALANCE * (load(empty.server) + 1)',
+        replacement: 'load(full.server) < load(empty.server)',
+      },
+    ],
+    scenario: 'spaces',
+    check: 'moves',
+    seeds: 5,
+  },
+  {
+    name: 'space-size-not-told',
+    mistake: 'only the server that leads a space knows how large it is',
+    edits: [
+      {
+        file: 'src/cluster/spaces/figures.ts',
+        text: 'if (measure(one, { ...reading, addedBytes }, endMs)) served.changed()',
+        replacement: 'measure(one, { ...reading, addedBytes }, endMs)',
+      },
+      { file: 'src/cluster/spaces/figures.ts', text: 'if (isNotable) served.changed()', replacement: '' },
+    ],
+    scenario: 'spaces',
+    check: 'figures',
+    seeds: 10,
+  },
+  {
+    name: 'space-size-after-compaction',
+    mistake: 'a space seems to be as large after compaction as it was before',
+    edits: [
+      {
+        file: 'src/cluster/spaces/figures.ts',
+        text: 'era: replica.store.oldVersionsRemovedTo()',
+        replacement: 'era: 0',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/spaces.test.ts',
+      name: 'every server tells how large each space is, and how much is written to it',
+    },
+  },
+  {
+    name: 'space-right-outlives-user',
+    mistake: 'whoever gets the name of a deleted user may use the available spaces that this one could use',
+    edits: [
+      {
+        file: 'src/replication/replica/applying/apply-command.ts',
+        text: "type === 'userDelete'",
+        replacement: "type === 'disable'",
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/value-users.test.ts',
+      name: 'users do in an available space what root lets them do, through any server',
+    },
+  },
+  {
+    name: 'level-of-absent-forgotten',
+    mistake: 'a server forgets in a restart what the others know, so that one that is down holds up every new function',
+    edits: [
+      {
+        file: 'src/cluster/member/members/levels.ts',
+        text: 'heard.get(member) ?? identity.current.peerLevels.get(member)',
+        replacement: 'heard.get(member)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/levels.test.ts',
+      name: 'a member that is down holds no function up, also if all others have started anew since',
+    },
+  },
+  {
+    name: 'level-refused-too-early',
+    mistake: 'a function is refused right after the start of a cluster, because not every member has connected yet',
+    edits: [
+      {
+        file: 'src/replication/replica/members/member-changes.ts',
+        text: 'HEAR_TIMEOUTS * electionTimeoutMs',
+        replacement: '0 * HEAR_TIMEOUTS',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/levels.test.ts',
+      name: 'a function waits for members that have yet to connect, for a bounded time',
+    },
+  },
+  {
+    name: 'space-lost-write-called-refused',
+    mistake:
+      'a write that was passed on and lost its answer is called refused, because another server refuses it later',
+    edits: [{ file: 'src/server/pass-on.ts', text: 'call.fail(open ?? status)', replacement: 'call.fail(status)' }],
+    test: {
+      file: 'src/cluster/spaces/pass-on.test.ts',
+      name: 'a write that was passed on is not called refused if its answer was lost',
+    },
+  },
+]

@@ -1,0 +1,158 @@
+/** Mistakes in the versioned store, its watches, and the routing of reads. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const HUB = 'src/storage/mvcc/watch-hub.ts'
+const DELIVERY = 'src/storage/mvcc/watch-delivery.ts'
+
+export const STORE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'stale-read-as-linearizable',
+    mistake: 'a linearizable read is answered from this server’s state as it is',
+    edits: [
+      {
+        file: 'src/cluster/member/requests/key-requests.ts',
+        text: 'if (read.serializable) return start',
+        replacement: 'if (read.serializable || deadlineMs > 0) return start',
+      },
+    ],
+    scenario: 'kv',
+    check: 'linearizable',
+    seeds: 10,
+  },
+  {
+    name: 'revision-reused',
+    mistake: 'a server that starts again begins one revision too low',
+    edits: [
+      {
+        file: 'src/storage/mvcc/store.ts',
+        text: 'const stored = Math.max(1, newestRevision(engine, space, leftover),',
+        replacement: 'const stored = Math.max(1, newestRevision(engine, space, leftover) - 1,',
+      },
+    ],
+    scenario: 'kv',
+    check: 'revisions',
+    seeds: 20,
+  },
+  {
+    name: 'revision-for-nothing',
+    mistake: 'a deletion that finds nothing takes a revision',
+    edits: [
+      {
+        file: 'src/storage/mvcc/write.ts',
+        text: 'return this.#count === 0 ? this.#before : this.#before + 1',
+        replacement: 'return this.#before + 1',
+      },
+    ],
+    scenario: 'watch',
+    check: 'watch-order',
+    seeds: 10,
+  },
+  {
+    name: 'compare-missing-key',
+    mistake: 'a comparison with the value of a key that is not there holds',
+    edits: [
+      {
+        file: 'src/storage/mvcc/compare.ts',
+        text: 'compare.target !== COMPARE_TARGET.value && holds(compare, ABSENT)',
+        replacement: 'compare.target === COMPARE_TARGET.value || holds(compare, ABSENT)',
+      },
+    ],
+    scenario: 'kv',
+    check: 'linearizable',
+    seeds: 20,
+  },
+  {
+    name: 'version-not-counted',
+    mistake: 'a change of a key does not count its version up',
+    edits: [
+      {
+        file: 'src/storage/mvcc/write.ts',
+        text: 'version: earlier === undefined ? 1 : earlier.version + 1',
+        replacement: 'version: earlier === undefined ? 1 : earlier.version',
+      },
+    ],
+    scenario: 'watch',
+    check: 'watch-previous',
+    seeds: 5,
+  },
+  {
+    name: 'compaction-one-too-far',
+    mistake: 'compaction removes what can still be read at the compacted revision',
+    edits: [
+      {
+        file: 'src/storage/mvcc/old-versions.ts',
+        text: 'const target = underWay ? state.target : state.compacted',
+        replacement: 'const target = underWay ? state.target : state.compacted + 1',
+      },
+    ],
+    scenario: 'watch',
+    check: 'watch-compacted',
+    seeds: 20,
+  },
+  {
+    name: 'key-keeps-old-lease',
+    mistake: 'a key that is given to another lease stays with the first one as well',
+    edits: [
+      {
+        file: 'src/storage/mvcc/unfinished.ts',
+        text: 'if (from !== 0n) writer.remove(attachedKey(space, from, key))',
+        replacement: '',
+      },
+    ],
+    scenario: 'lease',
+    check: 'lease-keys',
+    seeds: 5,
+  },
+  {
+    name: 'watch-misses-snapshot',
+    mistake: 'watchers are not told what a received snapshot skipped',
+    edits: [{ file: HUB, text: 'hub.store = next\n      allFallBehind(hub)', replacement: 'hub.store = next' }],
+    test: {
+      file: 'src/storage/mvcc/watch.test.ts',
+      name: 'what a received state has beyond the one before is told from its history',
+    },
+  },
+  {
+    name: 'watch-ignores-filter',
+    mistake: 'who wants only puts, or only deletions, is told of both',
+    edits: [
+      {
+        file: DELIVERY,
+        text: 'event.main >= watcher.next && !(event.kv === undefined ? watcher.noDelete : watcher.noPut)',
+        replacement: 'event.main >= watcher.next',
+      },
+    ],
+    scenario: 'watch',
+    check: 'watch-filter',
+    seeds: 20,
+  },
+  {
+    name: 'watch-progress-too-early',
+    mistake: 'a watch that is behind is told that it has been told everything',
+    edits: [
+      {
+        file: HUB,
+        text: "watcher.state === 'synced' && fresh.length === 0 && !watcher.stream.isBlocked",
+        replacement: "watcher.state !== 'over'",
+      },
+    ],
+    test: {
+      file: 'src/storage/mvcc/watch.test.ts',
+      name: 'who is behind has not been told everything, and hears no progress',
+    },
+  },
+  {
+    name: 'watch-twice-at-the-seam',
+    mistake: 'a watcher that has caught up is told the last slice again',
+    edits: [{ file: DELIVERY, text: 'watcher.next = through + 1', replacement: 'watcher.next = through' }],
+    test: { file: 'src/storage/mvcc/watch.test.ts', name: 'history is told in slices, however much there is' },
+  },
+  {
+    name: 'prev-kv-of-now',
+    mistake: 'the previous value told from history is the new one',
+    edits: [{ file: DELIVERY, text: 'store.valueAt(key, main - 1)', replacement: 'store.valueAt(key, main)' }],
+    scenario: 'watch',
+    check: 'watch-previous',
+    seeds: 5,
+  },
+]

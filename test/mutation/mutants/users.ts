@@ -1,0 +1,164 @@
+/** Mistakes about who may do what: beyond one space, with a login that has ended, and after a call was passed on. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const USERS = 'src/cluster/member/users/users.ts'
+const found = (check: string, seeds: number): { scenario: string; check: string; seeds: number } => ({
+  scenario: 'users',
+  check,
+  seeds,
+})
+
+export const USERS_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'space-root-rules-cluster',
+    mistake: 'the user root of any space may change the members of the cluster',
+    edits: [
+      {
+        file: 'src/api/etcd/guard.ts',
+        text: "return need === 'cluster' || hasUsers ? clusterUsers.refusal('root', by) : users.refusal('root', by)",
+        replacement:
+          "return need === 'cluster' && hasUsers ? users.refusal('root', by) : clusterUsers.refusal('root', by)",
+      },
+    ],
+    test: {
+      file: 'src/api/etcd/guard.test.ts',
+      name: 'the user root of a space changes no members, and the user root of the cluster does',
+    },
+  },
+  {
+    name: 'space-root-defragments-all',
+    mistake: 'the user root of any space may defragment a whole server, which has all spaces in one file',
+    edits: [
+      {
+        file: 'src/api/etcd/guard.ts',
+        text: "'server', ['Defragment', 'MoveLeader']",
+        replacement: "'root', ['Defragment', 'MoveLeader']",
+      },
+    ],
+    ...found('rights', 5),
+  },
+  {
+    name: 'writer-compares-values',
+    mistake: 'a transaction tells whoever may only write whether a key has a certain value',
+    edits: [
+      {
+        file: 'src/replication/replica/users/access.ts',
+        text: 'for (const keys of compare) {',
+        replacement: 'for (const keys of compare.slice(compare.length)) {',
+      },
+    ],
+    ...found('narrow', 5),
+  },
+  {
+    name: 'writer-reads-available-space',
+    mistake: 'whoever may only write an available space can read it too',
+    edits: [
+      {
+        file: 'src/api/etcd/guard.ts',
+        text: "[AVAILABLE_PATHS.read, 'read']",
+        replacement: "[AVAILABLE_PATHS.read, 'any']",
+      },
+    ],
+    ...found('narrow', 5),
+  },
+  {
+    name: 'login-outlives-password',
+    mistake: 'a login goes on after the password was changed, and after the name was given to somebody else',
+    edits: [
+      {
+        file: USERS,
+        text: 'replica.auth.user(name)?.passwordRevision === passwordRevision',
+        replacement: 'replica.auth.user(name) !== undefined',
+      },
+    ],
+    ...found('login', 5),
+  },
+  {
+    name: 'watch-outlives-login',
+    mistake: 'a watch goes on although the login that opened it has ended',
+    edits: [
+      {
+        file: USERS,
+        text: 'caller !== undefined && !isCurrent(caller) ? INVALID_TOKEN : undefined',
+        replacement: "caller?.name === '' && !isCurrent(caller) ? INVALID_TOKEN : undefined",
+      },
+    ],
+    ...found('login', 10),
+  },
+  {
+    name: 'write-by-former-rights',
+    mistake: 'a write counts if its user had the right when its server looked, although users have changed since',
+    edits: [
+      {
+        file: 'src/replication/replica/users/access.ts',
+        text: 'if (user.revision < auth.revision) {',
+        replacement: 'if (user.revision < 0) {',
+      },
+    ],
+    ...found('login', 20),
+  },
+  {
+    name: 'right-shortened-by-another',
+    mistake: 'a right that lies within another one takes away what comes after it',
+    edits: [
+      {
+        file: 'src/replication/replica/users/rights.ts',
+        text: 'else if (endsBefore(last, range)) result',
+        replacement: 'else result',
+      },
+    ],
+    ...found('joined', 5),
+  },
+  {
+    name: 'caller-is-the-server-that-passes-on',
+    mistake: 'a call that was passed on counts as one of the server that has passed it on',
+    edits: [
+      {
+        file: USERS,
+        text: "commonName === '' || metadata.has(PASSED_ON_METADATA)",
+        replacement: "commonName === '' || metadata.has(`${PASSED_ON_METADATA}-by`)",
+      },
+    ],
+    ...found('caller', 5),
+  },
+  {
+    name: 'caller-not-vouched-for',
+    mistake: 'a server that passes a call on does not say who has shown it a certificate',
+    edits: [
+      {
+        file: 'src/server/space-routes.ts',
+        text: "return token === undefined ? metadata : new Map([...metadata, ['token', token]])",
+        replacement: "return token === undefined ? metadata : new Map([...metadata, ['vouched', token]])",
+      },
+    ],
+    ...found('caller', 5),
+  },
+  {
+    name: 'caller-by-certificate-alone',
+    mistake:
+      'a server that passes a call on vouches for the name on the certificate, although the caller has logged in',
+    edits: [
+      {
+        file: 'src/server/space-routes.ts',
+        text: "if (metadata.has('token') || metadata.has('authorization')) return metadata",
+        replacement: '',
+      },
+    ],
+    ...found('caller', 5),
+  },
+  {
+    name: 'takeover-ignores-permissions',
+    mistake: 'a cluster takes the place of an etcd although the permissions of a role have changed there',
+    edits: [
+      {
+        file: 'src/cli/follow/comparison.ts',
+        text: 'map(({ key, value }) => [toHex(key), toHex(value)])',
+        replacement: 'map(({ key }) => [toHex(key)])',
+      },
+    ],
+    test: {
+      file: 'src/cli/follow/take-over.test.ts',
+      name: 'a cluster does not take over if the permissions of a role have changed at the etcd',
+    },
+  },
+]

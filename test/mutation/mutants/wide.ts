@@ -1,0 +1,320 @@
+/** Mistakes with wide spaces, whose keys are in several parts. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const PARTS = {
+  file: 'src/cluster/spaces/parts/wide.test.ts',
+  name: 'a part refuses keys that it does not have, whoever asks',
+} as const
+
+const CUT = {
+  file: 'src/replication/replica/spaces/cuts.test.ts',
+  name: 'the heir ends with what the giver had, whatever is written, repeated or restarted meanwhile',
+} as const
+const CUT_ENDS = {
+  file: 'src/replication/replica/spaces/cuts.test.ts',
+  name: 'of a cut that is given up and one that gives, the first in the log counts',
+} as const
+
+const PAUSES = 'src/cluster/spaces/parts/growth-pauses.test.ts'
+const CHOICE = 'src/replication/replica/spaces/cut-choice.test.ts'
+
+export const WIDE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'wide-token-ahead-of-reader',
+    mistake:
+      'the token of a watch counts what still waits for its reader, so a slow reader that begins anew misses changes',
+    edits: [
+      {
+        file: 'src/client/wide/wide-watch.ts',
+        text: 'waiting.push({ from, batch, taken })',
+        replacement: 'from.next = batch.revision + 1\n        waiting.push({ from, batch, taken })',
+      },
+    ],
+    scenario: 'wide',
+    check: 'watch',
+    seeds: 5,
+  },
+  {
+    name: 'cut-changes-from-last-page',
+    mistake:
+      'a new part gets only what has changed since its last page, and keeps old values of keys from earlier pages',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/cut-steps.ts',
+        text: 'const first = (cuts.running?.since ?? 0) + 1',
+        replacement: 'const first = store.revision + 1',
+      },
+    ],
+    test: CUT,
+  },
+  {
+    name: 'cut-removes-old-versions',
+    mistake: 'a part forgets a deletion during a cut, and the key lives on in the new part',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/cuts.ts',
+        text: "return running !== undefined || gifts.some(({ phase }) => phase === 'closed')",
+        replacement: "return running === undefined && gifts.some(({ phase }) => phase === 'closed')",
+      },
+    ],
+    test: CUT,
+  },
+  {
+    name: 'cut-dropped-after-give',
+    mistake: 'a cut is given up although the keys have been given already, and nobody has them any more',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/cuts.ts',
+        text: 'if (running?.heir === entry.heir) return { highest, gifts }',
+        replacement: 'if (highest === entry.heir) return { highest, gifts: [] }',
+      },
+    ],
+    test: CUT_ENDS,
+  },
+  {
+    name: 'cut-discards-before-open',
+    mistake: 'a part deletes keys before the new part is open',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/cuts.ts',
+        text: "return withPhase(cuts, entry, 'given', 'discarded')",
+        replacement: "return withPhase(cuts, entry, 'closed', 'discarded')",
+      },
+    ],
+    test: CUT_ENDS,
+  },
+  {
+    name: 'cut-refuses-repeated-writes',
+    mistake: 'a write that took effect before a cut is refused when it is sent again, and the client writes once more',
+    edits: [
+      {
+        file: 'src/replication/replica/applying/apply-command.ts',
+        text: '    if (earlier !== undefined) {',
+        replacement: `    const asked = operationOf(command)
+    const { bounds, cuts } = state
+    const isHere = bounds === undefined || !asked.ok || misplacedChange({ bounds, cuts }, asked.value) === undefined
+    if (earlier !== undefined && isHere) {`,
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/parts/cuts.test.ts',
+      name: 'a write that is sent again after a cut gets its first answer',
+    },
+  },
+  {
+    name: 'cut-unseen-by-long-reads',
+    mistake: 'a read that began before a cut says that keys do not exist, because the part has deleted them',
+    edits: [
+      {
+        file: 'src/cluster/member/requests/key-reads.ts',
+        text: 'bounds === undefined ? undefined : misplacedRead({ bounds, cuts }, job.read.request)',
+        replacement:
+          'bounds === undefined || job.isLong ? undefined : misplacedRead({ bounds, cuts }, job.read.request)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/requests/key-requests.test.ts',
+      name: 'a long read is refused if some of its keys leave the part meanwhile',
+    },
+  },
+  {
+    name: 'wide-part-writes-anything',
+    mistake: 'a part takes writes of keys that another part has, where nobody finds them',
+    edits: [
+      {
+        file: 'src/replication/replica/applying/apply-command.ts',
+        text: 'bounds !== undefined && store.isWhole()',
+        replacement: 'bounds !== undefined && !store.isWhole()',
+      },
+    ],
+    test: PARTS,
+  },
+  {
+    name: 'wide-part-reads-anything',
+    mistake: 'a part says that keys do not exist, although another part has them',
+    edits: [
+      {
+        file: 'src/cluster/member/requests/key-reads.ts',
+        text: 'bounds === undefined ? undefined : misplacedRead({ bounds, cuts }, job.read.request)',
+        replacement:
+          'bounds !== undefined ? undefined : misplacedRead({ bounds: bounds as never, cuts }, job.read.request)',
+      },
+    ],
+    test: PARTS,
+  },
+  {
+    name: 'wide-transaction-over-folders',
+    mistake: 'a transaction over two folders works as long as one part has both, and fails after a cut',
+    edits: [
+      {
+        file: 'src/protocol/wire/folders.ts',
+        text: 'if (!equalBytes(folderOf(key), folder)) return false',
+        replacement: 'if (!equalBytes(folderOf(key), folder)) return true',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/parts/wide.test.ts',
+      name: 'a transaction works in one folder, also if one part has both',
+    },
+  },
+  {
+    name: 'wide-scan-repeats-last-key',
+    mistake: 'a scan that begins anew in a part reads the last key again',
+    edits: [
+      {
+        file: 'src/client/wide/wide-scan.ts',
+        text: 'key = keyAfter((page.at(-1) as KeyValue).key)',
+        replacement: 'key = (page.at(-1) as KeyValue).key',
+      },
+    ],
+    test: {
+      file: 'src/client/wide/wide-scan.test.ts',
+      name: 'a scan goes on after its last key if its revision is compacted or its keys have moved',
+    },
+  },
+  {
+    name: 'wide-token-repeats',
+    mistake: 'a watch that goes on from a token tells the last changes again',
+    edits: [
+      {
+        file: 'src/client/wide/wide-watch.ts',
+        text: 'first.from.next = first.batch.revision + 1',
+        replacement: 'first.from.next = first.batch.revision',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/parts/wide-watching.test.ts',
+      name: 'a watch tells the changes of all parts, and goes on from its token',
+    },
+  },
+  {
+    name: 'wide-heir-watched-too-late',
+    mistake: 'a watch goes on in the part that has got its keys at the revision that the earlier part has reached',
+    edits: [
+      {
+        file: 'src/client/wide/wide-watch.ts',
+        text: 'isNew ? undefined : revision + 1',
+        replacement: 'isNew ? undefined : Math.max(next, revision + 1)',
+      },
+    ],
+    test: {
+      file: 'src/client/wide/moves.test.ts',
+      name: 'a watch tells each change once and in order, wherever the keys are',
+    },
+  },
+  {
+    name: 'wide-refusal-doubted',
+    mistake: 'a write whose first answer was lost fails if its key has moved, although no part has carried it out',
+    edits: [
+      {
+        file: 'src/client/calls/attempts.ts',
+        text: "last.code === 'part-moved' && isRepeatable",
+        replacement: "last.code === 'part-moved' && !isRepeatable",
+      },
+    ],
+    test: {
+      file: 'src/client/wide/moves.test.ts',
+      name: 'a write whose answer was lost is repeated at its own part, and only a refusal there sends it on',
+    },
+  },
+  {
+    name: 'growth-cuts-what-is-left',
+    mistake: 'after a cut has led all new keys to another part, the earlier one is cut again and again',
+    edits: [
+      {
+        file: 'src/cluster/spaces/parts/growth.ts',
+        text: 'const isIdle = !isGrowing && sizeBytes < limitBytes * IDLE_FACTOR',
+        replacement: 'const isIdle = !isGrowing && sizeBytes < limitBytes',
+      },
+    ],
+    test: { file: PAUSES, name: 'a large part is cut once, and not again before it has grown' },
+  },
+  {
+    name: 'growth-stops-when-full',
+    mistake: 'a part that is full of data is not cut, although only that makes room',
+    edits: [
+      {
+        file: 'src/cluster/spaces/parts/growth.ts',
+        text: 'if (replica.alarms().some(({ alarm }) => alarm === ALARM_TYPE.corrupt)) continue',
+        replacement: 'if (replica.alarms().some(({ alarm }) => alarm > 0)) continue',
+      },
+    ],
+    test: { file: PAUSES, name: 'a full part is cut, and one whose copies differ waits' },
+  },
+  {
+    name: 'growth-asks-without-pause',
+    mistake: 'a part that cannot be cut now asks for it every second',
+    edits: [
+      {
+        file: 'src/cluster/spaces/parts/growth.ts',
+        text: 'one.untilMs = nowMs() + growingPauseMs',
+        replacement: 'one.untilMs = nowMs() + 0 * growingPauseMs',
+      },
+    ],
+    test: { file: PAUSES, name: 'after each refusal the next attempt comes later' },
+  },
+  {
+    name: 'growth-copies-what-stays',
+    mistake:
+      'a part whose keys are dates is cut in its middle, so that half of it is copied and the next cut comes as soon',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/cut-choice.ts',
+        text: 'if (end !== undefined && end.share >= END)',
+        replacement: 'if (end !== undefined && end.share > 1)',
+      },
+    ],
+    test: { file: CHOICE, name: 'a part is cut at its end if most new keys come there' },
+  },
+  {
+    name: 'load-cut-follows-writes',
+    mistake: 'a part is cut for its writes although these only move on to the new part',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/cut-choice.ts',
+        text: 'isShared(folders.slice(0, half), one) && isShared(folders.slice(half), one)',
+        replacement: 'isShared(folders, one)',
+      },
+    ],
+    test: {
+      file: CHOICE,
+      name: 'a part is not cut for its writes if one folder has most of them, or if they move on through the keys',
+    },
+  },
+  {
+    name: 'load-cut-helps-nobody',
+    mistake: 'a part is cut for its writes although every other server has as much to do',
+    edits: [
+      {
+        file: 'src/cluster/spaces/parts/busy-parts.ts',
+        text: '(led.get(id) ?? 0) + writes / 2 < (led.get(self) ?? 0)',
+        replacement: '(led.get(id) ?? 0) >= 0',
+      },
+    ],
+    test: { file: 'src/cluster/spaces/parts/busy-parts.test.ts', name: 'it is not cut if that helps no server' },
+  },
+  {
+    name: 'growth-fails-writers',
+    mistake: 'writes into a part that is being cut fail instead of waiting for the room',
+    edits: [{ file: 'src/client/errors.ts', text: "  'part-full',\n", replacement: '' }],
+    test: {
+      file: 'src/cluster/spaces/parts/growth.test.ts',
+      name: 'whoever fills a part faster than it is cut waits for the cut',
+    },
+  },
+  {
+    name: 'growth-stops-all-writes',
+    mistake: 'a full part refuses smaller values as well, so that nobody can make room by them',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/part-quota.ts',
+        text: 'else if (grows()) full(growing)',
+        replacement: 'else if (grows !== undefined) full(growing)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/parts/growth.test.ts',
+      name: 'a full folder refuses at once only what makes it larger',
+    },
+  },
+]

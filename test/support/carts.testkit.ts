@@ -1,0 +1,39 @@
+/** Three real servers with the available space `carts`, which a client asks through each of them. */
+import type { TestContext } from 'node:test'
+import type { AvailableSpace, Client } from '../../src/index.ts'
+import { Skein, SkeinError } from '../../src/index.ts'
+import type { TestCluster } from './cluster.testkit.ts'
+import { startCluster } from './cluster.testkit.ts'
+
+export type Carts = {
+  readonly cluster: TestCluster
+  /** The space as the first, the second and the third server show it. */
+  readonly carts: readonly [AvailableSpace, AvailableSpace, AvailableSpace]
+}
+
+/**
+ * Asks again while the answer is `stale`. The copies give each other a second to say what they have, and a machine that
+ * stands still for longer does not keep that.
+ */
+export async function whenCertain<T>(read: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await read()
+    } catch (error) {
+      if (!(error instanceof SkeinError && error.code === 'stale')) throw error
+    }
+  }
+}
+
+/** Closes everything when the test is over. */
+export async function startCarts(t: Pick<TestContext, 'after'>): Promise<Carts> {
+  const cluster = await startCluster(3)
+  const clients = cluster.endpoints.map((endpoint): Client => Skein.connect({ endpoints: [endpoint] }))
+  t.after(async () => {
+    for (const client of clients) client.close()
+    await cluster.close()
+  })
+  await clients[0]?.spaces.create('carts', { kind: 'available' })
+  const carts = clients.map((client): AvailableSpace => client.space('carts', { kind: 'available' }))
+  return { cluster, carts: carts as [AvailableSpace, AvailableSpace, AvailableSpace] }
+}

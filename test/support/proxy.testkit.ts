@@ -1,0 +1,178 @@
+/** Plays a load balancer and a small etcd behind it, which may be away. One HTTP/2 server is both. */
+import assert from 'node:assert/strict'
+import type { Http2Server, IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
+import { constants, createServer } from 'node:http2'
+import type { AddressInfo } from 'node:net'
+import { EMPTY } from '../../src/platform/base/index.ts'
+import { MessageReader } from '../../src/protocol/http/grpc-message.ts'
+import {
+  decodeLeaseKeepAliveRequest,
+  encodeLeaseGrantResponse,
+  encodeLeaseKeepAliveResponse,
+  encodePutResponse,
+  encodeRangeResponse,
+  encodeWatchResponse,
+} from '../../src/protocol/etcd/index.ts'
+
+/**
+ * What the load balancer answers in the server's place. With `refuse` it does not look at the call, and ends the
+ * connection.
+ */
+export type InItsPlace = 'refuse' | Readonly<Record<string, string | number>>
+
+export const page = (status: number): InItsPlace => ({ ':status': status, 'content-type': 'text/html' })
+export const grpc = (status: number, message: string): InItsPlace => ({
+  ':status': 200,
+  'content-type': 'application/grpc',
+  'grpc-status': String(status),
+  'grpc-message': message,
+})
+
+export type Front = {
+  readonly endpoint: string
+  /**
+   * Called with each call, and with the token that came with it. If it returns undefined, the call reaches the server.
+   */
+  decide: (path: string, token: string | undefined) => InItsPlace | undefined
+  /** The token that the server gives to clients that log in. */
+  token: string
+  /** A lease that the client may not renew. If the client asks for that, etcd ends the stream. */
+  forbidden: bigint | undefined
+  /** How many leases were granted. Their ids count up. */
+  granted: bigint
+  /** The paths of the calls that have reached the server. */
+  readonly served: string[]
+  /** Ends all open calls, as happens when a server behind a load balancer goes away. */
+  drop(): void
+  /** Tells all watches of a change at this revision. */
+  tell(revision: number): void
+  close(): void
+}
+
+const HEADER = { clusterId: 1n, memberId: 1n, revision: 5, raftTerm: 1 }
+/** The seconds of each lease. Two thirds of them may pass without a renewal, which must be enough on a busy machine. */
+export const TTL = 9
+
+export async function openFront(): Promise<Front> {
+  const sessions = new Set<ServerHttp2Session>()
+  const open = new Set<ServerHttp2Stream>()
+  const watches = new Set<ServerHttp2Stream>()
+  const server: Http2Server = createServer()
+  server.on('session', (session) => {
+    sessions.add(session)
+    session.on('error', () => {}).on('close', () => sessions.delete(session))
+  })
+  server.on('stream', (stream, headers: IncomingHttpHeaders) => {
+    const path = String(headers[':path'])
+    stream.on('error', () => {}).on('close', () => open.delete(stream) && watches.delete(stream))
+    const instead = front.decide(path, headers['token'] as string | undefined)
+    if (instead === 'refuse') {
+      stream.close(constants.NGHTTP2_REFUSED_STREAM)
+      return stream.session?.close()
+    }
+    if (instead !== undefined) return stream.respond(instead, { endStream: true })
+    open.add(stream)
+    front.served.push(path)
+    if (path.endsWith('/Watch')) watches.add(stream)
+    serve(stream, path, front)
+  })
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  const front: Front = {
+    endpoint: `127.0.0.1:${(server.address() as AddressInfo).port}`,
+    decide: () => undefined,
+    token: '1',
+    forbidden: undefined,
+    granted: 0n,
+    served: [],
+    drop() {
+      for (const stream of open) stream.close(constants.NGHTTP2_CANCEL)
+    },
+    tell(revision) {
+      const kv = {
+        key: Buffer.from('k'),
+        value: EMPTY,
+        createRevision: 1,
+        modRevision: revision,
+        version: 1,
+        lease: 0n,
+      }
+      for (const stream of watches) send(stream, watchResponse({ events: [{ type: 0, kv }] }))
+    },
+    close() {
+      for (const session of sessions) session.destroy()
+      server.close()
+    },
+  }
+  return front
+}
+
+function serve(stream: ServerHttp2Stream, path: string, front: Front): void {
+  const answer = answerTo(path, front)
+  const isKeepAlive = path.endsWith('/LeaseKeepAlive')
+  if (answer === undefined && !isKeepAlive && !path.endsWith('/Watch'))
+    return stream.respond({ ...(grpc(12, 'unknown service') as object) }, { endStream: true })
+  let trailers: Record<string, string> = { 'grpc-status': '0' }
+  stream.respond({ ':status': 200, 'content-type': 'application/grpc' }, { waitForTrailers: true })
+  stream.on('wantTrailers', () => stream.sendTrailers(trailers))
+  if (answer !== undefined) {
+    send(stream, answer)
+    return void stream.end()
+  }
+  const reader = new MessageReader(1 << 20, { held: 0, limit: 1 << 20 })
+  const reply = (message: Uint8Array): boolean => {
+    if (!isKeepAlive) send(stream, watchResponse({ created: true }))
+    else {
+      const asked = decodeLeaseKeepAliveRequest(message)
+      assert.ok(asked.ok)
+      const { id } = asked.value
+      if (id !== front.forbidden) send(stream, encodeLeaseKeepAliveResponse({ header: HEADER, id, ttl: TTL }))
+      else {
+        trailers = { 'grpc-status': '7', 'grpc-message': 'etcdserver: permission denied' }
+        // The stream ends in a later turn, because Node.js sends no trailers if it is ended from inside its own `data`
+        // event.
+        setImmediate(() => stream.end())
+        return false
+      }
+    }
+    return true
+  }
+  stream.on('data', (bytes: Uint8Array) => void reader.push(bytes, 0, bytes.length, reply))
+}
+
+function send(stream: ServerHttp2Stream, message: Uint8Array): void {
+  const prefix = Buffer.alloc(5)
+  prefix.writeUInt32BE(message.length, 1)
+  if (!stream.destroyed) stream.write(Buffer.concat([prefix, message]))
+}
+
+const watchResponse = (response: Partial<Parameters<typeof encodeWatchResponse>[0]>): Uint8Array =>
+  encodeWatchResponse({
+    header: HEADER,
+    watchId: 1,
+    created: false,
+    canceled: false,
+    compactRevision: 0,
+    cancelReason: '',
+    fragment: false,
+    events: [],
+    ...response,
+  })
+
+function answerTo(path: string, front: Front): Uint8Array | undefined {
+  switch (path) {
+    case '/etcdserverpb.Auth/Authenticate':
+      // Field 2 of AuthenticateResponse, a text.
+      return Buffer.from([0x12, front.token.length, ...Buffer.from(front.token)])
+    case '/etcdserverpb.KV/Put':
+      return encodePutResponse({ header: HEADER })
+    case '/etcdserverpb.KV/Range':
+      return encodeRangeResponse({ header: HEADER, kvs: [], more: false, count: 0 })
+    case '/etcdserverpb.Maintenance/Status':
+    case '/etcdserverpb.Maintenance/Snapshot':
+      return EMPTY
+    case '/etcdserverpb.Lease/LeaseGrant':
+      return encodeLeaseGrantResponse({ header: HEADER, id: ++front.granted, ttl: TTL, error: '' })
+    default:
+      return undefined
+  }
+}

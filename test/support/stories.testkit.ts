@@ -1,0 +1,35 @@
+/** Stories that a client plays on servers of any kind. Each must have the same result on all of them. */
+import assert from 'node:assert/strict'
+import { after, before, describe, test } from 'node:test'
+import type { Client } from '../../src/client/index.ts'
+import type { EtcdCluster } from '../compatibility/etcd/etcd.testkit.ts'
+import { missing, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
+
+export type Stories = Readonly<Record<string, (client: Client) => Promise<unknown>>>
+
+/** Makes a test of each story, which must return what is expected. `client` returns the client when the test runs. */
+export function tellStories(stories: Stories, expected: Readonly<Record<string, unknown>>, client: () => Client): void {
+  for (const [name, story] of Object.entries(stories))
+    test(name, async () => assert.deepEqual(await story(client()), expected[name]))
+}
+
+/** Makes the same tests for one server of Debian's etcd. */
+export function tellToEtcd(
+  stories: Stories,
+  expected: Readonly<Record<string, unknown>>,
+  connect: (endpoints: readonly string[]) => Client,
+): void {
+  describe('against real etcd', { skip: missing('etcd') }, () => {
+    let etcd: EtcdCluster
+    let client: Client
+    before(async () => {
+      etcd = await startEtcd(1)
+      client = connect(etcd.endpoints)
+    })
+    after(async () => {
+      client?.close()
+      await etcd?.close()
+    })
+    tellStories(stories, expected, () => client)
+  })
+}

@@ -1,0 +1,149 @@
+/**
+ * The fault injection page of `skein up --breakable`: partition links, stop servers, and compare a strong space with an
+ * available one. The supervisor serves it, so it works with all servers down.
+ */
+import type { JSX } from 'preact'
+import { render } from 'preact'
+import { useState } from 'preact/hooks'
+import type { BreakCommand, BreakServer, BreakState } from '../../../src/protocol/wire/index.ts'
+import { Login } from '../login.tsx'
+import { useAnswers } from '../poll.ts'
+import { BREAK_SPACES } from '../../../src/protocol/wire/index.ts'
+import { openBrowserWorld } from '../world.ts'
+import { createClients, type Kind } from './clients.ts'
+import { Diagram } from './diagram.tsx'
+import { Note } from './note.tsx'
+import { obey } from './supervisor.ts'
+
+const PACE = { everyMs: 1_000, times: 1 }
+
+const world = openBrowserWorld(
+  (address) => `ws://${address}/console/ws`,
+  (why) => {
+    document.body.textContent = `This page has found a mistake of its own and has stopped. Load it again. (${why.message})`
+  },
+)
+const clients = createClients(world)
+
+/** Summarises the active faults in one sentence. */
+function sentence({ servers, links }: BreakState): string {
+  const away = servers.filter(({ state }) => state !== 'up').length
+  const [cut, slow] = ['cut', 'slow'].map((state) => links.filter((link) => link.state === state).length)
+  const parts = [
+    ...(away > 0 ? [`${away} of ${servers.length} servers ${away === 1 ? 'is' : 'are'} away`] : []),
+    ...(cut ? [`${cut} of ${links.length} links ${cut === 1 ? 'is' : 'are'} cut`] : []),
+    ...(slow ? [`${slow} ${slow === 1 ? 'is' : 'are'} slow`] : []),
+  ]
+  return parts.length === 0 ? 'Everything works. Break it.' : `${parts.join(', ')}.`
+}
+
+type RowProps = {
+  readonly server: BreakServer
+  readonly does: (command: BreakCommand) => void
+  /** Called with the space that requires authentication. */
+  readonly onClosed: (kind: Kind) => void
+}
+
+function Row({ server, does, onClosed }: RowProps): JSX.Element {
+  const { name, state, address } = server
+  const note = (kind: Kind): JSX.Element => (
+    <Note client={clients.of(address, kind)} server={name} kind={kind} onClosed={() => onClosed(kind)} />
+  )
+  const button = (what: 'kill' | 'pause' | 'start', label: string): JSX.Element => (
+    <button
+      type="button"
+      class="quiet"
+      aria-label={`${label} ${name}`}
+      onClick={() => does({ do: what, server: name })}
+    >
+      {label}
+    </button>
+  )
+  return (
+    <tr>
+      <th scope="row">
+        {name} <small>{state}</small>
+        {state === 'up' && [button('kill', 'Kill'), button('pause', 'Pause')]}
+        {(state === 'down' || state === 'paused') && button('start', 'Start')}
+      </th>
+      <td data-title="Strong">{note('strong')}</td>
+      <td data-title="Available">{note('available')}</td>
+    </tr>
+  )
+}
+
+function Page(): JSX.Element {
+  const { value: state, problem, refresh } = useAnswers(async () => obey({ do: 'look' }), [], PACE)
+  const [refusal, setRefusal] = useState('')
+  const [closed, setClosed] = useState<Kind>()
+  const does = (command: BreakCommand): void => {
+    obey(command)
+      .then(() => setRefusal(''))
+      .catch((error: Error) => setRefusal(error.message))
+      .finally(refresh)
+  }
+  const trouble = refusal || (problem instanceof Error ? problem.message : '')
+  if (state === undefined) return <main>{trouble || 'Asking skein up …'}</main>
+  const minority = state.servers.slice(0, Math.floor(state.servers.length / 2)).map(({ name }) => name)
+  const halves = `${minority.length} | ${state.servers.length - minority.length}`
+  return (
+    <main>
+      <div role="status">
+        <h1>{sentence(state)}</h1>
+      </div>
+      <p>
+        Click a link to cut it, again to slow it, and again to mend it. Then write on both sides. The strong space
+        refuses rather than disagree with itself. The available space takes every write, and keeps both if they did not
+        see each other.
+      </p>
+      {trouble && (
+        <p class="problem" role="alert">
+          {trouble}
+        </p>
+      )}
+      <div class="tools">
+        <button type="button" onClick={() => does({ do: 'mend-all' })}>
+          Mend all
+        </button>
+        {minority.length > 0 && (
+          <button type="button" onClick={() => does({ do: 'split', servers: minority })}>
+            Cut {halves}
+          </button>
+        )}
+      </div>
+      {closed !== undefined && (
+        <Login
+          key={closed}
+          to={closed === 'available' ? 'the cluster' : `the space ${BREAK_SPACES.strong}`}
+          login={async (user) => {
+            const addresses = state.servers.map(({ address }) => address)
+            await clients.login(addresses, closed, user)
+            setClosed(undefined)
+          }}
+        />
+      )}
+      <div class="columns">
+        <Diagram state={state} does={does} />
+        {state.isReady && (
+          <table>
+            <thead>
+              <tr>
+                <th>Server</th>
+                <th>Strong</th>
+                <th>Available</th>
+              </tr>
+            </thead>
+            <tbody>
+              {state.servers.map((server) => (
+                <Row key={server.name} server={server} does={does} onClosed={setClosed} />
+              ))}
+            </tbody>
+          </table>
+        )}
+      </div>
+      <small>A minute after this page is closed or hidden, links are mended and paused servers go on.</small>
+    </main>
+  )
+}
+
+render(<Page />, document.body)

@@ -1,0 +1,178 @@
+/**
+ * The console's cluster connection: the members, a client per space, and credentials. Passwords are kept only here, and
+ * one space's password is never sent to another.
+ */
+import {
+  type AvailableSpace,
+  type CallOptions,
+  type Client,
+  type ClientOptions,
+  connectClient,
+  type SpaceInfo,
+  type UserOptions,
+} from '../../src/client/index.ts'
+import type { Member } from '../../src/protocol/etcd/index.ts'
+import { addressOfUrl, type World } from '../../src/platform/world/index.ts'
+import { askServer, createFigures, type ReadFigures } from './figures.ts'
+import { byName } from './names.ts'
+
+/** The default space. Available spaces share its users. */
+export const HOME = 'default'
+const ASK_MS = 2_000
+/** How long a replaced client stays open for its in-flight calls. */
+const GRACE_MS = 10_000
+/** Maximum number of endpoints for the client of any space other than `default`. */
+const AT_ONCE = 2
+
+/** A member, and the address at which this browser reaches it. */
+export type Server = { readonly member: Member; readonly address: string }
+
+export interface Cluster {
+  readonly own: string
+  readonly isSecure: boolean
+  /** Empty until the member list has been fetched. */
+  readonly servers: readonly Server[]
+  /** The client of a strong space. Do not cache it: a login or a failover replaces it. */
+  client(space: string): Client
+  /** The client of an available space. Do not cache it: a login or a failover replaces it. */
+  available(space: string): AvailableSpace
+  /** Closes the clients of all spaces except `space` and `default`. */
+  stayIn(space: string): void
+  /** Fetches the member list. Falls back to the cached list on failure. */
+  findServers(): Promise<readonly Server[]>
+  /** Lists all spaces, sorted by name, with a serializable read. */
+  listSpaces(options: CallOptions): Promise<readonly SpaceInfo[]>
+  /** Fails the clients of a space over to the next endpoints. */
+  goOn(space: string): void
+  readonly readFigures: ReadFigures
+  /** Fetches a path from a server. Undefined if the server is unreachable or too old to serve it. */
+  readText(address: string, path: string): Promise<string | undefined>
+  /** The user who is logged in to the space. */
+  userOf(space: string): string | undefined
+  /** Logs in, or out if `user` is omitted. Rejects on a wrong password. */
+  login(space: string, user?: UserOptions): Promise<void>
+  /** Calls `listener` when clients are replaced. `isLogin` means that permissions may have changed. */
+  onChange(listener: (isLogin: boolean) => void): () => void
+}
+
+/** `told` are seed addresses from the page's HTML, used only if `own` fails before returning the member list. */
+export function createCluster(world: World, own: string, isSecure: boolean, told: readonly string[]): Cluster {
+  let servers: readonly Server[] = []
+  let isOwnLost = false
+  let ownId: bigint | undefined
+  let offset = 0
+  const users = new Map<string, UserOptions>()
+  const clients = new Map<string, Client>()
+  /** Clients of available spaces. Separate from `clients`, because these name the space in each call. */
+  const apart = new Map<string, Client>()
+  const listeners = new Set<(isLogin: boolean) => void>()
+
+  const endpointsOf = (space: string): readonly string[] => {
+    const named = servers.flatMap(({ member, address }) => (member.name === '' ? [] : [address]))
+    const all = [...new Set([own, ...(servers.length === 0 && isOwnLost ? told : named)])]
+    if (space === HOME) return all
+    return [...all.slice(offset % all.length), ...all].slice(0, Math.min(AT_ONCE, all.length))
+  }
+  const optionsOf = (space: string, auth = users.get(space)): ClientOptions => ({
+    endpoints: endpointsOf(space),
+    ...(isSecure && { tls: {} }),
+    ...(auth !== undefined && { auth }),
+    ...(space !== HOME && { metadata: { 'skein-space': space } }),
+  })
+  const client = (space: string): Client => {
+    const known = clients.get(space) ?? connectClient(world, optionsOf(space))
+    clients.set(space, known)
+    return known
+  }
+  const retire = (all: Map<string, Client>, space: string): void => {
+    const old = all.get(space)
+    all.delete(space)
+    if (old !== undefined) setTimeout(() => old.close(), GRACE_MS)
+  }
+  const renew = (space: string, isLogin = false): void => {
+    retire(clients, space)
+    // Available spaces share the cluster's users, so a cluster login replaces their clients too.
+    for (const name of apart.keys()) if (name === space || (space === HOME && isLogin)) retire(apart, name)
+    for (const listener of listeners) listener(isLogin)
+  }
+  /**
+   * Falls back to the seed addresses. Otherwise a page whose server died just after loading would retry it for ever.
+   */
+  const leaveOwn = (): void => {
+    if (isOwnLost || servers.length > 0 || told.length === 0) return
+    isOwnLost = true
+    renew(HOME)
+  }
+  const serverOf = (member: Member): Server => ({
+    member,
+    address: member.id === ownId ? own : addressOfUrl(member.clientUrls[0] ?? member.peerUrls[0] ?? ''),
+  })
+
+  let finding: Promise<readonly Server[]> | undefined
+  const find = async (): Promise<readonly Server[]> => {
+    const before = endpointsOf(HOME).join()
+    const home = client(HOME)
+    const status = ownId === undefined ? home.status(own, { timeoutMs: ASK_MS }) : undefined
+    const [list, told] = await Promise.allSettled([home.memberList({ timeoutMs: ASK_MS }), status])
+    if (told.status === 'fulfilled') ownId ??= told.value?.header?.memberId
+    if (list.status === 'fulfilled') servers = list.value.members.map(serverOf)
+    else if (servers.length === 0) {
+      leaveOwn()
+      throw list.reason
+    }
+    if (endpointsOf(HOME).join() !== before) renew(HOME)
+    return servers
+  }
+
+  return {
+    own,
+    isSecure,
+    client,
+    available(space) {
+      const known = apart.get(space) ?? connectClient(world, { ...optionsOf(HOME), endpoints: endpointsOf(space) })
+      apart.set(space, known)
+      return known.space(space, { kind: 'available' })
+    },
+    stayIn(space) {
+      for (const all of [clients, apart])
+        for (const name of all.keys()) if (name !== HOME && name !== space) retire(all, name)
+    },
+    readFigures: createFigures(world, isSecure),
+    readText: async (address, path) => askServer(world, isSecure, address, path),
+    get servers() {
+      return servers
+    },
+    findServers() {
+      // Concurrent callers share one in-flight request.
+      finding ??= find().finally(() => (finding = undefined))
+      return finding
+    },
+    async listSpaces(options) {
+      const all = await client(HOME).spaces.list({ ...options, serializable: true })
+      const isHome = ({ name }: SpaceInfo): number => Number(name === HOME)
+      return all.toSorted((one, other) => isHome(other) - isHome(one) || byName(one.name, other.name))
+    },
+    goOn(space) {
+      if (space === HOME) return leaveOwn()
+      offset += AT_ONCE
+      renew(space)
+    },
+    userOf: (space) => users.get(space)?.username,
+    async login(space, user) {
+      if (user !== undefined) {
+        const trial = connectClient(world, optionsOf(space, user))
+        try {
+          await trial.users.login(user.username, user.password)
+        } finally {
+          trial.close()
+        }
+        users.set(space, user)
+      } else users.delete(space)
+      renew(space, true)
+    },
+    onChange(listener) {
+      listeners.add(listener)
+      return () => void listeners.delete(listener)
+    },
+  }
+}

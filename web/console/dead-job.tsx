@@ -1,0 +1,153 @@
+/** One dead-lettered job: its error and value, with buttons to retry it (optionally edited) or delete it. */
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { fromHex, text, toHex, utf8 } from '../../src/platform/base/index.ts'
+import { codecs, type DeadJob } from '../../src/client/index.ts'
+import { Action } from './action.tsx'
+import { Command } from './command.tsx'
+import { editableText } from './format.ts'
+import { Formatted } from './formatted.tsx'
+import { spell, spellLines } from './names.ts'
+import { useClient, usePage } from './page.tsx'
+import { count, moment } from './units.ts'
+
+/** Longest job value to include in a copyable command. */
+const LONGEST_VALUE = 1_000
+
+export type Dead = DeadJob<Uint8Array>
+
+type RowProps = {
+  readonly queue: string
+  readonly job: Dead
+  readonly isTicked: boolean
+  readonly onTick: (isTicked: boolean) => void
+  readonly onDone: () => void
+}
+
+export function DeadJobRow({ queue, job, isTicked, onTick, onDone }: RowProps): JSX.Element {
+  const { id, attempts, error, failedMs } = job
+  const [isOpen, setOpen] = useState(false)
+  return (
+    <li>
+      <input
+        type="checkbox"
+        aria-label={`Choose ${spell(id)}`}
+        checked={isTicked}
+        onChange={({ currentTarget }) => onTick(currentTarget.checked)}
+      />
+      <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+        <summary>
+          <time>{moment(failedMs)}</time>
+          <span class="what">{count(attempts, 'try', 'tries')}</span>
+          <span class="key">
+            <bdi>{spell(error)}</bdi>
+            <small>
+              <bdi>{spell(id)}</bdi>
+            </small>
+          </span>
+        </summary>
+        {isOpen && <Opened queue={queue} job={job} onDone={onDone} />}
+      </details>
+    </li>
+  )
+}
+
+type Props = { readonly queue: string; readonly job: Dead; readonly onDone: () => void }
+
+function Opened({ queue, job, onDone }: Props): JSX.Element {
+  const { ask } = usePage()
+  const { dead } = useClient().queue(queue, codecs.bytes)
+  const [isChanged, setChanged] = useState(false)
+  const { id, error, value } = job
+  const at = utf8(`${queue}/dead/${id}`)
+  const retry = async (): Promise<void> => {
+    await dead.retry(id)
+    onDone()
+  }
+  const forget = async (): Promise<void> => {
+    const detail = <JobCommand queue={queue} option="--forget" id={id} />
+    if (!(await ask({ title: `Forget the job ${spell(id)}?`, action: 'Forget it', detail }))) return
+    await dead.delete(id)
+    onDone()
+  }
+  return (
+    <>
+      <p>{spellLines(error)}</p>
+      {isChanged ? (
+        <Changed queue={queue} job={job} onDone={onDone} onCancel={() => setChanged(false)} />
+      ) : (
+        <>
+          <Formatted bytes={value} />
+          <div class="actions">
+            <Action does="retry a job" at={at} run={retry}>
+              Retry
+            </Action>
+            <Action does="retry a job" at={at} run={async () => setChanged(true)}>
+              Change and retry
+            </Action>
+            <Action does="forget a job" at={at} run={forget}>
+              Forget
+            </Action>
+          </div>
+          <JobCommand queue={queue} option="--retry" id={id} />
+        </>
+      )}
+    </>
+  )
+}
+
+function Changed({ queue, job: { id, value: old }, onDone, onCancel }: Props & { readonly onCancel: () => void }) {
+  const { dead } = useClient().queue(queue, codecs.bytes)
+  const written = editableText(old)
+  const [typed, setTyped] = useState(written ?? toHex(old))
+  const value = written === undefined ? fromHex(typed.replaceAll(/\s/g, '')) : utf8(typed)
+  const retry = async (): Promise<void> => {
+    if (value === undefined) return
+    await dead.retry(id, { value })
+    onDone()
+  }
+  return (
+    <div class="editor">
+      <label>
+        {written === undefined ? 'New value in hex' : 'New value'}
+        <textarea
+          value={typed}
+          spellcheck={false}
+          rows={Math.min(24, typed.split('\n').length + 1)}
+          onInput={({ currentTarget }) => setTyped(currentTarget.value)}
+        />
+      </label>
+      {value === undefined && <p class="problem">This is not hex: it takes two digits for each byte.</p>}
+      <div class="actions">
+        <Action does="retry a job" at={utf8(`${queue}/dead/${id}`)} isOff={value === undefined} run={retry}>
+          Retry with this value
+        </Action>
+        <button type="button" onClick={onCancel}>
+          Cancel
+        </button>
+      </div>
+      {value !== undefined && <JobCommand queue={queue} option="--retry" id={id} value={value} />}
+    </div>
+  )
+}
+
+type CommandProps = {
+  readonly queue: string
+  readonly option: '--retry' | '--forget'
+  readonly id: string
+  /** The new value of the job. */
+  readonly value?: Uint8Array
+  /** True if the id `all` means every job. */
+  readonly isEvery?: boolean
+}
+
+export function JobCommand({ queue, option, id, value, isEvery = false }: CommandProps): JSX.Element {
+  const { space } = usePage().route
+  // The CLI would read a job whose id is `all` as every job.
+  if (id === 'all' && !isEvery) return <p class="dim">No command does this, because “all” means every job there.</p>
+  const isLong = value !== undefined && value.length > LONGEST_VALUE
+  if (isLong || (value !== undefined && editableText(value) === undefined))
+    return <p class="dim">No command of one line does the same.</p>
+  const options = [[option, id] as const, ...(value === undefined ? [] : [['--value', text(value)] as const])]
+  return <Command words={['queue']} space={space} keys={[utf8(queue)]} takesHex={false} options={options} />
+}

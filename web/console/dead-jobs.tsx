@@ -1,0 +1,131 @@
+/** A queue's dead-letter list, with bulk retry and delete for the selected or all listed jobs. */
+import type { JSX } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
+import { SkeinError, utf8 } from '../../src/platform/base/index.ts'
+import { codecs } from '../../src/client/index.ts'
+import { Action } from './action.tsx'
+import { type Dead, DeadJobRow, JobCommand } from './dead-job.tsx'
+import { spell } from './names.ts'
+import { useClient, usePage } from './page.tsx'
+import { usePoll } from './poll.ts'
+import { Shown } from './shown.tsx'
+import { count } from './units.ts'
+
+const FIRST = 100
+/** Dead jobs are listed with their values, so they are polled less often than the counts. */
+const EVERY_MS = 10_000
+const LIST_MS = 10_000
+/** Concurrency of bulk retry and delete. */
+const AT_ONCE = 8
+
+type Props = { readonly queue: string; readonly total: number; readonly onDone: () => void }
+
+export function DeadJobs({ queue, total, onDone }: Props): JSX.Element {
+  const [most, setMost] = useState(FIRST)
+  const [ticked, setTicked] = useState<ReadonlySet<string>>(new Set())
+  const dead = usePoll(
+    async (client, signal) => {
+      const found: Dead[] = []
+      for await (const job of client.queue(queue, codecs.bytes).dead.list({ timeoutMs: LIST_MS, signal })) {
+        found.push(job)
+        if (found.length === most) break
+      }
+      return found
+    },
+    [queue, most],
+    { everyMs: EVERY_MS },
+  )
+  useEffect(() => {
+    if (dead.value !== undefined) dead.refresh()
+  }, [total])
+  const done = (): void => {
+    dead.refresh()
+    onDone()
+  }
+  const tick = (id: string, isTicked: boolean): void => {
+    const others = [...ticked].filter((one) => one !== id)
+    setTicked(new Set(isTicked ? [...others, id] : others))
+  }
+  return (
+    <section class="versions">
+      <h2>Dead</h2>
+      <Shown of={dead}>
+        {(jobs) => (
+          <>
+            {jobs.length > 1 && <Together queue={queue} jobs={jobs} ticked={ticked} onDone={done} />}
+            <ul class="jobs">
+              {jobs.map((job) => (
+                <DeadJobRow
+                  key={job.id}
+                  queue={queue}
+                  job={job}
+                  isTicked={ticked.has(job.id)}
+                  onTick={(isTicked) => tick(job.id, isTicked)}
+                  onDone={done}
+                />
+              ))}
+            </ul>
+            {total > jobs.length && jobs.length === most && (
+              <>
+                <button type="button" class="more" onClick={() => setMost(most * 2)}>
+                  Show more of {count(total, 'job')}
+                </button>
+                <JobCommand queue={queue} option="--retry" id="all" isEvery />
+              </>
+            )}
+          </>
+        )}
+      </Shown>
+    </section>
+  )
+}
+
+type TogetherProps = {
+  readonly queue: string
+  readonly jobs: readonly Dead[]
+  readonly ticked: ReadonlySet<string>
+  readonly onDone: () => void
+}
+
+/** Bulk retry or delete. Affects only the jobs listed when the confirmation opened, not ones that failed since. */
+function Together({ queue, jobs, ticked, onDone }: TogetherProps): JSX.Element {
+  const { ask } = usePage()
+  const { dead } = useClient().queue(queue, codecs.bytes)
+  const [told, setTold] = useState('')
+  const some = jobs.filter(({ id }) => ticked.has(id))
+  const wanted = some.length > 0 ? some : jobs
+  const many = count(wanted.length, 'job')
+  const each = async (verb: string, act: (id: string) => Promise<unknown>): Promise<void> => {
+    if (
+      !(await ask({ title: `${verb} ${many}?`, action: `${verb} ${many}`, count: wanted.length, name: spell(queue) }))
+    )
+      return
+    try {
+      for (let i = 0; i < wanted.length; i += AT_ONCE) {
+        setTold(`${i} of ${many} are done.`)
+        await Promise.all(wanted.slice(i, i + AT_ONCE).map(async ({ id }) => act(id).catch(ignoreGone)))
+      }
+    } finally {
+      setTold('')
+      onDone()
+    }
+  }
+  const at = utf8(`${queue}/dead/`)
+  const which = some.length > 0 ? 'the chosen' : 'these'
+  return (
+    <div class="actions">
+      <Action does="retry a job" at={at} run={async () => each('Retry', async (id) => dead.retry(id))}>
+        Retry {which} {many}
+      </Action>
+      <Action does="forget a job" at={at} run={async () => each('Forget', async (id) => dead.delete(id))}>
+        Forget {which} {many}
+      </Action>
+      <span role="status">{told}</span>
+    </div>
+  )
+}
+
+/** Ignores `not-found`: another client has already retried or deleted the job. */
+function ignoreGone(error: unknown): void {
+  if (!(error instanceof SkeinError) || error.code !== 'not-found') throw error
+}

@@ -1,0 +1,184 @@
+/**
+ * The bucket and object browser. The page never loads an object itself: the browser downloads it from a URL that the
+ * server issues. Otherwise stored HTML could run with the visitor's permissions.
+ */
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { text, utf8 } from '../../src/platform/base/index.ts'
+import type { BucketSize, ListedFileInfo } from '../../src/client/index.ts'
+import { AboutBucket } from './about-bucket.tsx'
+import { Action } from './action.tsx'
+import { HOME } from './cluster.ts'
+import { Command } from './command.tsx'
+import { Deleted } from './deleted.tsx'
+import { addressOf, filesIn, type FolderPlace } from './listing.ts'
+import { Many } from './many.tsx'
+import { spell } from './names.ts'
+import { usePage } from './page.tsx'
+import { useAnswers } from './poll.ts'
+import { hrefOf } from './route.ts'
+import { Shown } from './shown.tsx'
+import { count, moment, size } from './units.ts'
+
+const PACE = { everyMs: 10_000 }
+/** Bucket sizes are this view's most expensive request, so they are polled rarely. */
+const SIZE_PACE = { everyMs: 300_000 }
+const FIRST = 100
+
+/** The route's `place` is `BUCKET/FOLDER`. */
+const hrefTo = (place: string): string => hrefOf({ view: 'files', place: utf8(place) })
+
+export function Files(): JSX.Element {
+  const place = text(usePage().route.place)
+  const slash = place.indexOf('/')
+  if (place === '') return <Buckets />
+  if (slash === -1) return <Bucket bucket={place} folder="" />
+  return <Bucket bucket={place.slice(0, slash)} folder={place.slice(slash + 1)} />
+}
+
+function Buckets(): JSX.Element {
+  const { cluster, logins } = usePage()
+  const buckets = useAnswers((signal) => cluster.client(HOME).buckets.list({ signal }), [logins], PACE)
+  const names = (buckets.value ?? []).map(({ name }) => name)
+  const sizes = useAnswers<Sizes>(
+    async (signal, show) => {
+      const found = new Map<string, BucketSize>()
+      // Sequential, because computing a bucket's size is expensive for the servers.
+      for (const name of names) {
+        found.set(name, await cluster.client(HOME).buckets.size(name, { quick: true, signal }))
+        show(new Map(found))
+      }
+      return found
+    },
+    [names.join(), logins],
+    SIZE_PACE,
+  )
+  return (
+    <section>
+      <h1>Buckets</h1>
+      <Shown of={buckets} space={HOME}>
+        {(found) => (
+          <>
+            {found.length === 0 && <p class="dim">There is no bucket that you may read.</p>}
+            <Many items={found}>
+              {(shown) => (
+                <table>
+                  <tbody>
+                    {shown.map(({ name }) => (
+                      <tr key={name}>
+                        <th scope="row">
+                          <a href={hrefTo(name)}>{name}</a>
+                        </th>
+                        <td class="number">{sizeOf(sizes.value?.get(name))}</td>
+                      </tr>
+                    ))}
+                  </tbody>
+                </table>
+              )}
+            </Many>
+          </>
+        )}
+      </Shown>
+      <Command words={['bucket', 'list']} />
+    </section>
+  )
+}
+
+type Sizes = ReadonlyMap<string, BucketSize>
+
+function sizeOf(known: BucketSize | undefined): string {
+  if (known === undefined) return ''
+  const { files, sizeBytes, hasMore } = known
+  return `${hasMore ? 'more than ' : ''}${size(sizeBytes)} in ${count(files, 'file')}`
+}
+
+function Bucket({ bucket, folder }: FolderPlace): JSX.Element {
+  const { cluster, logins } = usePage()
+  const [limit, setLimit] = useState(FIRST)
+  const files = useAnswers(
+    (signal) => filesIn(cluster.client(HOME).buckets, { bucket, folder }, limit, signal),
+    [bucket, folder, limit, logins],
+    PACE,
+  )
+  return (
+    <section>
+      <Path bucket={bucket} folder={folder} />
+      <Shown of={files} space={HOME}>
+        {({ entries, next }) => (
+          <>
+            {entries.length === 0 && <p class="dim">Nothing is here.</p>}
+            <table>
+              <tbody>
+                {entries.map((entry) => (
+                  <File key={entry.key} bucket={bucket} folder={folder} entry={entry} />
+                ))}
+              </tbody>
+            </table>
+            {next !== undefined && (
+              <button type="button" class="more" onClick={() => setLimit(limit * 2)}>
+                Show more
+              </button>
+            )}
+          </>
+        )}
+      </Shown>
+      <Command
+        words={['bucket', 'ls']}
+        keys={[utf8(folder === '' ? bucket : `${bucket}/${folder}`)]}
+        takesHex={false}
+      />
+      <div class="columns">
+        <Deleted key={`${bucket}/${folder}`} bucket={bucket} folder={folder} onBack={files.refresh} />
+        {folder === '' && <AboutBucket bucket={bucket} />}
+      </div>
+    </section>
+  )
+}
+
+function File({ bucket, folder, entry }: FolderPlace & { readonly entry: ListedFileInfo }): JSX.Element {
+  const { key, sizeBytes, modifiedMs } = entry
+  const { cluster } = usePage()
+  const short = <bdi>{spell(key.slice(folder.length)) || '(no name)'}</bdi>
+  if (sizeBytes === undefined)
+    return (
+      <tr>
+        <th scope="row" colspan={4}>
+          <a href={hrefTo(`${bucket}/${key}`)}>{short}</a>
+        </th>
+      </tr>
+    )
+  const download = async (): Promise<void> => {
+    const path = await addressOf(cluster.client(HOME).buckets, bucket, key)
+    const link = document.createElement('a')
+    // A relative URL, because a reverse proxy may mount the server under a path prefix.
+    link.href = `..${path}`
+    link.download = ''
+    link.click()
+  }
+  return (
+    <tr>
+      <th scope="row">{short}</th>
+      <td class="number">{size(sizeBytes)}</td>
+      <td>{modifiedMs !== undefined && moment(modifiedMs)}</td>
+      <td>
+        <Action run={download}>Download</Action>
+      </td>
+    </tr>
+  )
+}
+
+/** Breadcrumb links to the parent folders. */
+function Path({ bucket, folder }: FolderPlace): JSX.Element {
+  const names = folder.split('/').slice(0, -1)
+  return (
+    <h1 class="path">
+      <a href={hrefTo('')}>Buckets</a>
+      <a href={hrefTo(bucket)}>{bucket}</a>
+      {names.map((name, i) => (
+        <a key={i} href={hrefTo(`${bucket}/${names.slice(0, i + 1).join('/')}/`)}>
+          <bdi>{spell(name)}/</bdi>
+        </a>
+      ))}
+    </h1>
+  )
+}

@@ -1,0 +1,120 @@
+/** Lists the keys and folders directly under a prefix, with a search field for a prefix or key. */
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { equalBytes, utf8 } from '../../src/platform/base/index.ts'
+import { Command } from './command.tsx'
+import { type Entry, foldersAbove, type Listing, listFolder, behindFolder } from './folders.ts'
+import { spellBytes } from './names.ts'
+import { usePage } from './page.tsx'
+import { usePoll } from './poll.ts'
+import { READ_PACE, type Read, readEither } from './reading.ts'
+import { hrefOf } from './route.ts'
+import { MayBeOld, Shown } from './shown.tsx'
+
+const FIRST = 100
+
+export function Folder(): JSX.Element {
+  const { route } = usePage()
+  const { space, place, item } = route
+  const [most, setMost] = useState(FIRST)
+  const listing = usePoll<Read<Listing>>(
+    async (client, signal) =>
+      readEither((serializable) => listFolder(client, { prefix: place, most, serializable }, signal)),
+    [place.join(), most],
+    READ_PACE,
+  )
+  return (
+    <section class="folder">
+      <Path space={space} prefix={place} />
+      <Search space={space} />
+      <Shown of={listing}>
+        {({ value: { entries, hasMore }, mayBeOld }) => (
+          <>
+            {/* The panel of a selected key shows its own staleness warning. */}
+            {mayBeOld && item === undefined && <MayBeOld />}
+            {entries.length === 0 && (
+              <p class="dim">{place.length === 0 ? 'This space is empty.' : 'Nothing is here.'}</p>
+            )}
+            <ul class="names">
+              {entries.map((entry) => (
+                <Name key={entry.name.join()} entry={entry} />
+              ))}
+            </ul>
+            {hasMore && (
+              <button type="button" class="more" onClick={() => setMost(most * 2)}>
+                Show more
+              </button>
+            )}
+          </>
+        )}
+      </Shown>
+      <p class="actions">
+        <a href={hrefOf({ view: 'history', space, place })}>History of this list</a>
+        <a href={hrefOf({ view: 'changes', space, place })}>Watch it</a>
+      </p>
+      <Command words={['get', '--prefix', '--keys-only']} space={space} keys={[place]} />
+    </section>
+  )
+}
+
+function Name({ entry: { name, isFolder } }: { readonly entry: Entry }): JSX.Element {
+  const { space, place, item } = usePage().route
+  const isChosen = !isFolder && item !== undefined && equalBytes(item, name)
+  const href = hrefOf({ view: 'data', space, ...(isFolder ? { place: name } : { place, item: name }) })
+  const short = spellBytes(behindFolder(name, place))
+  return (
+    <li>
+      <a href={href} class={isFolder ? 'inner' : undefined} aria-current={isChosen ? 'true' : undefined}>
+        {/* A key may equal its folder's prefix, which leaves an empty short name. */}
+        <bdi>{short === '' ? spellBytes(name) : short}</bdi>
+      </a>
+    </li>
+  )
+}
+
+/** Breadcrumb links to the parent folders. */
+function Path({ space, prefix }: { readonly space: string; readonly prefix: Uint8Array }): JSX.Element {
+  const folders = foldersAbove(prefix)
+  const rest = behindFolder(prefix, prefix)
+  return (
+    <h1 class="path">
+      <a href={hrefOf({ view: 'data', space })}>{space}</a>
+      {folders.map((folder, i) => (
+        <a key={folder.join()} href={hrefOf({ view: 'data', space, place: folder })}>
+          <bdi>{spellBytes(folder.slice(folders[i - 1]?.length ?? 0))}</bdi>
+        </a>
+      ))}
+      {rest.length > 0 && <bdi>{spellBytes(rest)}…</bdi>}
+    </h1>
+  )
+}
+
+function Search({ space }: { readonly space: string }): JSX.Element {
+  const [typed, setTyped] = useState('')
+  const go = (isKey: boolean): void => {
+    const name = utf8(typed)
+    const folder = foldersAbove(name).at(-1) ?? new Uint8Array()
+    location.hash = hrefOf({ view: 'data', space, ...(isKey ? { place: folder, item: name } : { place: name }) })
+  }
+  return (
+    <form
+      class="search"
+      onSubmit={(event) => {
+        event.preventDefault()
+        go(false)
+      }}
+    >
+      <input
+        type="search"
+        aria-label="A prefix or a key"
+        placeholder="Prefix or key"
+        value={typed}
+        onInput={({ currentTarget }) => setTyped(currentTarget.value)}
+      />
+      <button disabled={typed === ''}>Find</button>
+      <button type="button" disabled={typed === ''} onClick={() => go(true)}>
+        Open key
+      </button>
+    </form>
+  )
+}

@@ -1,0 +1,82 @@
+/** Looks up a job by id and explains in one sentence why it has not completed. */
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { findJob, type FoundJob } from '../../src/client/index.ts'
+import { spell } from './names.ts'
+import { usePoll } from './poll.ts'
+import { nameOf } from './queue-state.ts'
+import { READ_MS } from './reading.ts'
+import { Shown } from './shown.tsx'
+import { count, moment } from './units.ts'
+
+export function JobSearch({ queue }: { readonly queue: string }): JSX.Element {
+  const [typed, setTyped] = useState('')
+  const [id, setId] = useState('')
+  return (
+    <>
+      <form
+        class="search"
+        onSubmit={(event) => {
+          event.preventDefault()
+          setId(typed.trim())
+        }}
+      >
+        <input
+          type="search"
+          aria-label="The id of a job"
+          placeholder="Id of a job"
+          value={typed}
+          onInput={({ currentTarget }) => setTyped(currentTarget.value)}
+        />
+        <button disabled={typed.trim() === ''}>Why is it not done?</button>
+      </form>
+      {id !== '' && <Answer key={id} queue={queue} id={id} />}
+    </>
+  )
+}
+
+function Answer({ queue, id }: { readonly queue: string; readonly id: string }): JSX.Element {
+  const found = usePoll(
+    async (client, signal) => findJob(client, queue, id, { timeoutMs: READ_MS, signal }),
+    [queue, id],
+  )
+  return (
+    <Shown of={found}>
+      {(job) => (
+        <p role="status">
+          <bdi>{spell(id)}</bdi>: {whyNotDone(job)}
+        </p>
+      )}
+    </Shown>
+  )
+}
+
+export function whyNotDone(job: FoundJob): string {
+  switch (job.state) {
+    case 'waiting':
+      return whyItWaits(job)
+    case 'active':
+      return `${nameOf(job)} has it, attempt ${job.attempt} of ${job.attempts}.`
+    case 'delayed': {
+      const failed = job.error === undefined ? '' : ` It has failed: ${spell(job.error)}`
+      const paused = job.isPaused ? ', and the queue is paused' : ''
+      return `${job.atMs === undefined ? 'Its time has not come' : `Its time is at ${moment(job.atMs)}`}${paused}.${failed}`
+    }
+    case 'dead':
+      return `It is dead after ${count(job.attempts, 'attempt')}: ${spell(job.error)}`
+    case 'done':
+      return `It was done at ${moment(job.doneMs)}.`
+    case 'unknown':
+      return 'No such job is here: it is done and was not kept, or it was never pushed.'
+    default:
+      return job satisfies never
+  }
+}
+
+function whyItWaits({ isPaused, before, atWork }: Extract<FoundJob, { readonly state: 'waiting' }>): string {
+  if (isPaused) return 'It waits, because the queue is paused.'
+  if (atWork === 0) return 'It waits, and nobody works at this queue.'
+  if (before === undefined) return 'It waits until a worker is free and has done the older jobs.'
+  if (before === 0) return 'It is the next one, and waits until a worker is free.'
+  return `It waits behind ${count(before, 'job')}.`
+}

@@ -1,0 +1,38 @@
+/** Lists the objects in a bucket's folder, and gets an object's download URL. */
+import { utf8 } from '../../src/platform/base/index.ts'
+import type { Client, ListedFileInfo } from '../../src/client/index.ts'
+import { commandOf } from './command.tsx'
+
+/** `folder` is empty for the bucket's root, and otherwise ends with a slash. */
+export type FolderPlace = { readonly bucket: string; readonly folder: string }
+
+/** Paginates until there are `most` entries, because servers cap the page size. */
+export async function filesIn(
+  buckets: Pick<Client['buckets'], 'files'>,
+  { bucket, folder }: FolderPlace,
+  most: number,
+  signal: AbortSignal,
+): ReturnType<Client['buckets']['files']> {
+  const entries: ListedFileInfo[] = []
+  for (let after = ''; ;) {
+    const page = await buckets.files(bucket, { prefix: folder, after, limit: most - entries.length, signal })
+    entries.push(...page.entries)
+    if (page.next === undefined || entries.length >= most) return { ...page, entries }
+    after = page.next
+  }
+}
+
+/** Returns the URL path from which the browser downloads an object. */
+export async function addressOf(
+  buckets: Pick<Client['buckets'], 'address'>,
+  bucket: string,
+  key: string,
+): Promise<string> {
+  // Browsers normalise `.` and `..` path segments, even escaped ones, and would fetch another object.
+  if (/(^|\/)\.\.?(\/|$)/.test(key)) {
+    const words = ['bucket', 'get']
+    const command = commandOf({ words, keys: [utf8(`${bucket}/${key}`)], takesHex: false, rest: ['FILE'] })
+    throw new Error(`type ${command ?? 'skein bucket get'} instead, because browsers change a path with . or .. in it`)
+  }
+  return buckets.address(bucket, key, location.host)
+}

@@ -1,0 +1,47 @@
+/** The context of every view: the cluster, the current route and the confirmation dialog. */
+import { createContext, type JSX } from 'preact'
+import { useContext } from 'preact/hooks'
+import type { Client, SpaceInfo } from '../../src/client/index.ts'
+import type { Cluster } from './cluster.ts'
+import type { Question } from './question.tsx'
+import type { Rights } from './rights.ts'
+import type { Route } from './route.ts'
+
+export type Page = {
+  readonly cluster: Cluster
+  /** Counts logins and logouts, so that polls rerun when permissions change. */
+  readonly logins: number
+  readonly route: Route
+  /** The user's permissions in the current space. */
+  readonly rights: Rights
+  /** All spaces, as last listed. */
+  readonly spaces: readonly SpaceInfo[]
+  /** Replaces the view with a login form for this space. */
+  readonly wantLogin: (space: string) => void
+  /** Opens a confirmation dialog and resolves with true if the user confirms. Rejects if one is already open. */
+  readonly ask: (question: Question) => Promise<boolean>
+}
+
+/** One entry of the navigation. */
+export type View = {
+  /** The view's name in the URL fragment. */
+  readonly name: string
+  readonly title: string
+  /** The kinds of space that have this view. Omitted for cluster-wide views. */
+  readonly kinds?: readonly SpaceInfo['kind'][]
+  readonly Show: () => JSX.Element
+}
+
+export const PageContext = createContext<Page | undefined>(undefined)
+
+export function usePage(): Page {
+  const page = useContext(PageContext)
+  if (page === undefined) throw new Error('a view is shown outside of the frame')
+  return page
+}
+
+/** The current space's client, which changes after a failover. */
+export function useClient(): Client {
+  const { cluster, route } = usePage()
+  return cluster.client(route.space)
+}

@@ -1,0 +1,141 @@
+/** Lists the queues of a space, with job counts and workers. */
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { SkeinError, text, utf8 } from '../../src/platform/base/index.ts'
+import type { Client } from '../../src/client/index.ts'
+import { Command } from './command.tsx'
+import { spell } from './names.ts'
+import { usePage } from './page.tsx'
+import { usePoll } from './poll.ts'
+import { Queue } from './queue.tsx'
+import { ageOf, type QueueFacts, readQueue, workersOf } from './queue-state.ts'
+import { useWeeks, Week, type WeekOfQueue } from './queue-week.tsx'
+import { hrefOf } from './route.ts'
+import { Shown } from './shown.tsx'
+import { count } from './units.ts'
+
+const FIRST = 50
+/** The number of queues read concurrently. */
+const AT_ONCE = 8
+/** Timeout for listing queues, which may have to scan all keys. */
+const NAMES_MS = 10_000
+
+export function Queues(): JSX.Element {
+  const { place } = usePage().route
+  return place.length === 0 ? <List /> : <Queue key={place.join()} name={text(place)} />
+}
+
+type Listed = QueueFacts | { readonly name: string; readonly problem: string }
+
+/** Reads a queue's state. A name collision makes both queues unusable, but must not hide the other queues. */
+async function readListed(client: Client, name: string, signal: AbortSignal): Promise<Listed> {
+  try {
+    return await readQueue(client, name, signal)
+  } catch (error) {
+    if (!(error instanceof SkeinError) || error.code !== 'invalid-request') throw error
+    return { name, problem: error.message }
+  }
+}
+
+function List(): JSX.Element {
+  const { space } = usePage().route
+  const [most, setMost] = useState(FIRST)
+  const weeks = useWeeks()
+  const queues = usePoll(
+    async (client, signal) => {
+      const names = await client.queues({ timeoutMs: NAMES_MS, signal })
+      const facts: Listed[] = []
+      for (let i = 0; i < Math.min(most, names.length); i += AT_ONCE) {
+        const some = names.slice(i, Math.min(most, i + AT_ONCE))
+        facts.push(...(await Promise.all(some.map(async (name) => readListed(client, name, signal)))))
+      }
+      return { total: names.length, facts }
+    },
+    [most],
+  )
+  return (
+    <section>
+      <h1>Queues in {space}</h1>
+      <Shown of={queues}>
+        {({ total, facts }) => (
+          <>
+            {total === 0 ? <p>There is no queue with jobs or workers.</p> : <Table facts={facts} weeks={weeks} />}
+            {total > most && (
+              <button type="button" class="more" onClick={() => setMost(most * 2)}>
+                Show more of {count(total, 'queue')}
+              </button>
+            )}
+          </>
+        )}
+      </Shown>
+      <Command words={['queue']} space={space} />
+    </section>
+  )
+}
+
+type QueuesProps = {
+  readonly facts: readonly Listed[]
+  readonly weeks: ReadonlyMap<string, WeekOfQueue> | undefined
+}
+
+function Table({ facts, weeks = new Map() }: QueuesProps): JSX.Element {
+  return (
+    <table>
+      <thead>
+        <tr>
+          <th>Queue</th>
+          <th class="number">Wait</th>
+          <th>The oldest for</th>
+          <th class="number">At work</th>
+          <th class="number">Later</th>
+          <th class="number">Dead</th>
+          <th>Workers</th>
+          <th>Last week</th>
+        </tr>
+      </thead>
+      <tbody>
+        {facts.map((one) =>
+          'problem' in one ? (
+            <tr key={one.name}>
+              <th scope="row">
+                <bdi>{spell(one.name)}</bdi>
+              </th>
+              <td colSpan={7}>{spell(one.problem)}</td>
+            </tr>
+          ) : (
+            <Row key={one.name} facts={one} week={weeks.get(one.name)} />
+          ),
+        )}
+      </tbody>
+    </table>
+  )
+}
+
+type RowProps = { readonly facts: QueueFacts; readonly week: WeekOfQueue | undefined }
+
+function Row({ facts, week }: RowProps): JSX.Element {
+  const { space } = usePage().route
+  const { name, counts, isPaused, oldestMs } = facts
+  const number = (title: string, value: number): JSX.Element => (
+    <td class="number" data-title={title}>
+      {value.toLocaleString('en-US')}
+    </td>
+  )
+  return (
+    <tr>
+      <th scope="row">
+        <a href={hrefOf({ view: 'queues', space, place: utf8(name) })}>
+          <bdi>{spell(name)}</bdi>
+        </a>
+        {isPaused && <small>paused</small>}
+      </th>
+      {number('Wait', counts.waiting)}
+      <td data-title="The oldest for">{ageOf(oldestMs)}</td>
+      {number('At work', counts.active)}
+      {number('Later', counts.delayed)}
+      {number('Dead', counts.dead)}
+      <td data-title="Workers">{workersOf(facts)}</td>
+      <td data-title="Last week">{week === undefined ? <small>not recorded</small> : <Week week={week} />}</td>
+    </tr>
+  )
+}

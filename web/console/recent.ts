@@ -1,0 +1,28 @@
+/** Adds recent outages to the servers' daily downtime totals. */
+import { type Story, type Uptime, uptimes } from '../../src/ops/health/index.ts'
+import type { DaysOfSpace, HistoryAnswer } from '../../src/protocol/wire/index.ts'
+
+const DAY_MS = 86_400_000
+
+/**
+ * Returns uptime by space name. Servers count an outage only minutes after it ends. Until then it is taken from the
+ * incident list, so that no space shows 100 % next to its own outage.
+ */
+export function uptimesWith(answers: readonly HistoryAnswer[], story: Story | undefined): ReadonlyMap<string, Uptime> {
+  return uptimes(
+    answers.map((answer) => {
+      const { days, nowMs } = answer
+      if (days === undefined || story === undefined) return answer
+      const today = Math.floor(nowMs / DAY_MS)
+      const lost = new Map<number, number>()
+      for (const { spaces, fromMs, toMs = nowMs } of story.outages.flatMap(({ gaps }) => gaps))
+        for (const space of spaces)
+          lost.set(space, (lost.get(space) ?? 0) + Math.max(0, toMs - Math.max(fromMs, today * DAY_MS)))
+      const whole = Object.entries(days).map(([number, told]): [string, DaysOfSpace] => {
+        const downMs = Math.max(told.downMs[today] ?? 0, lost.get(Number(number)) ?? 0)
+        return [number, downMs === 0 ? told : { ...told, downMs: { ...told.downMs, [today]: downMs } }]
+      })
+      return { ...answer, days: Object.fromEntries(whole) }
+    }),
+  )
+}

@@ -1,0 +1,141 @@
+/** Fetches the servers' event history and metrics incrementally, because a console may stay open for a month. */
+import { joinPast, type Past } from '../../src/ops/health/index.ts'
+import {
+  type FiguresOfPast,
+  HISTORY_OF_SERVER,
+  type HistoryAnswer,
+  type HistorySection,
+  type PastEvent,
+  type PastFigure,
+} from '../../src/protocol/wire/index.ts'
+import type { Cluster, Server } from './cluster.ts'
+
+/** A selectable time range and the resolution of its metrics. */
+export type Range = { readonly name: string; readonly lengthMs: number; readonly stepMs: number }
+
+export type PastRecord = {
+  readonly range: Range
+  readonly past: Past
+  /** Each server's response, with its metrics for the whole range. */
+  readonly answers: readonly HistoryAnswer[]
+}
+
+/** Above this many cached events, all are refetched. Each server keeps 2,000, mostly the same ones. */
+const MOST_EVENTS = 6_000
+
+export interface PastReader {
+  /** Rejects if no server responds. */
+  read(range: Range, names: readonly PastFigure[]): Promise<PastRecord>
+  /** Fetches one optional section of the history from every server. */
+  readSection(section: HistorySection): Promise<readonly HistoryAnswer[]>
+}
+
+export function createPastReader(cluster: Cluster): PastReader {
+  const events = new Map<string, PastEvent>()
+  /** The last response of each server, by address. */
+  const known = new Map<string, HistoryAnswer>()
+  let asked = ''
+
+  const tell = async (
+    address: string,
+    wanted: Readonly<Record<string, string>>,
+  ): Promise<HistoryAnswer | undefined> => {
+    const text = await cluster.readText(address, `${HISTORY_OF_SERVER}?${new URLSearchParams(wanted)}`)
+    if (text === undefined) return undefined
+    const answer = JSON.parse(text) as HistoryAnswer
+    for (const event of answer.events) events.set(`${event.run} ${event.number}`, event)
+    return answer
+  }
+  /** The first response gives the server's time, which may differ from the browser's. */
+  const lastOf = async (address: string): Promise<HistoryAnswer | undefined> => {
+    const last = known.get(address) ?? (await tell(address, {}))
+    if (last !== undefined) known.set(address, { ...last, events: [] })
+    return last
+  }
+  const ask = async (
+    address: string,
+    range: Range,
+    names: readonly PastFigure[],
+  ): Promise<HistoryAnswer | undefined> => {
+    const last = await lastOf(address)
+    if (last === undefined) return undefined
+    const firstMs = last.nowMs - range.lengthMs
+    const figures = hasFigures(last) ? last : undefined
+    const answer = await tell(address, {
+      after: last.mark,
+      step: `${range.stepMs}`,
+      // Refetch the last step, which was still incomplete.
+      from: `${figures === undefined ? firstMs : Math.max(firstMs, (endOf(figures) - 1) * range.stepMs)}`,
+      figures: names.join(),
+    })
+    if (answer === undefined) return undefined
+    const whole = figures !== undefined && hasFigures(answer) ? joined(figures, answer, firstMs) : {}
+    const next = { ...answer, ...whole, events: [] }
+    known.set(address, next)
+    return next
+  }
+
+  /** A member without a name has never started. */
+  const findStarted = async (): Promise<readonly Server[]> =>
+    (await cluster.findServers()).filter(({ member }) => member.name !== '')
+
+  const read = async (range: Range, names: readonly PastFigure[]): Promise<PastRecord> => {
+    if (events.size > MOST_EVENTS) {
+      events.clear()
+      known.clear()
+    }
+    const wanted = `${range.stepMs} ${range.lengthMs} ${names.join()}`
+    if (asked !== wanted) for (const [address, { columns: _, ...rest }] of known) known.set(address, rest)
+    asked = wanted
+    const servers = await findStarted()
+    const answers = await Promise.all(servers.map(async ({ address }) => ask(address, range, names)))
+    if (answers.every((answer) => answer === undefined)) throw new Error('No server tells anything about the past.')
+    // Events from a server that is now down still count, so all cached events go with the first response.
+    let rest = [...events.values()]
+    const told = servers.map(({ member }, i) => {
+      const answer = answers[i] && { ...answers[i], events: rest }
+      if (answer !== undefined) rest = []
+      return [member.name, answer] as const
+    })
+    return {
+      range,
+      past: joinPast(new Map(told), range.lengthMs),
+      answers: servers.flatMap(({ address }) => known.get(address) ?? []),
+    }
+  }
+  return {
+    read,
+    async readSection(section) {
+      const servers = await findStarted()
+      // An uptime percentage also needs how long the servers were running.
+      const wanted = { also: section, ...(section === 'days' && { step: '3600000', figures: 'ranMs' }) }
+      const answers = servers.map(async ({ address }) => {
+        const last = await lastOf(address)
+        return last && tell(address, { ...wanted, after: last.mark })
+      })
+      return (await Promise.all(answers)).filter((answer) => answer !== undefined)
+    },
+  }
+}
+
+const hasFigures = (answer: HistoryAnswer): answer is HistoryAnswer & FiguresOfPast => answer.columns !== undefined
+
+/** Returns the index of the first step after the end of the series. */
+function endOf({ from, columns }: FiguresOfPast): number {
+  return from + Math.max(0, ...Object.values(columns).map(({ length }) => length))
+}
+
+/** Appends new steps to the cached series, and drops those before `firstMs`. */
+function joined(known: FiguresOfPast, fresh: FiguresOfPast, firstMs: number): FiguresOfPast {
+  const { stepMs } = fresh
+  const from = Math.max(known.from, Math.floor(firstMs / stepMs))
+  const steps = Array.from({ length: endOf(fresh) - from }, (_, i) => from + i)
+  const columns = Object.entries(fresh.columns).map(([name, column]) => {
+    const old = known.columns[name as PastFigure]
+    return [
+      name,
+      steps.map((step) => (step < fresh.from ? old?.[step - known.from] : column[step - fresh.from]) ?? null),
+    ]
+  })
+  return { stepMs, from, columns: Object.fromEntries(columns) as FiguresOfPast['columns'] }
+}

@@ -1,0 +1,79 @@
+/** The table of servers: state, version and data size. */
+import type { JSX } from 'preact'
+import { type Asked, busyIn } from '../../src/ops/health/index.ts'
+import { Many } from './many.tsx'
+import { spell } from './names.ts'
+import { usePage } from './page.tsx'
+import type { Survey } from './survey.ts'
+import { size } from './units.ts'
+
+export function Servers({ survey: { health, servers } }: { readonly survey: Survey }): JSX.Element {
+  const { asked, leader, takesPart } = health.standing
+  const busy = busyIn(health.standing)
+  const rows = asked.map((server, at) => ({
+    server,
+    state: busy.includes(server) ? 'is slow to answer' : stateOf(server, at === leader, takesPart[at] === true),
+    address: servers.find(({ member }) => member.id === server.id)?.address ?? server.address,
+  }))
+  return (
+    <section>
+      <h2>Servers</h2>
+      <Many items={rows}>
+        {(shown) => (
+          <table>
+            <thead>
+              <tr>
+                <th>Name</th>
+                <th>State</th>
+                <th>Version</th>
+                <th class="number">Data</th>
+              </tr>
+            </thead>
+            <tbody>
+              {shown.map((row) => (
+                <Row key={`${row.server.id}`} {...row} />
+              ))}
+            </tbody>
+          </table>
+        )}
+      </Many>
+    </section>
+  )
+}
+
+type RowProps = { readonly server: Asked; readonly state: string; readonly address: string }
+
+function Row({ server, state, address }: RowProps): JSX.Element {
+  const { cluster } = usePage()
+  const { name, status, seenBy, isNew, versionSeen } = server
+  const isDown = status === undefined && seenBy === undefined && isNew !== true
+  return (
+    <tr class={isDown ? 'bad' : undefined}>
+      <th scope="row">
+        {spell(name)}
+        <small>{spell(address)}</small>
+      </th>
+      <td data-title="State">
+        {state}
+        {status === undefined && seenBy !== undefined && (
+          <small>
+            {/* Browsers offer to accept an untrusted certificate only for a page, never for a WebSocket. */}
+            <a href={`${cluster.isSecure ? 'https' : 'http'}://${address}/console/`}>Open its own page</a>
+          </small>
+        )}
+      </td>
+      <td data-title="Version">{status?.skeinVersion ?? status?.version ?? versionSeen}</td>
+      <td data-title="Data" class="number">
+        {status && size(status.dbSizeInUse)}
+      </td>
+    </tr>
+  )
+}
+
+function stateOf({ status, seenBy, isNew, votes }: Asked, isLeader: boolean, takesPart: boolean): string {
+  if (isNew === true) return 'added, never started'
+  if (status === undefined) return seenBy === undefined ? 'does not answer' : 'not reachable from here'
+  if (isLeader) return 'leads'
+  if (!takesPart) return 'follows nobody'
+  return votes === false ? 'learns' : 'follows'
+}

@@ -1,0 +1,118 @@
+/** Shows one key: its value, when it was last changed, and buttons to change or delete it. */
+import type { JSX } from 'preact'
+import { useRef, useState } from 'preact/hooks'
+import type { KeyValue } from '../../src/protocol/etcd/index.ts'
+import { Action } from './action.tsx'
+import { Command } from './command.tsx'
+import { Editor } from './editor.tsx'
+import { Formatted } from './formatted.tsx'
+import { spellBytes } from './names.ts'
+import { useClient, usePage } from './page.tsx'
+import { usePoll } from './poll.ts'
+import { READ_MS, type Read, readEither } from './reading.ts'
+import { may } from './rights.ts'
+import { hrefOf } from './route.ts'
+import { MayBeOld, Shown } from './shown.tsx'
+import { deleteUnchanged } from './saving.ts'
+import { count, size } from './units.ts'
+
+export function Value({ name }: { readonly name: Uint8Array }): JSX.Element {
+  const { route, rights } = usePage()
+  const { space, place } = route
+  const [isEdited, setEdited] = useState(false)
+  const found = useKey(name)
+  return (
+    <section class="value">
+      <p class="back">
+        <a href={hrefOf({ view: 'data', space, place })}>Back to the list</a>
+      </p>
+      <h2 class="name">
+        <bdi>{spellBytes(name)}</bdi>
+      </h2>
+      <Shown of={found}>
+        {({ value: kv, mayBeOld }) => (
+          <>
+            {mayBeOld && <MayBeOld />}
+            {kv === undefined ? <p>There is no such key.</p> : <Facts kv={kv} />}
+            {isEdited ? (
+              <Editor
+                name={name}
+                now={kv}
+                isOff={mayBeOld}
+                onDone={() => {
+                  setEdited(false)
+                  found.refresh()
+                }}
+              />
+            ) : (
+              <>
+                {kv !== undefined && <Formatted bytes={kv.value} />}
+                <div class="actions">
+                  {may(rights, 'save a value', name) && (
+                    <button type="button" disabled={mayBeOld} onClick={() => setEdited(true)}>
+                      {kv === undefined ? 'Create it' : 'Edit'}
+                    </button>
+                  )}
+                  {kv !== undefined && <Delete kv={kv} isOff={mayBeOld} onDone={found.refresh} />}
+                  <a href={hrefOf({ view: 'history', space, place, item: name })}>History</a>
+                  <a href={hrefOf({ view: 'changes', space, place: name })}>Watch</a>
+                </div>
+                {kv !== undefined && <Command words={['get']} space={space} keys={[name]} />}
+              </>
+            )}
+          </>
+        )}
+      </Shown>
+    </section>
+  )
+}
+
+/**
+ * Polls the key's revision and fetches the value only if it changed. Also compares the cluster id, because a recreated
+ * space may reuse revisions.
+ */
+function useKey(name: Uint8Array): ReturnType<typeof usePoll<Read<KeyValue | undefined>>> {
+  const last = useRef<{ readonly kv: KeyValue | undefined; readonly life: bigint | undefined }>(undefined)
+  return usePoll(
+    async (client, signal) =>
+      readEither(async (serializable) => {
+        const options = { timeoutMs: READ_MS, signal }
+        const { header, kvs } = await client.range({ key: name, keysOnly: true, serializable }, options)
+        const known = last.current
+        if (known?.life === header?.clusterId && known?.kv?.modRevision === kvs[0]?.modRevision) return known?.kv
+        const found = kvs.length === 0 ? undefined : await client.range({ key: name, serializable }, options)
+        last.current = { kv: found?.kvs[0], life: (found?.header ?? header)?.clusterId }
+        return last.current.kv
+      }),
+    [name.join()],
+    // No backoff: reading one key is cheap, and slow only if a server is down.
+    { times: 1 },
+  )
+}
+
+function Facts({ kv }: { readonly kv: KeyValue }): JSX.Element {
+  return (
+    <p class="dim">
+      {size(kv.value.length)}, written {count(kv.version, 'time')}, last in revision {kv.modRevision}
+      {kv.lease !== 0n && `, ends with lease ${kv.lease.toString(16)}`}
+    </p>
+  )
+}
+
+type DeleteProps = { readonly kv: KeyValue; readonly isOff: boolean; readonly onDone: () => void }
+
+function Delete({ kv, isOff, onDone }: DeleteProps): JSX.Element {
+  const { ask, route } = usePage()
+  const client = useClient()
+  const run = async (): Promise<void> => {
+    const detail = <Command words={['del']} space={route.space} keys={[kv.key]} />
+    if (!(await ask({ title: `Delete ${spellBytes(kv.key)}?`, action: 'Delete', detail }))) return
+    await deleteUnchanged(client, kv)
+    onDone()
+  }
+  return (
+    <Action does="delete a key" at={kv.key} isOff={isOff} run={run}>
+      Delete
+    </Action>
+  )
+}

@@ -1,0 +1,110 @@
+/**
+ * The page that `skein lab show` writes: a run in space and time, to be stepped through. The page contains everything
+ * that it needs. Some ideas are from ShiViz (Beschastnikh et al.) and from profilers' timelines.
+ */
+import type { Picture } from '../../src/lab/picture/picture.ts'
+import { drawEvent, drawProblems, drawServers } from './aside.ts'
+import { type Colours, coloursOf } from './colours.ts'
+import { createDiagram } from './diagram.ts'
+import { element, the, theKind } from './element.ts'
+import { EVENT, eventsOf } from './events.ts'
+import { eventsWanted } from './filter.ts'
+import { keysOf } from './keys.ts'
+import { createLabels } from './labels.ts'
+import { createList } from './list.ts'
+import { messagesOf } from './messages.ts'
+import { createOverview } from './overview.ts'
+import { pointersOf } from './pointers.ts'
+import { SKELETON } from './skeleton.ts'
+import { createStore } from './state.ts'
+import { createSteps } from './steps.ts'
+import { createTools } from './tools.ts'
+import { drawWhole } from './whole.tsx'
+import { moment } from './words.ts'
+
+/** If a run has fewer events than this, all of them are shown at the beginning. */
+const FEW = 400
+
+const app = the('#app')
+app.innerHTML = SKELETON
+const picture = JSON.parse(the('#run').textContent ?? '') as Picture
+const events = eventsOf(picture)
+const store = createStore({
+  fromMs: 0,
+  toMs: picture.endMs,
+  cursor: 0,
+  hover: undefined,
+  problem: picture.problems.length > 0 ? 0 : -1,
+  hiddenTopics: new Set<string>(),
+  lanes: new Set<number>(),
+  query: '',
+})
+let wanted = eventsWanted(picture, events, store.state)
+let messages = messagesOf(picture, events, wanted)
+let colours: Colours = coloursOf(app)
+
+const canvas = theKind('.diagram canvas', HTMLCanvasElement)
+const diagram = createDiagram(canvas, picture, events)
+const steps = createSteps(picture, events, store, () => wanted)
+const list = createList(the('.list'), picture, events, steps.goTo)
+const drawOverview = createOverview(theKind('.overview', HTMLCanvasElement), picture, store)
+const drawLabels = createLabels(the('.lanes'), picture, diagram.rows, store)
+const drawTools = createTools(picture, store, steps, () => {
+  colours = coloursOf(app)
+  store.change({ hover: undefined })
+})
+pointersOf(canvas, the('.tip'), picture, events, diagram, store, steps)
+keysOf(store, steps)
+
+drawWhole(the('.whole > div'), picture, steps.goToMoment)
+
+store.onChange((changed) => {
+  const has = (...names: (keyof typeof store.state)[]): boolean => names.some((name) => changed.has(name))
+  const { state } = store
+  const atMs = events.atMs[state.cursor] ?? 0
+  const isFiltered = has('query', 'hiddenTopics', 'lanes')
+  if (isFiltered) {
+    wanted = eventsWanted(picture, events, state)
+    messages = messagesOf(picture, events, wanted)
+  }
+  diagram.draw(state, messages, colours)
+  drawOverview(state, colours)
+  if (isFiltered || has('cursor')) list.draw(wanted, state.cursor)
+  if (has('cursor')) {
+    drawEvent(picture, events, state.cursor)
+    drawServers(picture, atMs)
+    the('.now').textContent = moment(atMs)
+  }
+  if (has('cursor', 'lanes')) drawLabels(state, atMs)
+  if (has('problem'))
+    drawProblems(picture, state.problem, { onProblem: steps.goToProblem, onOperation: steps.goToOperation })
+  if (isFiltered) drawTools(state, wanted.length)
+})
+
+const redraw = (): void => store.change({ hover: undefined })
+new ResizeObserver(redraw).observe(the('main'))
+matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => {
+  colours = coloursOf(app)
+  redraw()
+})
+
+const { scenario, seed, problems, servers, endMs, build, traceHash } = picture
+document.title = `${scenario} ${seed}: ${problems[0]?.text.split(':')[0] ?? 'nothing is wrong'}`
+the('h1').textContent = `${scenario}, seed ${seed}`
+the('.verdict').textContent = problems.length === 0 ? 'holds' : 'fails'
+the('.verdict').dataset['verdict'] = problems.length === 0 ? 'holds' : 'fails'
+the('header .problem').textContent = problems[0]?.text ?? ''
+the('header .facts').replaceChildren(
+  ...[
+    `${servers} servers`,
+    `${(endMs / 1_000).toFixed(1)} s`,
+    `${events.count} events`,
+    `trace ${traceHash}`,
+    build,
+  ].map((fact) => element('span', fact)),
+)
+store.change({ cursor: Math.max(0, events.kind.indexOf(EVENT.message)) })
+if (problems.length > 0) steps.goToProblem(0)
+if (events.count < FEW) steps.showAll()
+// Triggers the first render.
+store.change({ query: '', lanes: new Set(), problem: store.state.problem })
