@@ -1,7 +1,6 @@
 /**
- * Serves requests for S3. It checks the signature, receives the body if the operation needs one, and answers. If a
- * request will certainly be refused, that happens before the body has come. A client that waits with its body is told
- * to send it only after that check.
+ * The S3 HTTP service: verifies the signature, receives the body, runs the operation and responds. A request that is
+ * certain to fail is rejected before its body arrives, and before `100 Continue`.
  */
 import type { Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
@@ -44,7 +43,7 @@ import { waitingFor } from './waiting.ts'
 import { foresee } from './writing.ts'
 import type { Store } from './store.ts'
 
-/** The largest bodies by what they are. A text is a list of objects to delete, for example. */
+/** Size limits by kind of body. `text` is XML, such as a DeleteObjects list. */
 const MAX_BYTES = {
   content: MAX_PART_BYTES,
   part: MAX_PART_BYTES,
@@ -53,29 +52,27 @@ const MAX_BYTES = {
   configuration: 65_536,
   none: 65_536,
 } as const
-/** A client that sends more than this is told early if it does so in vain. */
+/** Uploads larger than this have their access and preconditions checked before the body is read. */
 const EARLY_BYTES = 1_048_576
-/** Larger content is kept in blobs, because a value is written twice on each server and passes the leader. */
+/** Larger objects go into blobs: inline content passes through the leader and is written twice on each server. */
 const MAX_INLINE_BYTES = 65_536
 
 export type ObjectsContext = {
   readonly world: World
   readonly store: Store
   readonly blobs: Blobs
-  /** Content of up to this size is a value in the space for files. */
+  /** Objects up to this size are stored inline in the object metadata space. */
   readonly inlineBytes?: number
-  /** The secret of an access key. */
   readonly secretOf: (id: string) => string
   readonly users: FileUsers
-  /** Returns the hosts by which clients know the cluster. Programs may put a bucket before them. */
+  /** Returns the cluster's host names, for virtual-hosted-style requests. */
   readonly hosts: () => readonly string[]
-  /** Whether clients ask over TLS. */
   readonly hasTls: boolean
   readonly needVersions: Context['needVersions']
   readonly dayMs: number
   readonly rules: KnownRules
   readonly counts: RequestCounts
-  /** An upload was refused because of the servers, and not because of the client. */
+  /** Called when an upload fails with a server error rather than a client error. */
   readonly onRefusedUpload?: (code: string) => void
 }
 
@@ -104,7 +101,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
     if (!inTime.ok) return inTime
     const secret = context.secretOf(keyId)
     const signed = checkSignature(request, target, signature.value, secret)
-    // Its user has probably mixed up the credentials of two services.
+    // A key id in a foreign format suggests that the user configured credentials for another service.
     if (!signed.ok) return isKeyId(keyId) ? signed : NO_KEY
     const comparable = checkPayload(signature.value)
     if (!comparable.ok) return comparable
@@ -127,7 +124,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
     const { clock, random } = world
     const operating = { clock, random, digests, store: storeOf(ask), blobs, ...versions }
     const limitBytes = MAX_BYTES[found.body]
-    // What is too large for the configuration of a bucket is an object whose bucket is in the host name.
+    // An oversized CreateBucket body is really a virtual-hosted-style PutObject to an unrecognized host.
     const isObject = found.body === 'configuration' && ask.isHostUnclear === true
     const excess = isObject ? NO_BUCKET_NAMED : tooLarge(limitBytes)
     const isStreamed = isFramed(proof.signature.payload)
@@ -145,7 +142,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
           if (!isAnswered) sending.reply(why ?? result)
           isAnswered = true
         })
-      // A client that sends its body without waiting can be answered before its conditions were judged.
+      // Respond only once: the operation and the early precondition check can both complete.
       if (!isAnswered) sending.reply(result)
       if (!isAnswered && isContent && !result.ok && STATUS_OF[result.error.code] >= 500)
         context.onRefusedUpload?.(result.error.code)
@@ -168,7 +165,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
         }),
       (content) => {
         if (!content.ok) return answer(content)
-        // The time for the operation counts from here, because the body may have taken longer.
+        // Restart the timeout: receiving the body may have used it up.
         const now = renewed(world, asked)
         if (found.body === 'none') return whenRoom(out, () => found.run(operating, now, answer))
         return found.run(operating, now, content.value, answer)
@@ -229,7 +226,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
   }
 }
 
-/** Waits until the client has read most of its earlier answers before the next one is made. */
+/** Backpressure: waits until the client has read most of its earlier responses. */
 function whenRoom(out: HttpOutput, run: () => void): void {
   if (out.hasRoom(() => whenRoom(out, run))) run()
 }

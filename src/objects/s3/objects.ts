@@ -55,7 +55,7 @@ export const getObject: Operation = (context, ask, reply) => {
   })
 }
 
-/** An answer without the content has no checksum of it either: boto3 fails if it finds one there. */
+/** A 304 response must carry no checksum headers: boto3 fails on them. */
 const withoutChecksums = (head: ObjectHead): ObjectHead => ({
   ...head,
   fields: head.fields.filter(({ name }) => !name.startsWith(PREFIX)),
@@ -74,7 +74,7 @@ function answerObject(context: Context, ask: Ask, found: FoundObject, reply: Rep
   const slice = asked.value === undefined ? sliceOf(wanted, sizeBytes) : ok(asked.value.slice)
   if (!slice.ok) return reply(slice)
   const { from, to } = slice.value ?? { from: 0, to: sizeBytes }
-  // No range can name what is empty.
+  // `Content-Range` cannot express an empty range.
   const isPartial = slice.value !== undefined && to > from
   const place: Fields = isPartial ? [['content-range', `bytes ${from}-${to - 1}/${sizeBytes}`]] : []
   const answer: Answer = {

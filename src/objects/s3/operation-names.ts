@@ -1,4 +1,4 @@
-/** Names the operations as AWS does. Metrics have these names, because people know them from other servers. */
+/** Maps operations to their AWS names, for metric labels. */
 import { objectAttributes } from './attributes.ts'
 import {
   accessControl,
@@ -46,7 +46,7 @@ const NAMES: ReadonlyMap<ChosenOperation['run'], string> = new Map<ChosenOperati
   [uploadPart, 'UploadPart'],
 ])
 
-/** Settings of buckets, which programs ask for now and then, have no name of their own. */
+/** Bucket configuration calls are rare, and are all labelled `other`. */
 export function operationName({ run }: ChosenOperation, method: string): string {
   return run === getObject && method === 'HEAD' ? 'HeadObject' : (NAMES.get(run) ?? OTHER)
 }

@@ -1,6 +1,5 @@
 /**
- * Finds the operation that a request asks for. Anything that is not in these tables is refused by its name, because
- * programs may ask for any function of S3, and their users must learn which one is missing.
+ * Routes a request to its S3 operation. Unsupported operations are rejected by name, so users learn what is missing.
  */
 import type { Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
@@ -37,9 +36,8 @@ import { getVersioning, putVersioning } from './versions/settings.ts'
 import { abortUpload, createUpload } from './uploads/uploads.ts'
 
 /**
- * The body of a request is left out, is a text that is read here, or is the content of an object or of one part of it. If
- * it is a list of `parts`, the checksums in the header are those of the finished object. A `configuration` is that of a bucket, which
- * does not exist yet.
+ * An operation and its kind of body: `text` (XML), `content` (an object), `part` (a multipart part), `parts` (a part
+ * list; checksum headers then describe the final object) or `configuration` (CreateBucket).
  */
 export type ChosenOperation =
   | { readonly body: 'none'; readonly run: Operation }
@@ -49,7 +47,7 @@ const plain = (run: Operation): ChosenOperation => ({ body: 'none', run })
 const withText = (run: BodyOperation): ChosenOperation => ({ body: 'text', run })
 const withContent = (run: BodyOperation): ChosenOperation => ({ body: 'content', run })
 
-/** The operations by method and subject, and by the parameter that selects among them. */
+/** The routing table, keyed by method, resource type and subresource parameters. */
 const OPERATIONS: ReadonlyMap<string, ChosenOperation> = new Map([
   ['GET all', plain(listBuckets)],
   ['GET bucket', plain(listAll)],
@@ -84,15 +82,15 @@ const OPERATIONS: ReadonlyMap<string, ChosenOperation> = new Map([
   ['GET object tagging', plain(objectTagging)],
 ])
 
-/** The parameters that select an operation. */
+/** Subresource parameters, which select an operation. */
 const SELECTING: ReadonlySet<string> = new Set(
   Array.from(OPERATIONS.keys()).flatMap((asked) => asked.split(' ').slice(2)),
 )
 
-/** What AWS' SDKs call the operations on objects, in the parameter `x-id`. */
+/** Object operations, as AWS SDKs name them in the `x-id` parameter. */
 const ON_OBJECTS =
   /^(?:AbortMultipartUpload|CopyObject|DeleteObject|GetObject|ListParts|PutObject|UploadPart|UploadPartCopy)$/
-/** Parameters of listings of objects that a listing of buckets does not have. */
+/** Parameters that ListObjects has and ListBuckets does not. */
 const OF_LISTINGS: readonly string[] = [
   'list-type',
   'delimiter',
@@ -122,9 +120,8 @@ export function operationOf(ask: Ask): Result<ChosenOperation, Problem> {
 }
 
 /**
- * Returns whether a request without an object's name in its path is about an object or a bucket all the same, which its program has put
- * into the host name. Taken by its path alone, it would create or delete a bucket with the name of the object, or tell that there are no
- * objects.
+ * Detects a virtual-hosted-style request whose bucket was not recognized. Read as path-style, it would create or delete
+ * a bucket named like the object, or return an empty listing.
  */
 function isMisplaced({ bucket, parameters, isHostUnclear }: Ask, needsBucket: boolean): boolean {
   if (ON_OBJECTS.test(parameters.get('x-id') ?? '')) return true

@@ -1,6 +1,6 @@
 /**
- * Percent-encodes and decodes as S3 does in signatures and listings. Texts from the network have one character for each
- * byte here, because signatures are made over bytes. Source: RFC 3986 section 2; AWS Signature Version 4, "UriEncode".
+ * Percent-encoding as S3 uses it in signatures and listings. Wire strings are Latin-1, because signatures cover bytes.
+ * Source: RFC 3986 section 2; AWS Signature Version 4, "UriEncode".
  */
 
 const UNRESERVED = /[A-Za-z0-9._~-]/
@@ -17,7 +17,7 @@ export function percentEncoded(bytes: Uint8Array, keepsSlash: boolean = false): 
   return encoded
 }
 
-/** Decodes a text. A percent sign without two hex digits after it stands for itself. */
+/** Percent-decodes a string. A `%` that is not followed by two hex digits is kept literally. */
 export function percentDecoded(encoded: string): Uint8Array {
   const bytes = new Uint8Array(encoded.length)
   let length = 0
@@ -33,7 +33,7 @@ export function percentDecoded(encoded: string): Uint8Array {
 
 export type Parameter = readonly [name: Uint8Array, value: Uint8Array]
 
-/** Reads the parameters of a query. A plus sign stands for a space, as in forms. */
+/** Parses a query string. `+` decodes to a space, as in forms. */
 export function parametersOf(query: string): readonly Parameter[] {
   return query
     .split('&')

@@ -1,7 +1,4 @@
-/**
- * The errors of S3's API that this server can answer with, and their HTTP status. Programs act on the code, and people
- * read the message.
- */
+/** S3 error codes and their HTTP statuses. */
 
 export const STATUS_OF = {
   AccessDenied: 403,
@@ -53,7 +50,7 @@ export type Problem = {
   readonly message: string
   /** The write may have been committed, or may still be. */
   readonly mayHaveEffect?: true
-  /** Header fields of the answer, which say more to programs. */
+  /** Extra response headers. */
   readonly fields?: readonly (readonly [name: string, value: string])[]
 }
 

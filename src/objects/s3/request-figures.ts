@@ -1,6 +1,6 @@
 /**
- * Counts requests for S3 by what they ask for and how they end. A slow client costs nobody time, so the time of a request runs from the end
- * of its body to the beginning of its answer.
+ * S3 request metrics, by operation and result. Latency runs from the end of the request body to the start of the
+ * response, so that slow clients do not inflate it.
  */
 import { exponentialBounds, Histogram } from '../../platform/base/index.ts'
 import type { HttpExchange } from '../../protocol/http/index.ts'
@@ -8,14 +8,14 @@ import type { HttpOutput } from '../../api/listener/index.ts'
 import type { Clock } from '../../platform/world/index.ts'
 import type { Answering } from './answering.ts'
 
-/** The same as those of gRPC calls: from 0.25 ms to 8 s. */
+/** The same histogram buckets as for gRPC calls: 0.25 ms to 8 s. */
 const BOUNDS = exponentialBounds(0.00025, 2, 16)
-/** Requests that were refused before it was known what they ask for, and those for what is not served. */
+/** The operation label for requests rejected before routing, and for unsupported operations. */
 export const OTHER = 'other'
 const SERVED = 'OK'
 
 export type OperationFigures = {
-  /** Ended requests by S3's code, or `OK`. */
+  /** Completed requests by S3 error code, or `OK`. */
   readonly ended: ReadonlyMap<string, number>
   readonly seconds: Histogram
 }
@@ -27,10 +27,10 @@ export type RequestFigures = {
   readonly sentBytes: number
 }
 
-/** One request that is being counted. */
+/** Hooks that record the metrics of one request. */
 export type CountedRequest = {
   readonly out: HttpOutput
-  /** Says what the request asks for, in the words of AWS. */
+  /** Sets the operation label, an AWS operation name. */
   readonly named: (operation: string) => void
   readonly answering: (answering: Answering) => Answering
   readonly exchange: (exchange: HttpExchange) => HttpExchange
@@ -48,7 +48,7 @@ export function createRequestCounts(clock: Clock): RequestCounts {
     operations.set(name, known)
     return known
   }
-  // Both are watched from the beginning, so that an alert can compare them with what comes.
+  // Export these two series from startup, so that alerts have a zero baseline.
   for (const name of ['GetObject', 'PutObject']) figuresOf(name).ended.set(SERVED, 0)
   let open = 0
   let receivedBytes = 0

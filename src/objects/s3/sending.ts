@@ -1,12 +1,12 @@
 /**
- * Sends the content of an object as fast as its client reads. If it cannot be read to its end, the connection is reset
- * before the announced length is reached, so that the client notices.
+ * Streams object content with backpressure. On a read error the connection is reset short of `Content-Length`, so that
+ * the client notices.
  */
 import type { BlobReading } from '../../storage/blobs/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
-/** A client that reads less than one piece in this time is given up. */
+/** A client that does not drain one buffer within this time is disconnected. */
 export const READING_MS = 60_000
 
 export type Sending = {
@@ -20,7 +20,7 @@ export function sendContent(
   out: Pick<HttpOutput, 'write' | 'end' | 'abort'>,
 ): Sending {
   let isOver = false
-  /** The client has to read before more is sent. */
+  /** Waiting for the client to drain the output. */
   let isFull = false
   let patience = world.clock.setTimer(READING_MS, () => {})
   const end = (how: () => void): void => {
@@ -48,8 +48,7 @@ export function sendContent(
   next()
   return {
     onWritable() {
-      // This is also called while a piece is still being read. Asking for it again would send it twice, in the place of
-      // another one.
+      // `onWritable` also fires while a read is pending. A second read would send the same bytes twice.
       if (isOver || !isFull) return
       isFull = false
       next()

@@ -1,4 +1,4 @@
-/** What the operations of S3's API share. */
+/** The context and function types shared by all S3 operations. */
 import type { Result } from '../../platform/base/index.ts'
 import type { Blobs } from '../../storage/blobs/index.ts'
 import type { Clock, Random } from '../../platform/world/index.ts'
@@ -17,16 +17,15 @@ export type Context = {
   readonly random: Pick<Random, 'bytes'>
   readonly digests: Digests
   readonly store: Store
-  /** Large content. */
   readonly blobs: Blobs
   readonly kept: KeptBuckets
   readonly lines: NameLines
   readonly rules: KnownRules
-  /** How long a day is for the rules of buckets. It is shorter in tests. */
+  /** The length of a day for lifecycle rules. Tests shorten it. */
   readonly dayMs: number
-  /** How many records are read at once. They are fewer in tests, so that a few files fill many pages. */
+  /** The page size of metadata scans. Tests lower it to exercise pagination. */
   readonly pageRecords?: number | undefined
-  /** Calls back without a problem once every server knows versions, and for ever. */
+  /** Succeeds once the cluster feature level supports object versioning. */
   readonly needVersions: (untilMs: number, done: (known: Result<void, Problem>) => void) => void
 }
 

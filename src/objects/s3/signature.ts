@@ -1,10 +1,9 @@
 /**
- * AWS Signature Version 4 as S3 uses it: in the header `authorization`, or in the query of a presigned URL. The
- * signature covers the request as it came, byte for byte, so nothing may have changed it on its way.
+ * Verifies AWS Signature Version 4, from the `authorization` header or a presigned URL. The request must be passed in
+ * unmodified.
  *
- * Promises: (1) every header that could change what a request does must be signed; (2) comparing takes the same time
- * for every wrong signature; (3) the functions are pure, and the time comes from outside.
- * Source: AWS, "Authenticating Requests (AWS Signature Version 4)".
+ * Guarantees: (1) every header that affects a request must be signed; (2) comparison is constant-time; (3) the
+ * functions are pure, with the time passed in. Source: AWS, "Authenticating Requests (AWS Signature Version 4)".
  */
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
@@ -19,31 +18,28 @@ import { isoDate, parseBasicDate, parseHttpDate } from './times.ts'
 
 const ALGORITHM = 'AWS4-HMAC-SHA256'
 export const UNSIGNED = 'UNSIGNED-PAYLOAD'
-/**
- * The largest difference between the request's time and the server's clock. It keeps others from sending a recorded
- * request again much later.
- */
+/** The maximum clock skew between request and server, which bounds replay attacks. */
 const MAX_SKEW_MS = 900_000
 const MAX_EXPIRES_S = 604_800
 
 export type Signature = {
   readonly keyId: string
-  /** The day, region and service for which the signing key is made, such as `20130524/us-east-1/s3/aws4_request`. */
+  /** The credential scope, such as `20130524/us-east-1/s3/aws4_request`. */
   readonly scope: string
-  /** When the request was signed: as a text in the signature, and in milliseconds. */
+  /** The signing time, as signed and in Unix milliseconds. */
   readonly time: string
   readonly timeMs: number
-  /** How long a presigned URL is valid. Undefined for signed headers. */
+  /** The lifetime of a presigned URL. Undefined for header authentication. */
   readonly expiresMs: number | undefined
   readonly signedFields: readonly string[]
   readonly signature: string
-  /** The value of `x-amz-content-sha256`: a hash, `UNSIGNED-PAYLOAD`, or a text that begins with `STREAMING-`. */
+  /** The value of `x-amz-content-sha256`: a hash, `UNSIGNED-PAYLOAD` or `STREAMING-*`. */
   readonly payload: string
 }
 
 export type Target = { readonly path: string; readonly parameters: readonly Parameter[] }
 
-/** Divides a request's target into path and query. The path stays as the client wrote it. */
+/** Splits the request target into raw path and query parameters. */
 export function targetOf({ path }: Pick<HttpRequest, 'path'>): Target {
   const mark = path.indexOf('?')
   return mark === -1
@@ -51,7 +47,7 @@ export function targetOf({ path }: Pick<HttpRequest, 'path'>): Target {
     : { path: path.slice(0, mark), parameters: parametersOf(path.slice(mark + 1)) }
 }
 
-/** Returns whether a request is for S3. That includes requests with kinds of signatures that are refused later. */
+/** Whether a request has an AWS signature, even of an unsupported version, and so belongs to the S3 API. */
 export function isSigned({ path, fields }: HttpRequest): boolean {
   const isPresigned = /[?&](?:X-Amz-(?:Signature|Algorithm)|AWSAccessKeyId)=/.test(path)
   return isPresigned || /^AWS(?:4-[\w-]+)? /.test(fields.get('authorization') ?? '')
@@ -117,7 +113,7 @@ function fromQuery({ fields }: HttpRequest, { parameters }: Target): Result<Sign
   })
 }
 
-/** A time as it stands in signatures: `20130524T000000Z`. */
+/** Formats an ISO 8601 basic timestamp: `20130524T000000Z`. */
 export function basicDate(ms: number): string {
   return isoDate(ms).replaceAll(/[-:]|\.\d+/g, '')
 }
@@ -135,7 +131,7 @@ function withScope(
   return ok({ keyId, scope, ...rest })
 }
 
-/** Returns why the request is not valid at this time, or undefined if it is. */
+/** Rejects a request whose clock skew is too large, or whose presigned URL has expired. */
 export function checkTime({ timeMs, expiresMs }: Signature, nowMs: number): Result<void, Problem> {
   if (timeMs - nowMs > MAX_SKEW_MS || (expiresMs === undefined && nowMs - timeMs > MAX_SKEW_MS))
     return problem(
@@ -146,10 +142,10 @@ export function checkTime({ timeMs, expiresMs }: Signature, nowMs: number): Resu
   return ok()
 }
 
-/** Matches fields that need no signature: they do not change what a request does, and proxies add some of them. */
+/** Headers that may be unsigned: they do not affect the request, and proxies add some of them. */
 const HARMLESS = /^x-amz-(?:cf-id|content-sha256|date|security-token|user-agent)$/
 
-/** Returns whether the request was signed with the secret. */
+/** Verifies the request's signature against the secret. */
 export function checkSignature(
   request: HttpRequest,
   target: Target,
@@ -164,7 +160,7 @@ export function checkSignature(
     return problem('AccessDenied', `The request has headers that are not signed: ${loose.join(', ')}`)
   const isRight = (path: string): boolean =>
     equalText(signature.signature, signatureFor(request, { ...target, path }, signature, secret))
-  // Most programs sign the path as they send it. Some encode characters for the signature that they send unencoded.
+  // Most clients sign the raw path. Some sign an encoded form of the path that they send.
   if (isRight(target.path) || isRight(percentEncoded(percentDecoded(target.path), true))) return ok()
   const proxied = signedFields.includes('accept-encoding')
     ? ' The header accept-encoding is signed, and a proxy on the way may have changed it.'
@@ -176,7 +172,7 @@ export function checkSignature(
   return problem('SignatureDoesNotMatch', why + proxied)
 }
 
-/** Computes the signature that the request should have. */
+/** Computes the expected SigV4 signature of a request. */
 export function signatureFor(request: HttpRequest, target: Target, signature: Signature, secret: string): string {
   const hash = toHex(sha256(fromLatin1(canonicalRequest(request, target, signature))))
   return sign(signingKey(signature, secret), [ALGORITHM, signature.time, signature.scope, hash])
@@ -206,15 +202,12 @@ export function sign(key: Uint8Array, lines: readonly string[]): string {
   return toHex(hmac(sha256, key, utf8(lines.join('\n'))))
 }
 
-/** Returns the signing key for one day, region and service. A program could be given this key without the secret. */
+/** Derives the SigV4 signing key for a date, region and service. */
 export function signingKey({ scope }: Pick<Signature, 'scope'>, secret: string): Uint8Array {
   return scope.split('/').reduce((key, part) => hmac(sha256, key, utf8(part)), utf8(`AWS4${secret}`))
 }
 
-/**
- * Compares two texts in a time that does not depend on where they differ. Otherwise the time would show how much of a
- * guessed signature is right.
- */
+/** Constant-time string comparison, against timing attacks on signatures. */
 export function equalText(a: string, b: string): boolean {
   return compareBytes(sha256(utf8(a)), sha256(utf8(b))) === 0
 }

@@ -1,23 +1,23 @@
-/** Signs requests for S3's API, as the programs do that use it. */
+/** Client-side SigV4 signing of S3 requests and presigned URLs. */
 import type { HttpRequest } from '../../protocol/http/index.ts'
 import type { Signature } from './signature.ts'
 import { utf8 } from '../../platform/base/index.ts'
 import { percentEncoded } from './percent.ts'
 import { basicDate, signatureFor, targetOf, UNSIGNED } from './signature.ts'
 
-/** The access key with which a program signs. */
+/** S3 credentials. */
 export type Signer = {
   readonly id: string
   readonly secret: string
-  /** The region of the server. Skein has none, and takes every one. */
+  /** The signing region. Default: `us-east-1`. Skein accepts any. */
   readonly region?: string
-  /** Keys that are valid for some hours have such a text beside them. */
+  /** The session token of temporary credentials. */
   readonly token?: string
 }
 
 /**
- * Returns all fields of the request, with the signature. They must have `host`. `payload` is the SHA-256 of the body in
- * hex, or says that the body is not signed.
+ * Signs a request with SigV4 and returns all its headers, which must include `host`. `payload` is the body's SHA-256 in
+ * hex, or `UNSIGNED-PAYLOAD` (the default).
  */
 export function signedFields(
   { method, path, fields }: HttpRequest,
@@ -49,7 +49,7 @@ export function signedFields(
   )
 }
 
-/** What an address opens: one file, at one host, for some seconds. `parameters` change the answer, as in `response-content-type`. */
+/** The object, host and lifetime of a presigned URL. `parameters` are overrides such as `response-content-type`. */
 export type Presigning = {
   readonly host: string
   /** The path of the object, percent-encoded. */
@@ -58,7 +58,7 @@ export type Presigning = {
   readonly seconds: number
 }
 
-/** Returns the path and query of an address by which anybody can read the file until it expires. */
+/** Returns the path and query of a presigned GET URL. */
 export function presignedPath(
   { host, path, parameters, seconds }: Presigning,
   { id, secret, region = 'us-east-1' }: Signer,

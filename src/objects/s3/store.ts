@@ -1,6 +1,4 @@
-/**
- * The space for files, as this room uses it: what guards the space for a user also answers with problems of S3's API.
- */
+/** The object metadata store as the S3 API uses it: failures are S3 errors, including authorization errors. */
 import type { SpaceStore } from '../metadata/index.ts'
 import type { Problem } from './problem.ts'
 

@@ -1,12 +1,12 @@
 /**
- * Converts between milliseconds since 1970 in UTC and the three formats that S3 uses for times. The calendar is
- * computed here, because only `World` may use the platform's clock and its `Date`.
+ * Formats and parses S3's three timestamp formats. The calendar arithmetic is done here, because only `World` may use
+ * `Date`.
  */
 
 const DAY_MS = 86_400_000
 const DAYS: readonly string[] = ['Thu', 'Fri', 'Sat', 'Sun', 'Mon', 'Tue', 'Wed']
 const MONTHS: readonly string[] = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec']
-/** The days before each month. A year begins in March here, so that the leap day is its last one. */
+/** Days before each month, in a year that starts in March so that the leap day comes last. */
 const DAYS_FROM_MARCH: readonly number[] = [0, 31, 61, 92, 122, 153, 184, 214, 245, 275, 306, 337]
 /** The number of days from 1 March of the year 0 to 1 January 1970. */
 const EPOCH_DAYS = 719_468
@@ -49,7 +49,7 @@ function timeOf(ofDayMs: number, between: string): string {
     .join(between)
 }
 
-/** Writes a time as in header fields: `Fri, 24 May 2013 00:00:00 GMT` (RFC 9110 section 5.6.7). */
+/** Formats an HTTP date: `Fri, 24 May 2013 00:00:00 GMT` (RFC 9110 section 5.6.7). */
 export function httpDate(ms: number): string {
   const { year, month, day, ofDayMs } = partsOf(ms)
   const weekday = DAYS[((Math.floor(ms / DAY_MS) % 7) + 7) % 7]
@@ -63,14 +63,14 @@ export function parseHttpDate(text: string): number | undefined {
   return momentOf([year, String(MONTHS.indexOf(month) + 1), day, ...time])
 }
 
-/** Writes a time as in the XML of answers: `2013-05-24T00:00:00.000Z`. */
+/** Formats an ISO 8601 timestamp for XML responses: `2013-05-24T00:00:00.000Z`. */
 export function isoDate(ms: number): string {
   const { year, month, day, ofDayMs } = partsOf(ms)
   const date = `${padded(year, 4)}-${padded(month)}-${padded(day)}`
   return `${date}T${timeOf(ofDayMs, ':')}.${padded(Math.floor(ofDayMs) % 1000, 3)}Z`
 }
 
-/** Reads a time as in signatures: `20130524T000000Z`. */
+/** Parses a SigV4 timestamp: `20130524T000000Z`. */
 export function parseBasicDate(text: string): number | undefined {
   const found = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/.exec(text)
   return found === null ? undefined : momentOf(found.slice(1))

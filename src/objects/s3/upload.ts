@@ -1,7 +1,6 @@
 /**
- * Takes the body of one request. A short one stays in memory, and a longer one flows into a blob as fast as the disks
- * take it. The body is bounded in size, in the memory that all bodies have together, and in the time that a client may
- * take for it, so that nobody can hold memory by sending single bytes.
+ * Receives a request body: small ones in memory, large ones streamed into a blob with backpressure. Size, total memory
+ * and minimum transfer rate are bounded, so that a slowloris client cannot hold memory.
  */
 import type { Done, Result } from '../../platform/base/index.ts'
 import { concatBytes, EMPTY, ok } from '../../platform/base/index.ts'
@@ -13,24 +12,22 @@ import type { Comparison, ContentSummary } from './content.ts'
 import type { Problem } from './problem.ts'
 import { problem } from './problem.ts'
 
-/** The least that a client must send in each such time. One in which this server has paused it does not count. */
+/** The minimum rate: `PACE_BYTES` per `PACE_MS`. Intervals in which the server paused the client are exempt. */
 const PACE_BYTES = 65_536
 const PACE_MS = 20_000
-/** The limit for the memory of all bodies together. */
+/** The memory limit for all request bodies together. */
 const MAX_HELD_BYTES = 67_108_864
 
-/** The memory that all bodies use now. */
+/** The memory currently held by all request bodies. */
 export type BodyMemory = { bytes: number }
 
-/** What a client has sent. `blob` has the bytes if they are many, and `bytes` is empty then. */
+/** A received body: either in `bytes`, or in `blob` with `bytes` empty. */
 export type Content = ContentSummary & { readonly bytes: Uint8Array; readonly blob: WrittenBlob | undefined }
 
 export type Upload = HttpExchange & {
-  /**
-   * Call this when the request is answered: the body counts until then, because whoever works on it keeps it in memory.
-   */
+  /** Releases the body's memory accounting. Call it after responding: the operation holds the body until then. */
   end(): void
-  /** From now on the client must send something. */
+  /** Starts enforcing the minimum transfer rate. */
   begin(): void
 }
 
@@ -38,17 +35,17 @@ export type UploadContext = {
   readonly clock: Pick<Clock, 'setTimer'>
   readonly held: BodyMemory
   readonly out: Pick<HttpOutput, 'pause' | 'resume'>
-  /** Takes the content if it has more than `inlineBytes`. Undefined if all of it must stay in memory. */
+  /** Receives bodies larger than `inlineBytes`. Undefined if the body must stay in memory. */
   readonly blobs: Blobs | undefined
   readonly inlineBytes: number
   readonly limitBytes: number
-  /** How a larger body is refused. */
+  /** The error for a body over `limitBytes`. */
   readonly excess: Result<never, Problem>
 }
 
 /**
- * `compare` returns the check of the body, which hands the content over as it comes. `done` is called once, unless the
- * client goes before.
+ * `compare` creates the body verifier, which emits decoded content. `done` is called once, unless the client
+ * disconnects first.
  */
 export function createUpload(
   context: UploadContext,
@@ -61,7 +58,7 @@ export function createUpload(
   let [sizeBytes, receivedBytes, countedBytes, heldBytes] = [0, 0, 0, 0]
   let blob: BlobUpload | undefined
   let isPaused = false
-  /** This server has let the client wait since its pace was looked at last. */
+  /** Whether the server paused the client since the last rate check. */
   let wasPaused = false
   let isWhole = false
   let isOver = false
@@ -155,14 +152,14 @@ export function createUpload(
     },
     onWritable() {},
     onCancel() {
-      // Work on a whole body goes on without its client.
+      // Once the body is complete, the operation continues even if the client disconnects.
       if (!isOver && !isWhole) end()
     },
     end,
   }
 }
 
-/** The largest body of one request, as in S3. */
+/** The maximum size of a PutObject or UploadPart body, as in S3. */
 export const MAX_PART_BYTES = 5_368_709_120
 
 export function tooLarge(limitBytes: number): Result<never, Problem> {

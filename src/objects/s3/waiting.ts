@@ -1,10 +1,10 @@
-/** Keeps what a client sends until it is known which operation takes it. */
+/** Buffers a request body until the request has been routed to an operation. */
 import type { HttpExchange } from '../../protocol/http/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
 import { READING_MS } from './sending.ts'
 
 export type Waiting = HttpExchange & {
-  /** From now on `taker` gets everything, at first what has come until now. */
+  /** Replays the buffered body to `taker`, and forwards everything after it. */
   readonly go: (taker: HttpExchange) => void
 }
 
@@ -20,14 +20,14 @@ export function waitingFor(out: Pick<HttpOutput, 'pause' | 'resume'>): Waiting {
     go(next) {
       taker = next
       if (isGone) return next.onCancel()
-      // The taker may stop the client again, so this comes first.
+      // Resume before replaying, because the handler may pause the client again.
       if (held.length > 0) out.resume()
       for (const bytes of held.splice(0)) next.onBody(bytes)
       return isWhole ? next.onBodyEnd() : undefined
     },
     onBody(bytes) {
       if (taker !== undefined) return taker.onBody(bytes)
-      // What is on its way still comes, which is at most one window.
+      // Data in flight still arrives after the pause, at most one flow-control window.
       if (held.length === 0) out.pause()
       held.push(bytes)
       return undefined

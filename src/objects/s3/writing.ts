@@ -1,11 +1,9 @@
 /**
- * Changes one object of a bucket without versions under the conditions of a request. The transaction succeeds only if
- * the object has not changed since the conditions were judged. So of any number of simultaneous writes with
- * `if-none-match: *` exactly one succeeds.
+ * Conditional writes to unversioned buckets. The transaction commits only if the object is unchanged since its
+ * preconditions were checked, so exactly one of several concurrent `if-none-match: *` writes succeeds.
  *
- * If the answer to such a write is lost, the client sends it again, and would be told that the object exists: a client
- * that uses the object as a lock would be locked out by itself. AWS' SDKs give all attempts of a request the same name,
- * which is stored in the object's head. So a repetition is recognised.
+ * A retry after a lost response would fail against its own write, and lock out a client that uses the object as a lock.
+ * So the AWS SDK's invocation id is stored in the head, to recognize retries.
  */
 import type { Done, Result } from '../../platform/base/index.ts'
 import { fromLatin1, ok } from '../../platform/base/index.ts'
@@ -39,24 +37,24 @@ import {
   unchanged,
 } from '../metadata/index.ts'
 
-/** The content of an object: a value, a blob that was just written, or blobs that exist already. */
+/** An object's content: inline bytes, a newly written blob, or existing blobs. */
 export type ObjectContent =
   | { readonly bytes: Uint8Array }
   | { readonly written: WrittenBlob }
   | (Pick<BlobList, 'blobs'> & Partial<BlobList>)
 
-/** What the change has written. */
+/** The result of an object write. */
 export type Written = {
-  /** False if an earlier attempt of the same request has made the change, or if there was nothing to change. */
+  /** False if an earlier attempt of this request already applied the write, or if it was a no-op. */
   readonly isNew: boolean
-  /** The id of the version, or `null`. Undefined if the bucket has never kept versions. */
+  /** The version id or `null`. Undefined if versioning was never enabled. */
   readonly version?: string
   readonly isMarker?: boolean
-  /** Left out if the object has the time that the caller gave it. */
+  /** Omitted if the object has the timestamp that the caller supplied. */
   readonly modifiedMs?: number
 }
 
-/** What else must hold, and what else is written then. */
+/** Extra compares and operations for a write's transaction. */
 export type Besides = {
   readonly compare: readonly Compare[]
   readonly success: readonly RequestOp[]
@@ -64,30 +62,30 @@ export type Besides = {
 
 export type Change = {
   readonly ask: Ask
-  /** The object gets this head, or is deleted if it is left out. */
+  /** The new head. Omitted for a deletion. */
   readonly head?: PlainHead
-  /** Left out if the object keeps the content that it has. */
+  /** Omitted if the object keeps its content. */
   readonly content?: ObjectContent
   readonly besides?: Besides
-  /** What else is written that names the new version. */
+  /** Returns extra operations that depend on the new version id. */
   readonly notes?: (written: Written) => readonly RequestOp[]
-  /** Whether the object as it is now was written by an earlier attempt of this request. */
+  /** Whether an earlier attempt of this request wrote the object as it is now. */
   readonly isDone: (seen: SeenObject) => boolean
-  /** The object from which the change was computed. The change is made only if that object has not changed since. */
+  /** The object state that the write derives from. The write applies only if that state is unchanged. */
   readonly basis?: SeenObject
-  /** Whether a rule of the bucket deletes the object, and not a client. */
+  /** Whether a lifecycle rule, rather than a client, deletes the object. */
   readonly isByRule?: boolean
 }
 
 const WRITTEN: Result<Written, Problem> = { ok: true, value: { isNew: true } }
 const WAS_WRITTEN: Result<Written, Problem> = { ok: true, value: { isNew: false } }
 
-/** Calls back with `KEPT` if the bucket keeps versions. */
+/** Calls back with `KEPT` if the bucket is versioned. */
 export function changePlain(context: Context, change: Change, done: Done<Written, Problem>): void {
   const { ask, basis } = change
   if (basis !== undefined) return judge(context, change, basis, done)
   if (!isConditional(ask)) return overwrite(context, change, { tries: TRIES, seen: NOTHING }, done)
-  // A new object is the usual case of a lock, and needs no question before.
+  // Create-if-absent, the usual way to take a lock, needs no prior read.
   if (ask.fields.get('if-none-match')?.trim() === '*' && !ask.fields.has('if-match'))
     return write(context, change, NOTHING, done)
   return readObject(context, ask, (seen, isKept) => {
@@ -99,7 +97,7 @@ export function changePlain(context: Context, change: Change, done: Done<Written
 
 export const NOTHING: SeenObject = { head: undefined, modRevision: 0, blobs: [], partChecksums: [], listRevision: 0 }
 
-/** Reads the current object of a name without its content, of which only the null version is known here. */
+/** Reads an object's current head and its null version's blob list, without the content. */
 export function readObject(
   { store }: Pick<Context, 'store'>,
   ask: Ask,
@@ -127,7 +125,7 @@ function write(context: Context, change: Change, seen: SeenObject, done: Done<Wr
   })
 }
 
-/** Writes whatever the object is now. Only its blobs must be those that were seen, because they are freed. */
+/** An unconditional write. The blob list must still match what was read, because those blobs are freed. */
 function overwrite(
   context: Context,
   change: Change,
@@ -148,21 +146,19 @@ function overwrite(
   })
 }
 
-/** The largest number of attempts for a write without conditions. */
+/** The attempts of an unconditional write, of which the last is not fenced by revision. */
 export const TRIES = 3
 
 /**
- * Returns conditions that hold only if the objects are not newer than what this server knew when it sent the write. A
- * write may be delayed between servers until its client has gone, has repeated it and has written something newer,
- * which must not be replaced. If the conditions do not hold, the write is sent again, as the client is still there. The
- * last attempt has no conditions, because otherwise many clients that write the same object at once could hold each
- * other up.
+ * Fences a write: the compares hold only if the objects are no newer than this server's last seen revision. Otherwise a
+ * write delayed between servers could overwrite a newer one from its own client. On conflict the write is retried while
+ * the client is connected. The last attempt is unfenced, to avoid livelock under contention.
  */
 export function asKnown({ store }: Pick<Context, 'store'>, heads: readonly Uint8Array[], tries: number): Compare[] {
   return tries > 1 ? heads.map((head) => notSince(head, store.revision())) : []
 }
 
-/** Tries the transaction. If a condition did not hold, calls back with the present object. */
+/** Tries the transaction once. Calls back with undefined on success, or with the object's state if a compare failed. */
 function attempt(
   context: Context,
   change: Change,
@@ -186,7 +182,7 @@ function attempt(
   })
 }
 
-/** What a change demands and writes besides the object itself. */
+/** Collects a write's extra compares and operations, including those that commit a new blob. */
 export function besidesOf({ content, besides, notes }: Change, written: Written): Besides {
   const kept = content !== undefined && 'written' in content ? keepingBlob(content.written) : undefined
   return {
@@ -195,7 +191,7 @@ export function besidesOf({ content, besides, notes }: Change, written: Written)
   }
 }
 
-/** Judges a write before its body has come, so that a client which waits with the body need not send it in vain. */
+/** Checks access and preconditions before the body arrives, so that the client need not send it in vain. */
 export function foresee(
   context: Pick<Context, 'store'>,
   ask: Ask,
@@ -204,22 +200,22 @@ export function foresee(
   readObject(context, ask, (seen) => {
     if (!seen.ok) return done(seen)
     const { head } = seen.value
-    // An earlier attempt of this request may have written the object. Only a comparison with the body can show that.
+    // This may be a retry of the request that wrote the object. Only the body can confirm that.
     const isRepeated = head !== undefined && head.invocation !== '' && head.invocation === invocationOf(ask)
     return done(isRepeated ? ok() : judgeWrite(ask, head))
   })
 }
 
-/** Returns a function that tells whether an earlier attempt of the same request has written an object. */
+/** Returns a predicate for whether an earlier attempt of this request wrote an object. */
 export const isOwn =
   ({ invocation, etag }: PlainHead) =>
   ({ head }: SeenObject): boolean =>
     invocation !== '' && head?.invocation === invocation && head.etag === etag
 
-/** Returns the name that the client gives to all attempts of this request. */
+/** Returns the id that AWS SDKs give to all attempts of one request. */
 export const invocationOf = ({ fields }: Pick<Ask, 'fields'>): string => fields.get('amz-sdk-invocation-id') ?? ''
 
-/** `blobs` are those that the object has now. */
+/** Returns the operations that write or delete an object. `blobs` are its current blobs, to be freed. */
 export function operationsOf(
   {
     ask: { bucket, key },
@@ -236,7 +232,7 @@ export function operationsOf(
   return [heading, ...storing(contentNames(`${bucket}/${key}`, NO_VERSION), content, blobs)]
 }
 
-/** Writes the content of a version, or deletes it. `replaced` are the blobs that there were in its place. */
+/** Returns the operations that write or delete a version's content. `replaced` are its previous blobs. */
 export function storing(
   names: ContentNames,
   content: ObjectContent | undefined,
@@ -247,21 +243,21 @@ export function storing(
     const blobs = 'written' in content ? { blobs: [content.written] } : content
     return [...freeing(replaced), putting(list, encodeBlobList(blobs)), deleting(value)]
   }
-  // An upload whose only part was empty has a list without blobs, which must not outlive the object.
+  // A multipart upload of one empty part leaves an empty blob list, which must not outlive the object.
   const isListed = replaced.length > 0 || content === undefined
   const unlisted = isListed ? [...freeing(replaced), deleting(list)] : []
   return [...unlisted, content === undefined ? deleting(value) : putting(value, content.bytes)]
 }
 
-/** Notes content that nothing names any more, so that its chunks are removed. */
+/** Lists unreferenced blobs for garbage collection. */
 export function freeing(blobs: readonly StoredBlob[]): readonly RequestOp[] {
   const [first] = blobs
   return first === undefined ? [] : [putting(garbageKey(first), encodeBlobList({ blobs }))]
 }
 
 /**
- * Keeps a blob that was just written. If it took too long, its record is gone, and its chunks may be as well. If the
- * shard has moved, the blob may be on too few disks.
+ * Commits a newly written blob. Fails if its record has expired (its chunks may be gone), or if its placement group has
+ * moved (it may be under-replicated).
  */
 export function keepingBlob(blob: WrittenBlob): Besides {
   return {
@@ -270,17 +266,17 @@ export function keepingBlob(blob: WrittenBlob): Besides {
   }
 }
 
-/** The caller begins again with the object as it is now. */
+/** Sentinel: the object changed concurrently, so the caller must retry. */
 export const CHANGED: Result<never, Problem> = {
   ok: false,
   error: { code: 'SlowDown', message: 'The object has changed meanwhile: try again.' },
 }
-/** The bucket keeps versions, so its objects are written in another way. */
+/** Sentinel: the bucket is versioned, so use the versioned write path. */
 export const KEPT: Result<never, Problem> = {
   ok: false,
   error: { code: 'SlowDown', message: 'The bucket keeps versions since a moment ago: try again.' },
 }
-/** What had to hold besides does not hold, such as that the content still exists. */
+/** Sentinel: an extra compare failed, for example because the new blob has expired. */
 export const OUTDATED: Result<never, Problem> = {
   ok: false,
   error: { code: 'SlowDown', message: 'The content was given up before it was complete: try again.' },

@@ -1,6 +1,6 @@
 /**
- * Checks the structure of a request body that selects what is deleted. A reader that skips what it does not expect
- * would drop a condition, and so delete more than was asked.
+ * Strict schema validation for XML bodies that select what to delete. A lenient parser would drop unknown conditions,
+ * and so delete more than was asked.
  */
 import type { Problem } from './problem.ts'
 import type { Element } from './xml.ts'
@@ -14,7 +14,7 @@ export type Shape = {
 
 const malformed = (message: string): Problem => ({ code: 'MalformedXML', message })
 
-/** Returns the first place where an element departs from the shape. */
+/** Returns the first schema violation, if any. */
 export function shapeProblem({ name, text, children }: Element, shape: Shape): Problem | undefined {
   const allowed = shape.children[name]
   if (allowed === undefined) return children.length === 0 ? undefined : malformed(`${name} must contain only text.`)

@@ -1,38 +1,29 @@
 /**
- * Writes and reads the XML of S3's API. It reads only what requests need: elements, text, CDATA and comments. It ignores the
- * values of attributes and refuses document types, so a small body can never expand to a large one or refer to other
- * documents. Source: XML 1.0.
+ * A minimal XML writer and parser for S3: elements, text, CDATA and comments. Attributes are ignored and DTDs rejected,
+ * which rules out entity expansion and XXE attacks. Source: XML 1.0.
  */
 import type { Result } from '../../platform/base/index.ts'
 import { ok, strictText, utf8 } from '../../platform/base/index.ts'
 import type { Problem } from './problem.ts'
 import { problem } from './problem.ts'
 
-/**
- * The contents of an element: texts or further elements by name. Undefined ones are left out. Attributes may follow the
- * name.
- */
+/** An element's children, as name and value pairs. Undefined values are omitted. A name may include attributes. */
 export type Tree = readonly (readonly [name: string, value: string | number | boolean | Tree | undefined])[]
 
 const NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/'
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
 const DEEPEST = 8
 
-/**
- * Matches the characters that XML cannot contain, not even by their numbers (XML 1.0 section 2.2). Names of objects can
- * have them.
- */
+/** Characters that XML forbids even as character references (XML 1.0 section 2.2), but object keys may contain. */
 const UNWRITABLE = /[^\t\n\r -\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/gu
-/** The character that stands for one that cannot be written. */
 const REPLACEMENT = '\ufffd'
 
-/** Returns whether a text comes back from XML as it was. */
+/** Whether a string survives a round trip through XML. */
 export const isWritable = (text: string): boolean => text.search(UNWRITABLE) === -1
 
 /**
- * Replaces special characters. Ends of lines are written by their numbers, because parsers would otherwise change them.
- * A parser refuses the whole answer if it has a single character that XML cannot contain, so these are replaced by
- * another one. The second expression matches every character that must not be written as it is.
+ * Escapes text. Line breaks become character references, because parsers normalize them. Characters that XML forbids
+ * become U+FFFD, because one would make a parser reject the whole response.
  */
 function escaped(text: string): string {
   return text.replaceAll(UNWRITABLE, REPLACEMENT).replaceAll(/[^ !#-%'-;=?-~\u0080-\ufffd]/g, (character) => {
@@ -51,7 +42,7 @@ function written(tree: Tree): string {
     .join('')
 }
 
-/** Writes a document. All elements but errors belong to S3's namespace. */
+/** Serializes an XML document. Every root but `Error` is in the S3 namespace. */
 export function xmlOf(root: string, tree: Tree): Uint8Array {
   const space = root === 'Error' ? '' : ` xmlns="${NAMESPACE}"`
   return utf8(`<?xml version="1.0" encoding="UTF-8"?>\n<${root}${space}>${written(tree)}</${root}>`)
@@ -103,7 +94,7 @@ function localName(name: string): string {
   return name.slice(name.indexOf(':') + 1)
 }
 
-/** Replaces entities by their characters. Returns undefined if the text has an entity that XML does not define. */
+/** Decodes entities and character references. Returns undefined if one is invalid. */
 function unescaped(text: string): string | undefined {
   let isKnown = true
   const meant = text.replaceAll('\r\n', '\n').replaceAll(/&([^;&]{0,10});?/g, (whole, name: string) => {

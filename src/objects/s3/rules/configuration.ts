@@ -1,6 +1,6 @@
 /**
- * Validates and writes the lifecycle configuration of a bucket. `r/BUCKET` keeps it in the form in which it came,
- * because programs compare what they read with what they wrote. A new rule is applied exactly or rejected.
+ * Validates and serializes a bucket's lifecycle configuration. `r/BUCKET` keeps the submitted structure, because
+ * clients diff what they read against what they wrote. A new rule is applied exactly or rejected.
  */
 import type { Result } from '../../../platform/base/index.ts'
 import { err, ok } from '../../../platform/base/index.ts'
@@ -33,7 +33,7 @@ const SHAPE: Shape = {
 
 const invalid = (message: string): Result<never, Problem> => problem('InvalidArgument', message)
 
-/** Validates the rules of a request, and gives an id to those that have none. Returns what is stored. */
+/** Validates submitted lifecycle rules and assigns missing ids. Returns the XML to store. */
 export function readRules(bytes: Uint8Array, random: () => string): Result<Uint8Array, Problem> {
   const xml = readXml(bytes)
   if (!xml.ok) return xml
@@ -64,7 +64,7 @@ const treeOf = ({ name, text, children }: Element): Tree[number] => [
   children.length > 0 ? children.map(treeOf) : name === 'Prefix' ? text : text.trim(),
 ]
 
-/** Rejects a rule that contradicts itself, or of which a part would have no effect. */
+/** Rejects a lifecycle rule that is contradictory or partly ineffective. */
 function validate(element: Element): Result<void, Problem> {
   const read = ruleOf(element)
   if (!read.ok) return read
@@ -90,7 +90,7 @@ const storedElements = (stored: Uint8Array | undefined): readonly Element[] => {
   return xml?.ok === true ? xml.value.children : []
 }
 
-/** Describes the rules that an older version has stored and that do not do what they say, by their ids. */
+/** Returns warnings, by rule id, for rules stored by an older release that do not behave as written. */
 export function storedFlaws(stored: Uint8Array | undefined): ReadonlyMap<string, string> {
   const flaws = new Map<string, string>()
   for (const element of storedElements(stored)) {
@@ -111,11 +111,11 @@ function flawOf(element: Element): string | undefined {
   return [ambiguous, rejected?.message].filter((one) => one !== undefined).join(' ') || undefined
 }
 
-/** The rule that `skein bucket versions` writes. Others stay as they are. */
+/** The id of the lifecycle rule that `skein bucket versions` manages. */
 export const OWN_RULE = 'skein-versions'
 const UPLOAD_DAYS = 7
 
-/** Adds or changes that rule: noncurrent versions expire after `days`, and delete markers once they hide nothing. */
+/** Upserts the `skein-versions` rule: expire noncurrent versions after `days`, and remove expired delete markers. */
 export function withOwnRule(stored: Uint8Array | undefined, days: number): Uint8Array {
   const others = storedElements(stored).filter((rule) => textOf(rule, 'ID') !== OWN_RULE)
   const own: Tree[number] = [

@@ -1,7 +1,4 @@
-/**
- * What each bucket has, as the walk of last night has found it. Exact numbers would make every write change one record more, which all writes
- * of a bucket would share.
- */
+/** Per-bucket usage counts from the daily lifecycle scan. Live counts would add a hot key to every write. */
 import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
 import { under } from '../../metadata/index.ts'
 import type { KeyValue, MessageCodec, RangeRequest } from '../../../protocol/etcd/index.ts'
@@ -23,7 +20,7 @@ const CODEC: MessageCodec<BucketCounts> = message<BucketCounts>('BucketCounts', 
 })
 export const encodeCounts: MessageCodec<BucketCounts>['encode'] = CODEC.encode
 
-/** Returns what was counted in each bucket. */
+/** Decodes the usage counts, by bucket. */
 export const countsIn = (stored: readonly KeyValue[]): ReadonlyMap<string, BucketCounts> =>
   new Map(
     stored.flatMap(({ key, value }) => {
@@ -32,7 +29,7 @@ export const countsIn = (stored: readonly KeyValue[]): ReadonlyMap<string, Bucke
     }),
   )
 
-/** Markers do not count. */
+/** Adds a version to the counts. Delete markers are not counted. */
 export function withVersion(counts: BucketCounts, { head, isLatest }: ListedVersion): BucketCounts {
   if (head.isMarker) return counts
   const { objects, bytes, oldVersions, oldBytes } = counts

@@ -1,6 +1,6 @@
 /**
- * Applies the rules of all buckets once a day, and counts what these have, on the server that leads the space for files, by the clock on which
- * the servers agree. `q/BUCKET` says on which day the rules were applied last. A rule that is written today begins at the next midnight in UTC.
+ * The daily lifecycle task: the leader of the object metadata space applies each bucket's rules and counts its usage,
+ * by cluster time. `q/BUCKET` records the last run. A new rule first applies at the next midnight UTC.
  */
 import type { Done } from '../../../platform/base/index.ts'
 import { latin1, ok } from '../../../platform/base/index.ts'
@@ -29,19 +29,19 @@ import { abortDaysOf, endMs, storedRules } from './rules.ts'
 import { walkBucket } from './walk.ts'
 
 const PATIENCE_MS = 15_000
-/** How many times a day it looks whether a day has begun. */
+/** How many times per day the task checks for due buckets. */
 const LOOKS = 1_440
-/** If the agreed clock has jumped, nothing ends before it has gone on steadily for this part of a day. */
+/** After a jump of the cluster clock, nothing expires until it has been steady for this fraction of a day. */
 const STEADY = 1 / 24
 const JUMP_MS = 60_000
 
 const dayOf = (ms: number, dayMs: number): number => Math.floor(ms / dayMs) * dayMs
 
-/** Notes that the rules of a bucket were applied today. */
+/** A put that records today as the bucket's last lifecycle run. */
 export const notingDay = (bucket: string, { nowMs, dayMs }: Moment): RequestOp =>
   putting(dayKey(bucket), encodeCreation({ createdMs: dayOf(nowMs, dayMs) }))
 
-/** Returns the day on which a bucket was made, or its rules were applied. */
+/** Decodes a bucket's creation time or last lifecycle run, rounded down to the day. */
 function dayIn(value: Uint8Array, dayMs: number): number {
   const noted = decodeCreation(value)
   return noted.ok ? dayOf(noted.value.createdMs, dayMs) : 0
@@ -56,7 +56,7 @@ export type RulesContext = {
 
 export function applyRules({ world: { clock }, tasks, context, leads }: RulesContext): Task {
   const { store, dayMs } = context
-  /** The agreed clock less the monotonic one, and since when this is the same. */
+  /** The offset of the cluster clock from the monotonic clock, and since when it has been stable. */
   const steady = { offsetMs: Number.NaN, sinceMs: 0 }
 
   const isSteady = (): boolean => {
@@ -71,7 +71,7 @@ export function applyRules({ world: { clock }, tasks, context, leads }: RulesCon
     const rules = stored === undefined ? [] : storedRules(stored.value)
     let areRulesCurrent = true
     const goesOn = (): boolean => areRulesCurrent && leads()
-    // A pass can take hours. An operator who corrects or deletes a rule meanwhile stops it at the next page.
+    // A scan can take hours, so changing or deleting a lifecycle rule stops it at the next page.
     const checkRules = (then: () => void): void => {
       if (stored === undefined) return then()
       return store.read([range(stored.key)], clock.monotonicMs() + PATIENCE_MS, (answers) => {
@@ -86,7 +86,7 @@ export function applyRules({ world: { clock }, tasks, context, leads }: RulesCon
       return endUploadsBy(bucket, rules, moment, (ended) => {
         if (!ended.ok) return done(ended)
         const counts = putting(countsKey(bucket), encodeCounts({ ...walked.value, countedMs: moment.nowMs }))
-        // The bucket can have been deleted meanwhile.
+        // The bucket may have been deleted during the scan.
         const request = { compare: [bucketExists(bucket)], success: [notingDay(bucket, moment), counts], failure: [] }
         return store.commit(request, { untilMs: clock.monotonicMs() + PATIENCE_MS, frees: true }, (noted) =>
           done(noted.ok ? ok() : noted),
@@ -114,7 +114,7 @@ export function applyRules({ world: { clock }, tasks, context, leads }: RulesCon
     return endUploads(store, which, (ended) => (ended.ok ? endUploadsBy(bucket, others, moment, done) : done(ended)))
   }
 
-  /** Looks at one bucket after the other. */
+  /** Scans the buckets sequentially. */
   const walkAll = (
     [bucket, ...others]: readonly string[],
     rules: ReadonlyMap<string, KeyValue>,
@@ -129,7 +129,7 @@ export function applyRules({ world: { clock }, tasks, context, leads }: RulesCon
     return store.read([under(BUCKETS), under(RULES), under(DAYS)], clock.monotonicMs() + PATIENCE_MS, (answers) => {
       if (!answers.ok) return ended(answers)
       const [buckets, rules, noted] = answers.value.map(({ kvs }) => kvs)
-      // A bucket that was made today has to wait for the next day, as a rule does.
+      // A bucket created today is first scanned tomorrow.
       const days = new Map([
         ...(buckets ?? []).map(({ key, value }) => [bucketIn(key), dayIn(value, dayMs)] as const),
         ...(noted ?? []).map(({ key, value }) => [latin1(key).slice(DAYS.length), dayIn(value, dayMs)] as const),

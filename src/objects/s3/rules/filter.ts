@@ -1,6 +1,6 @@
 /**
- * Reads which objects a lifecycle rule selects. Conditions can stand in the rule itself, in its `Filter` and in the
- * filter's `And`, and clients such as older versions of minio-go use several of these at once. All of them count.
+ * Parses a lifecycle rule's filter. Conditions may appear in the rule, its `Filter` and the filter's `And`. Some
+ * clients (older minio-go) use several at once, and all apply.
  */
 import type { Element } from '../xml.ts'
 import { childOf } from '../xml.ts'
@@ -18,7 +18,7 @@ const containersOf = (element: Element): readonly Element[] => [
 export const conditionsOf = (rule: Element, name: (typeof CONDITIONS)[number]): readonly Element[] =>
   containersOf(rule).flatMap(({ children }) => children.filter((child) => child.name === name))
 
-/** The only container that versions up to 0.4.0 read. */
+/** The only filter element that Skein up to 0.4.0 reads. */
 function innermostOf(rule: Element): Element {
   const filter = childOf(rule, 'Filter')
   return filter === undefined ? rule : (childOf(filter, 'And') ?? filter)
@@ -28,7 +28,7 @@ function innermostOf(rule: Element): Element {
 export const hasOuterConditions = (rule: Element): boolean =>
   CONDITIONS.some((name) => conditionsOf(rule, name).some((one) => one !== childOf(innermostOf(rule), name)))
 
-/** The distinct prefixes of a rule that are not empty. The first applies: the innermost, as it did up to 0.4.0. */
+/** A rule's distinct non-empty prefixes. The first one applies: the innermost, as in Skein up to 0.4.0. */
 export function prefixesOf(rule: Element): readonly string[] {
   const all = [childOf(innermostOf(rule), 'Prefix'), ...conditionsOf(rule, 'Prefix')]
   return Array.from(new Set(all.map((one) => one?.text ?? ''))).filter((prefix) => prefix !== '')

@@ -1,4 +1,4 @@
-/** Keys under which the rules of a bucket are stored, and the day on which they were applied last. */
+/** Storage keys for a bucket's lifecycle rules and the day of their last run. */
 import { fromLatin1 } from '../../../platform/base/index.ts'
 
 export const DAY_MS = 86_400_000

@@ -1,7 +1,4 @@
-/**
- * Remembers the rules of all buckets, so that an answer can say when an object ends without another read. A rule of a moment ago may be
- * missing there.
- */
+/** Caches all buckets' lifecycle rules, so that `x-amz-expiration` needs no extra read. May be briefly stale. */
 import { latin1, utf8 } from '../../../platform/base/index.ts'
 import type { Follower, ObjectHead } from '../../metadata/index.ts'
 import type { Fields } from '../answer.ts'
@@ -14,9 +11,9 @@ import { endOf, storedRules } from './rules.ts'
 
 export type KnownRules = {
   readonly follower: Follower
-  /** Notes at once what this server has written. `rules` are undefined if the bucket has none any more. */
+  /** Updates the cache after a local write. `rules` is undefined if they were deleted. */
   readonly note: (bucket: string, rules: Uint8Array | undefined) => void
-  /** Says in the header when the current version of an object ends, and by which rule. */
+  /** Returns the `x-amz-expiration` header for an object's current version. */
   readonly fieldsFor: (place: Pick<Ask, 'bucket' | 'key'>, head: Pick<ObjectHead, 'sizeBytes' | 'modifiedMs'>) => Fields
 }
 

@@ -22,7 +22,7 @@ const summaryOf = (rule: Rule): RuleSummary => ({
   prefix: text(fromLatin1(rule.prefix)),
   hasSizeFilter: hasSizeFilter(rule),
   days: rule.days ?? 0,
-  // 0 stands for no date, and every date before 1970 has the same effect.
+  // 0 means no date, so dates up to 1970 are clamped to 1, which has the same effect.
   dateMs: rule.dateMs === undefined ? 0 : Math.max(1, rule.dateMs),
   noncurrentDays: rule.oldDays ?? 0,
   newerNoncurrentVersions: rule.mostOld,

@@ -15,16 +15,16 @@ import { conditionsOf, isUnreadable, prefixesOf } from './filter.ts'
 export type Rule = {
   readonly id: string
   readonly isOn: boolean
-  /** With one character for each byte. */
+  /** Latin-1, one character per byte. */
   readonly prefix: string
-  /** Only objects that are larger than the first and smaller than the second number. */
+  /** Exclusive lower and upper bounds on the object size. */
   readonly sizes: readonly [above: number, below: number]
-  /** When current objects end. */
+  /** Expiration of current versions: after `days`, or at `dateMs`. */
   readonly days: number | undefined
   readonly dateMs: number | undefined
-  /** Whether a marker ends once it has nothing more to hide. */
+  /** `ExpiredObjectDeleteMarker`: remove delete markers that have no versions left. */
   readonly endsMarkers: boolean
-  /** When old versions end, and how many of them stay nevertheless. */
+  /** `NoncurrentDays` and `NewerNoncurrentVersions`. */
   readonly oldDays: number | undefined
   readonly mostOld: number
   readonly uploadDays: number | undefined
@@ -38,7 +38,7 @@ const malformed = (message: string): Result<never, Problem> => problem('Malforme
 export const textOf = (element: Element | undefined, name: string): string | undefined =>
   element === undefined ? undefined : childOf(element, name)?.text.trim()
 
-/** Reads what `readRules` of this or an older version has stored. No rule selects more than it did in that version. */
+/** Parses stored lifecycle rules. A rule stored by an older release never selects more than it did there. */
 export function storedRules(bytes: Uint8Array): readonly Rule[] {
   const xml = readXml(bytes)
   return (xml.ok ? xml.value.children : []).flatMap((element) => {
@@ -92,7 +92,7 @@ function dateOf(text: string): number | undefined {
   return parseBasicDate(`${date.join('')}T000000Z`)
 }
 
-/** Rules count whole days, and take effect at the midnight in UTC that follows. `dayMs` is shorter in tests. */
+/** Expiration time: `days` later, rounded up to midnight UTC. Tests shorten `dayMs`. */
 export const endMs = (fromMs: number, days: number, dayMs: number): number =>
   Math.ceil((fromMs + days * dayMs) / dayMs) * dayMs
 
@@ -102,12 +102,12 @@ const covers = (
   { sizeBytes }: Pick<ObjectHead, 'sizeBytes'>,
 ): boolean => isOn && key.startsWith(prefix) && sizeBytes > above && sizeBytes < below
 
-/** When something is judged, and how long a day is. */
+/** The time at which lifecycle rules are evaluated, and the length of a day. */
 export type Moment = { readonly nowMs: number; readonly dayMs: number }
 
 export type End = { readonly atMs: number; readonly rule: Rule }
 
-/** When a current object ends, and by which rule. If several cover it, the earliest end counts. */
+/** Returns when a current version expires, and by which rule. The earliest matching rule wins. */
 export function endOf(
   rules: readonly Rule[],
   key: string,
@@ -123,11 +123,11 @@ export function endOf(
   return first
 }
 
-/** Whether a current object has ended. */
+/** Whether a current version has expired. */
 export const hasEnded = (rules: readonly Rule[], key: string, head: ObjectHead, { nowMs, dayMs }: Moment): boolean =>
   nowMs >= (endOf(rules, key, head, dayMs)?.atMs ?? Number.POSITIVE_INFINITY)
 
-/** Whether an old version has ended. `newer` is how many old objects of the name are newer than it. */
+/** Whether a noncurrent version has expired. `newer` counts the object's newer noncurrent versions. */
 export function hasOldEnded(
   rules: readonly Rule[],
   { key, head, newer }: { readonly key: string; readonly head: ObjectHead; readonly newer: number },
@@ -142,7 +142,7 @@ export function hasOldEnded(
   )
 }
 
-/** Whether a marker has ended that is all that is left of its name. */
+/** Whether a delete marker with no remaining versions has expired. */
 export function hasMarkerEnded(rules: readonly Rule[], key: string, head: ObjectHead, moment: Moment): boolean {
   const isNeedless = rules.some((rule) => rule.isOn && rule.endsMarkers && key.startsWith(rule.prefix))
   return isNeedless || hasEnded(rules, key, { ...head, sizeBytes: 1 }, moment)

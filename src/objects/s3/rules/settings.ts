@@ -1,4 +1,4 @@
-/** The calls of S3's API about the rules that end objects of a bucket. */
+/** Get, Put and Delete of a bucket's lifecycle configuration. */
 import type { Result } from '../../../platform/base/index.ts'
 import { ok, toHex } from '../../../platform/base/index.ts'
 import { deleting, putting, range } from '../../metadata/index.ts'
@@ -14,7 +14,7 @@ import { notingDay } from './ending.ts'
 import { rulesKey } from './keys.ts'
 
 const RANDOM_BYTES = 12
-/** Terraform waits for minutes and then fails if an answer lacks this field. */
+/** Without this response header, Terraform waits for minutes and then fails. */
 const SIZES = [['x-amz-transition-default-minimum-object-size', 'all_storage_classes_128K']] as const
 const NO_RULES = problem('NoSuchLifecycleConfiguration', 'The bucket has no rules that end objects.')
 const ONLY_ROOT: Result<never, Problem> = problem('AccessDenied', 'Only root may say when objects of a bucket end.')

@@ -1,6 +1,6 @@
 /**
- * Ends what the rules of one bucket end. Each deletion names the version that was read, so a step that is done twice does nothing, and what was
- * written since then stays.
+ * Scans one bucket and applies its lifecycle rules. Each deletion is conditional on the version that was read, so it is
+ * idempotent and spares newer writes.
  */
 import type { Done, Result } from '../../../platform/base/index.ts'
 import { ok, whenAll } from '../../../platform/base/index.ts'
@@ -23,7 +23,7 @@ import { hasEnded, hasMarkerEnded, hasOldEnded } from './rules.ts'
 const PAGE = 500
 const PATIENCE_MS = 15_000
 const AT_ONCE = 20
-/** After each page the walk rests so many times as long as the page took. */
+/** Throttle: after each page, the scan sleeps this many times as long as the page took. */
 const REST = 9
 
 export type Walk = {
@@ -31,16 +31,16 @@ export type Walk = {
   readonly bucket: string
   readonly rules: readonly Rule[]
   readonly moment: Moment
-  /** Whether the walk goes on. Another server may lead now. */
+  /** Whether to continue the scan. False after losing leadership, or if the rules changed. */
   readonly goesOn: () => boolean
   readonly pause: (ms: number, then: () => void) => void
 }
 
-/** Where the walk is. `newer` counts old objects of the name that are newer than the next version. */
+/** The scan cursor. `newer` counts the object's noncurrent versions seen so far. */
 type At = { readonly after: string; readonly id: string; readonly newer: number; readonly counts: BucketCounts }
 const BEGINNING: At = { after: '', id: '', newer: 0, counts: NO_COUNTS }
 
-/** Calls back with what the bucket has left. */
+/** Calls back with the bucket's usage after expiration. */
 export function walkBucket(walk: Walk, done: Done<BucketCounts, Problem>, at: At = BEGINNING): void {
   const { context, pause, goesOn } = walk
   if (!goesOn()) return done(ok(at.counts))
@@ -48,7 +48,7 @@ export function walkBucket(walk: Walk, done: Done<BucketCounts, Problem>, at: At
   const afterVersion = at.after === '' ? '' : versionPlace(at.after, at.id)
   const wanted = { prefix: '', delimiter: '', after: at.after, afterVersion, most: context.pageRecords ?? PAGE }
   return listVersions(context, askOf(walk, ''), wanted, (page) => {
-    // The bucket may be gone.
+    // The bucket may have been deleted.
     if (!page.ok) return done(page.error.code === 'NoSuchBucket' ? ok(at.counts) : page)
     const { ended, next, isOver } = judge(walk, page.value, at)
     return endAll(walk, ended, (result) => {
@@ -72,7 +72,7 @@ function judge({ rules, moment }: Walk, { entries, isTruncated }: VersionsPage, 
   for (const [i, version] of versions.entries()) {
     const { key, head, isLatest } = version
     const following = versions[i + 1]
-    // Only the next page says whether the marker is all that is left of its name.
+    // Only the next page shows whether this delete marker has versions left.
     if (isLatest && head.isMarker && following === undefined && isTruncated) return { ended, next, isOver: false }
     if (isLatest) newer = 0
     const isAlone = isLatest && following?.key !== key
@@ -89,7 +89,7 @@ function judge({ rules, moment }: Walk, { entries, isTruncated }: VersionsPage, 
   return { ended, next, isOver: !isTruncated }
 }
 
-/** Ends some versions at a time. */
+/** Expires versions with bounded concurrency. */
 function endAll(walk: Walk, ended: readonly ListedVersion[], done: Done<void, Problem>): void {
   if (ended.length === 0) return done(ok())
   const some = ended.slice(0, AT_ONCE)
@@ -103,7 +103,7 @@ function endAll(walk: Walk, ended: readonly ListedVersion[], done: Done<void, Pr
 function endOne(walk: Walk, { key, head, isLatest, modRevision }: ListedVersion, done: Done<unknown, Problem>): void {
   const { context, bucket } = walk
   const ask = askOf(walk, key)
-  // An object that was written again since then stays, and is judged another day.
+  // An object overwritten since the scan read it is skipped until the next run.
   const told: Done<unknown, Problem> = (result) => done(result === OUTDATED || result === CHANGED ? ok() : result)
   if (!isLatest || head.isMarker)
     return removeVersion(context, ask, { version: head.version || FIRST_ID, isOld: !isLatest }, told)

@@ -1,6 +1,6 @@
 /**
- * A bucket that is being restored is closed: its record stands under another key, so for all requests there is no such bucket. Otherwise programs
- * would take a file that has not come back yet for one that was deleted. One transaction opens it once it has all its files.
+ * Hides a bucket during a restore by storing its record under another key. Otherwise clients would take objects not yet
+ * restored for deleted ones. One transaction opens the bucket when the restore completes.
  */
 import type { Done, Result } from '../../../platform/base/index.ts'
 import { err, ok } from '../../../platform/base/index.ts'
@@ -28,7 +28,7 @@ import type { Moment } from '../rules/rules.ts'
 import type { Store } from '../store.ts'
 import type { Restored } from './restored-version.ts'
 
-/** Calls back with `isNew: false` if the bucket is not closed. */
+/** Makes a restored bucket visible. Calls back with `isNew: false` if it was not under restore. */
 export function openBucket(
   store: Store,
   bucket: string,
@@ -54,7 +54,7 @@ export function openBucket(
   })
 }
 
-/** Calls back with a store in which the bucket looks like an open one, for those who bring its files back. */
+/** Calls back with a view of the store in which a bucket under restore is visible. */
 export function insideOf(store: Store, bucket: string, untilMs: number, done: Done<Store>): void {
   store.read([closedBucketRange(bucket)], untilMs, (answers) => {
     if (!answers.ok) return done(err(failureOf(answers.error)))
@@ -69,7 +69,7 @@ const meant = <T extends Keyed>(one: T): T =>
     ? { ...one, key: closedKey(one.key), rangeEnd: one.rangeEnd.length === 0 ? one.rangeEnd : closedKey(one.rangeEnd) }
     : one
 
-/** Looks for the records of buckets where those of closed ones are. Whoever restores files only reads them. */
+/** Redirects reads and compares of bucket records to the under-restore keys. Object restores never write them. */
 function closedStore(store: Store): Store {
   const reading = (one: RequestOp): RequestOp => (one.type === 'range' ? { ...one, range: meant(one.range) } : one)
   return {
@@ -80,7 +80,7 @@ function closedStore(store: Store): Store {
   }
 }
 
-/** Says what would become of the current version of a file, so that its content is not sent in vain. */
+/** Dry run for restoring a current version, so that content is not uploaded needlessly. */
 export function isWanted(
   store: Store,
   { bucket, key }: { readonly bucket: string; readonly key: string },
@@ -92,7 +92,7 @@ export function isWanted(
   )
 }
 
-/** Calls back with what to answer instead if the bucket is only missing because it is being restored. */
+/** Calls back with an error to replace `NoSuchBucket` if the bucket is under restore. */
 export function whyMissing(
   store: Store,
   { bucket, untilMs }: Pick<Ask, 'bucket' | 'untilMs'>,

@@ -1,4 +1,4 @@
-/** What the calls share by which root saves all files and brings them back. */
+/** The context shared by the backup and restore RPCs. */
 import type { Done, Failure } from '../../../platform/base/index.ts'
 import type { Blobs } from '../../../storage/blobs/index.ts'
 import type { World } from '../../../platform/world/index.ts'
@@ -13,8 +13,8 @@ export type SavingContext = Pick<HandlersContext, 'prepare'> & {
   readonly users: FileUsers
   /** The length of a day for lifecycle rules. */
   readonly dayMs: number
-  /** Calls back without a failure once every server knows versions, now and for ever. */
+  /** Succeeds once the cluster feature level supports object versioning. */
   readonly needVersions: (untilMs: number, done: Done<void>) => void
-  /** Returns a failure until every server knows holds. */
+  /** Returns a failure until the cluster feature level supports backup pins. */
   readonly lacksHolds: () => Failure | undefined
 }

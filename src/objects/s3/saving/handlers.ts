@@ -1,4 +1,4 @@
-/** The calls of `skein backup --files` and `skein restore` that have one answer. */
+/** The unary RPCs behind `skein backup --files` and `skein restore`. */
 import type { Done, Failure, Result } from '../../../platform/base/index.ts'
 import { EMPTY, failure, latin1, writeU32 } from '../../../platform/base/index.ts'
 import { SHARDS } from '../../../storage/blobs/index.ts'
@@ -72,14 +72,14 @@ export function savingHandlers(context: SavingContext): ReadonlyMap<string, Unar
           : call.fail(toStatus(found.error)),
       )
     }
-    // An old version can be restored in several ways, which only its whole state tells.
+    // A dry run for a noncurrent version needs the object's full state, so it takes the normal path.
     if (file.asks && !file.isOld) return isWanted(store, file, untilMs, end)
     return insideOf(store, file.bucket, untilMs, (inside) =>
       inside.ok ? restoreFile({ ...context, store: inside.value }, file, untilMs, end) : end(inside),
     )
   }
 
-  /** A new cluster has no space for files yet. */
+  /** Wraps a handler to create the object metadata space first, which a new cluster lacks. */
   const making =
     <T>(
       decode: (message: Uint8Array) => Result<T>,
@@ -102,7 +102,7 @@ export function savingHandlers(context: SavingContext): ReadonlyMap<string, Unar
     const end = (noted: Result<void>): void => (noted.ok ? call.respond([EMPTY]) : call.fail(toStatus(noted.error)))
     const problem = lacksHolds()
     if (problem !== undefined) return call.fail(toStatus(problem))
-    // A cluster without files has no space for them yet.
+    // A cluster without buckets has no object metadata space yet.
     return context.prepare(untilMs, (ready) => (ready.ok ? noteBackup(world, store, untilMs, end) : end(ready)))
   }
 

@@ -1,7 +1,7 @@
 /**
- * Holds keep the content of files that are deleted or replaced while a backup reads them. The record of a hold is written again while it is
- * needed, and the server that frees content deletes one that stays the same for too long (`objects/placement-groups/garbage.ts`). So a backup that has died
- * holds nothing for long, and one that goes on after a pause learns that its hold has ended.
+ * Backup pins keep the blobs of deleted or overwritten objects from garbage collection while a backup reads them. The
+ * backup renews its pin, and stale pins are expired (`shards/holds.ts`). So a crashed backup pins nothing for long, and
+ * a paused one learns that it lost its pin.
  */
 import type { Done, Failure } from '../../../platform/base/index.ts'
 import { EMPTY, err, failure, ok } from '../../../platform/base/index.ts'
@@ -12,7 +12,7 @@ import type { Store } from '../store.ts'
 
 const NONE: HoldResponse = { revision: 0 }
 
-/** Holds and restored files have such names, which callers draw. */
+/** Whether this is a valid caller-generated id for a pin or restored object: 32 hex digits. */
 export const isDrawnName = (name: string): boolean => /^[0-9a-f]{32}$/.test(name)
 
 export function changeHold(
@@ -24,14 +24,14 @@ export function changeHold(
   const key = holdKey(id)
   if (!isDrawnName(id)) return done(err(failure('invalid-request', 'the id of a hold has 32 hex digits')))
   if (act === 'begin') {
-    // A repeated call finds the hold that the first one has made.
+    // Idempotent: a retry finds the pin created by the first attempt.
     const request = { compare: [unchanged(key, 0)], success: [putting(key, EMPTY)], failure: [reading(range(key))] }
     return store.commit(request, { untilMs, frees: true }, (made) => {
       if (made.ok) {
         const [found] = rangesOf(made.value).flatMap(({ kvs }) => kvs)
         return done(ok({ revision: found?.createRevision ?? made.value.header?.revision ?? 0 }))
       }
-      // Nobody has made a bucket or an access key yet.
+      // The object metadata space does not exist yet.
       return done(made.error.code === 'InvalidAccessKeyId' ? ok(NONE) : err(failureOf(made.error)))
     })
   }

@@ -1,6 +1,6 @@
 /**
- * When the last backup of everything was made. `skein backup --files` tells it to one server, and every server reads it
- * from the space for files, so that each of them can say so, also one without a copy of that space.
+ * The time of the last full backup. `skein backup --files` records it in the object metadata space, and every server
+ * polls it, even one without a replica of that space.
  */
 import type { Result } from '../../../platform/base/index.ts'
 import { err, ok } from '../../../platform/base/index.ts'
@@ -12,15 +12,13 @@ import { failureOf } from '../handlers.ts'
 import type { Store } from '../store.ts'
 
 const LOOK_MS = 60_000
-/**
- * A server that has just started looks earlier. Without its answer an alert would end, and begin anew a minute later.
- */
+/** Poll soon after startup: without the value, an alert would resolve and fire again a minute later. */
 const FIRST_LOOK_MS = 5_000
 const PATIENCE_MS = 15_000
 
 type Clock = Pick<World, 'clock'>
 
-/** The time is that of the cluster, because the machine that makes backups may have a wrong clock. */
+/** Records a backup at cluster time, because the backup host's clock may be wrong. */
 export function noteBackup({ clock }: Clock, store: Store, untilMs: number, done: (noted: Result<void>) => void): void {
   const success = [putting(LAST_BACKUP_KEY, encodeCreation({ createdMs: Math.floor(clock.wallMs()) }))]
   store.commit({ compare: [], success, failure: [] }, { untilMs }, (noted) =>
@@ -28,10 +26,7 @@ export function noteBackup({ clock }: Clock, store: Store, untilMs: number, done
   )
 }
 
-/**
- * Returns a function that says when the last backup was made, in milliseconds since 1970-01-01 UTC, or undefined if
- * there was none.
- */
+/** Returns a getter for the time of the last backup, in Unix milliseconds, or undefined if there was none. */
 export function readLastBackup(
   { clock }: Clock,
   tasks: Tasks,

@@ -1,6 +1,6 @@
 /**
- * Takes the content of a file that is restored, as one blob. The blob is listed as garbage at once, and the hold of the restore keeps it until
- * the file gets it (`restored-file.ts`).
+ * Receives a restored object's content as one blob. The blob is listed as garbage at once, and the restore's pin
+ * protects it until the object references it (`restored-file.ts`).
  */
 import type { Failure } from '../../../platform/base/index.ts'
 import { EMPTY, failure, fromLatin1 } from '../../../platform/base/index.ts'
@@ -25,7 +25,7 @@ export const newBlobHandler =
     let name: FileBlob | undefined
     let upload: BlobUpload | undefined
     let isOver = false
-    /** How many messages were not acknowledged yet. */
+    /** The number of unacknowledged messages. */
     let owed = 0
     const fail = (why: Failure): void => {
       if (isOver) return
@@ -44,7 +44,7 @@ export const newBlobHandler =
       upload = blobs.begin({ onRoom: acknowledge, onFailure: fail })
       return undefined
     }
-    /** The shard of the blob may have moved while it was written. Then it is made safe first, and this is tried again. */
+    /** Commits the blob. If its placement group moved during the write, re-replicates it and retries. */
     const keep = (blob: WrittenBlob, under: FileBlob): void => {
       const kept = keepingBlob(blob)
       const listed = putting(fromLatin1(writtenPrefix(under) + blob.id), encodeBlobList({ blobs: [blob] }))

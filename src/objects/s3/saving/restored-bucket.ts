@@ -1,4 +1,4 @@
-/** Brings back buckets with their permissions and lifecycle rules, and access keys. */
+/** Restores buckets, with their grants and lifecycle rules, and access keys. */
 import type { Done } from '../../../platform/base/index.ts'
 import { EMPTY, equalBytes, err, failure, ok } from '../../../platform/base/index.ts'
 import {
@@ -28,13 +28,13 @@ import type { SavingContext } from './context.ts'
 
 type RestoringContext = Pick<SavingContext, 'world' | 'store' | 'users' | 'needVersions' | 'dayMs'>
 
-/** A transaction has at most 128 operations, and a right takes two. */
+/** A transaction has at most 128 operations, and a grant takes two. */
 const RIGHTS_AT_ONCE = 60
 
 /**
- * Rights go to the users with the same names, because the users of another cluster have other numbers. They come with the bucket or not at
- * all: one that exists keeps the rights that people have given and revoked since. A new one stays closed until it has its files.
- * Likewise, an existing bucket keeps its lifecycle rules: those of the backup could expire objects that were written since.
+ * Restores a bucket, hidden until its objects are restored. Grants are mapped by user name, because user numbers differ
+ * between clusters. An existing bucket keeps its own grants and lifecycle rules: the backup's rules could expire
+ * objects written since.
  */
 export function restoreBucket(
   { world, store, users, needVersions, dayMs }: RestoringContext,
@@ -56,7 +56,7 @@ export function restoreBucket(
   let hadSameRules = false
   const isKept = made.value.versions !== KEEPING.never
   const key = isKept ? keptBucketKey(bucket) : bucketKey(bucket)
-  /** The bucket comes last, so that an interrupted restore does not leave it without some of the rights. */
+  /** Write the bucket record last, so that an interrupted restore never leaves a bucket with partial grants. */
   const write = (): void => {
     const some = rights.splice(0, RIGHTS_AT_ONCE)
     const isLast = rights.length === 0
@@ -90,12 +90,12 @@ export function restoreBucket(
     wasClosed = answers.value[0]?.kvs.length !== 0
     hadSameRules = equalBytes(answers.value[1]?.kvs[0]?.value ?? EMPTY, rules)
     if (!isKept) return findNext()
-    // Older servers would take the bucket for one that does not exist, and must not serve it.
+    // Older servers would not see a versioned bucket, so require the feature level first.
     return needVersions(untilMs, (known) => (known.ok ? findNext() : done(known)))
   })
 }
 
-/** A key names its user by a number. If that is somebody else's here, the key does not come back. */
+/** Restores an access key, unless the user number in its id belongs to a different user in this cluster. */
 export function restoreKey(
   { store, users }: RestoringContext,
   { id, record, user }: RestoreKeyRequest,

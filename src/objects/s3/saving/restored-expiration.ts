@@ -1,6 +1,6 @@
 /**
- * Finds when the lifecycle rules of its bucket will expire a restored version. It keeps its original date, so the rule
- * that deleted it once deletes it again at the next midnight.
+ * Computes when lifecycle rules will expire a restored version. It keeps its original date, so a rule that expired it
+ * before does so again at the next midnight.
  */
 import type { Done } from '../../../platform/base/index.ts'
 import { err, fromLatin1, ok } from '../../../platform/base/index.ts'

@@ -1,6 +1,6 @@
 /**
- * Brings a file back with the head that it had, so that its date, its ETag and its header fields are those of before. Its content came earlier
- * and is listed as garbage, which the hold keeps. So nothing is left behind if the restore ends before this.
+ * Restores an object with its original head: date, ETag and headers. Its blobs were uploaded earlier as pinned garbage,
+ * so an interrupted restore leaks nothing.
  */
 import type { Done } from '../../../platform/base/index.ts'
 import { equalBytes, err, failure, ok } from '../../../platform/base/index.ts'
@@ -33,7 +33,7 @@ import { HOLD_ENDED, isDrawnName } from './holds.ts'
 import type { Restored } from './restored-version.ts'
 import { restoreVersion } from './restored-version.ts'
 
-/** What was written for a file is listed below this. */
+/** The garbage prefix that lists the blobs uploaded for a restored object. */
 export const writtenPrefix = ({ hold, file }: FileBlob): string => `${GARBAGE}${hold}/${file}/`
 
 type RestoredFile = Omit<RestoreFileRequest, 'key'> & { readonly key: string }
@@ -51,7 +51,7 @@ export function restoreFile(
   if (list?.ok === false) return done(list)
   if (!isDrawnName(hold) || !isDrawnName(file.file)) return done(err(failure('invalid-request', 'no hold was named')))
   const content = list === undefined ? { bytes: file.content } : list.value
-  /** Without versions the content has other keys, and the head must not name the version that it was. */
+  /** An unversioned bucket uses other content keys, so drop the version fields from the head. */
   const plain = { ...head.value, ...NO_VERSION }
   const version = { ...file, head: head.value, content, writtenUnder: writtenPrefix(file) }
   const attempt = (seen: Parameters<typeof operationsOf>[1], conditions: readonly [number, number]): void => {
@@ -78,14 +78,15 @@ export function restoreFile(
       if (!now.ok) return done(err(failureOf(now.error)))
       const there = object[0]?.kvs[0]
       const heldSince = holds.kvs[0]?.createRevision ?? 0
-      // An earlier attempt has brought the file back, and its answer was lost. A file that is older than the hold may have lost its content.
+      // Already restored by an attempt whose response was lost. An object older than the pin does not count: it may
+      // have lost its content.
       if (there !== undefined && there.modRevision > heldSince && equalBytes(there.value, encodeObjectHead(plain)))
         return done(ok('new'))
       if (there !== undefined && !replaces) return done(ok('kept'))
       return attempt(now.value.blobs, [now.value.modRevision, now.value.listRevision])
     })
   }
-  // Without versions a bucket has only the newest one of each file.
+  // An unversioned bucket takes only the current version of each object.
   if (!file.isOld && !head.value.isMarker) return attempt([], [0, 0])
   return store.read([bucketRange(bucket)], untilMs, (answers) => {
     if (!answers.ok) return done(err(failureOf(answers.error)))

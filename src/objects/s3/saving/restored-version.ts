@@ -1,6 +1,6 @@
 /**
- * Brings a version back into a bucket that keeps versions. It gets the id that it had. If the name has other versions by now, a file that was
- * deleted, or is to be replaced, becomes the newest of them, and none of them is lost.
+ * Restores a version into a versioned bucket, under its original id. If the object has other versions by now, a deleted
+ * or replaced one is added as the newest, so that none is lost.
  */
 import type { Done, Result } from '../../../platform/base/index.ts'
 import { err, failure, fromLatin1, ok, toHex } from '../../../platform/base/index.ts'
@@ -33,20 +33,20 @@ import type { ObjectContent } from '../writing.ts'
 import { HOLD_ENDED } from './holds.ts'
 
 export type RestoredVersion = Place & {
-  /** Names the file among those that are restored. */
+  /** The id of this object within the restore. */
   readonly file: string
   readonly hold: string
   readonly head: ObjectHead
   readonly content: ObjectContent
   readonly isOld: boolean
   readonly replaces: boolean
-  /** Only says what would become of the version, before its content is sent. */
+  /** Dry run: report the outcome before the content is uploaded. */
   readonly asks: boolean
-  /** Where its content is listed until the file gets it. */
+  /** The garbage prefix that lists the uploaded blobs until the version references them. */
   readonly writtenUnder: string
 }
 
-/** `kept` if the name has the version already, or another one that stays, and `left-out` if there is no place for an old one. */
+/** `kept`: the existing version stays. `left-out`: a noncurrent version does not fit into the object's history. */
 export type Restored = 'new' | 'kept' | 'left-out'
 
 const RANDOM_BYTES = 8
@@ -67,7 +67,7 @@ export function restoreVersion(
     const seen = seenIn(file, answers)
     if (!seen.ok) return done(err(failureOf(seen.error)))
     const { state, still, modRevision } = seen.value
-    // An earlier attempt has brought the version back, and its answer was lost.
+    // Already restored by an attempt whose response was lost.
     if (modRevision > heldSince || state.current?.invocation === file.file) return done(ok('new'))
     const success = plan(file, seen.value, toHex(random.bytes(RANDOM_BYTES)))
     if (typeof success === 'string') return done(ok(success))
@@ -97,14 +97,14 @@ const rangesFor = (file: RestoredVersion): readonly RangeRequest[] => [
 ]
 
 /**
- * `modRevision` is that of the same version, or 0 if there is none, and `blobs` are those that it has. Another version can have the same id:
- * whatever was written before the bucket kept versions has none of its own.
+ * The stored state of the version being restored. `modRevision` is 0 if it is absent. Ids alone do not identify it: all
+ * versions that predate versioning share one.
  */
 type SeenVersion = {
   readonly state: NameState
   readonly modRevision: number
   readonly isCurrent: boolean
-  /** Whether there is an old version with the id. */
+  /** Whether a noncurrent version already has this id. */
   readonly isTaken: boolean
   readonly blobs: readonly StoredBlob[]
   readonly still: readonly Compare[]
@@ -142,14 +142,14 @@ const isSame = (one: ObjectHead, other: ObjectHead): boolean =>
 
 const NEVER = { isOn: false, revision: 0, createdMs: 0 } as const
 
-/** Returns what is to be written, or why nothing is. */
+/** Returns the operations to commit, or the outcome if there is nothing to write. */
 function plan(file: RestoredVersion, seen: SeenVersion, random: string): readonly RequestOp[] | Restored {
   const { isOld, replaces } = file
   const head = isOld ? file.head : { ...file.head, replacedMs: 0 }
   const { current, oldNull } = seen.state
   const content = head.isMarker ? undefined : file.content
   const isThere = seen.modRevision > 0
-  // The content of the version may be lost, so it is written anew.
+  // The version exists, but its content may be lost: rewrite it if `replaces` is set.
   if (isThere && isOld === !seen.isCurrent) {
     if (!replaces || content === undefined) return 'kept'
     return (isOld ? placingOld : placing)(file, head, content, seen.blobs)

@@ -1,7 +1,6 @@
 /**
- * Compares the checksum of a whole object with those of its parts, and gives the object one. There are two types:
- * that of all bytes, which CRCs of parts can be joined to, and that of the parts' checksums, which is followed by
- * their number.
+ * Computes and verifies a multipart object's checksum from those of its parts. `FULL_OBJECT` combines the parts' CRCs.
+ * `COMPOSITE` hashes the parts' checksums and appends the part count.
  */
 import type { Result } from '../../../platform/base/index.ts'
 import { concatBytes, fromBase64, ok, toBase64 } from '../../../platform/base/index.ts'
@@ -19,7 +18,7 @@ const TYPES = ['FULL_OBJECT', 'COMPOSITE'] as const
 type ChecksumType = (typeof TYPES)[number]
 type DeclaredChecksum = Pick<UploadRecord, 'algorithm' | 'checksumType'>
 
-/** Reads which checksum the parts of a new upload will have. Both texts are empty if the client does not say it. */
+/** Parses the declared checksum algorithm and type. Each is empty if not given. */
 export function declaredIn({ fields }: Pick<Ask, 'fields'>): Result<DeclaredChecksum, Problem> {
   const algorithm = (fields.get('x-amz-checksum-algorithm') ?? '').toLowerCase()
   const checksumType = (fields.get('x-amz-checksum-type') ?? '').toUpperCase()
@@ -27,14 +26,14 @@ export function declaredIn({ fields }: Pick<Ask, 'fields'>): Result<DeclaredChec
   if (algorithm !== '' && name === undefined)
     return problem('InvalidRequest', `There is no checksum ${algorithm}: use one of ${CHECKSUMS.join(', ')}.`)
   const type = TYPES.find((one) => one === checksumType)
-  // Some programs name only the type, and the checksum with the parts or at the end.
+  // Some clients declare only the type, and send the algorithm with the parts or on completion.
   const isPossible = type !== undefined && (name === undefined ? type === 'FULL_OBJECT' : typesOf(name).includes(type))
   if (checksumType !== '' && !isPossible)
     return problem('InvalidRequest', `The checksum ${algorithm} cannot have the type ${checksumType}.`)
   return ok({ algorithm, checksumType })
 }
 
-/** Tells the client what it has declared, and the type that this means. */
+/** Returns response headers that echo the declared algorithm and its effective type. */
 export function declaredFields({ algorithm, checksumType }: DeclaredChecksum): Fields {
   const name = CHECKSUMS.find((one) => one === algorithm)
   if (name === undefined) return []
@@ -44,13 +43,13 @@ export function declaredFields({ algorithm, checksumType }: DeclaredChecksum): F
   ]
 }
 
-/** The first type is the usual one. */
+/** Returns the checksum types that an algorithm supports, the default first. */
 function typesOf(name: ChecksumName): readonly ChecksumType[] {
   if (name === 'crc64nvme') return ['FULL_OBJECT']
   return isCrc(name) ? ['COMPOSITE', 'FULL_OBJECT'] : ['COMPOSITE']
 }
 
-/** Returns the fields that the object gets. A wrong checksum of the client is refused. */
+/** Returns the completed object's checksum headers, or an error if the client's checksum does not match. */
 export function checksumsOf(
   digests: Digests,
   { fields }: Pick<Ask, 'fields'>,
@@ -81,7 +80,7 @@ export function checksumsOf(
   return ok(found)
 }
 
-/** Some programs leave out the number of parts. */
+/** Some clients omit the part count suffix. */
 const isSame = (stated: string, value: string): boolean => stated === value || stated === value.replace(/-\d+$/, '')
 
 export const valueOf = (fields: readonly StoredField[], name: string): string | undefined =>
@@ -105,7 +104,7 @@ function joined(
   return `${toBase64(hasher.digest())}-${values.length}`
 }
 
-/** Writes checksums as elements such as `ChecksumCRC32`. */
+/** Formats checksums as XML elements such as `ChecksumCRC32`. */
 export function checksumElements(fields: readonly StoredField[]): Tree {
   return fields.flatMap(({ name, value }) => {
     if (!name.startsWith(PREFIX)) return []

@@ -1,4 +1,4 @@
-/** CompleteMultipartUpload: makes an object of the parts that the client names, in one transaction. */
+/** CompleteMultipartUpload: assembles the listed parts into an object, in one transaction. */
 import type { Result } from '../../../platform/base/index.ts'
 import { concatBytes, fromHex, ok, toHex } from '../../../platform/base/index.ts'
 import { type Fields, type Reply, xmlAnswer } from '../answer.ts'
@@ -20,10 +20,10 @@ import type { UploadRecord } from './records.ts'
 import { encodeUpload, partsPrefix, uploadKey } from './records.ts'
 import { deletingUnder, putting } from '../../metadata/index.ts'
 
-/** All parts but the last one have at least so much, as in S3. */
+/** The minimum size of every part but the last, as in S3. */
 const LEAST_BYTES = 5_242_880
 
-/** A part as the client names it. */
+/** A part as listed in the request. */
 type NamedPart = {
   readonly number: number
   readonly etag: string
@@ -59,7 +59,7 @@ function complete(context: Context, ask: Ask, named: readonly NamedPart[], reply
   readUpload(context, ask, undefined, (seen) => {
     if (!seen.ok) return reply(seen)
     const { id, upload, parts } = seen.value
-    // An earlier attempt has finished the upload, and its answer was lost.
+    // Already completed by an attempt whose response was lost.
     if (upload.etag !== '') return reply(answerOf(ask, upload))
     const chosen = chosenOf(parts, named)
     if (!chosen.ok) return reply(chosen)
@@ -79,7 +79,7 @@ function complete(context: Context, ask: Ask, named: readonly NamedPart[], reply
     }
     const used = new Set(chosen.value.map(({ number }) => number))
     const unused = parts.filter(({ number }) => !used.has(number)).flatMap(({ content }) => content)
-    // A client whose answer was lost gets it again from this.
+    // The completed upload's record keeps the result, so that retries get the same response.
     const finishedAs = ({ version = '' }: Written): UploadRecord => ({
       ...upload,
       createdMs: head.modifiedMs,
@@ -102,10 +102,10 @@ function complete(context: Context, ask: Ask, named: readonly NamedPart[], reply
     return changeObject(context, { ask, head, content, besides, notes, isDone: () => false }, (done) => {
       if (done.ok)
         return reply(answerOf(ask, finishedAs(done.value), context.rules.fieldsFor(ask, { ...head, ...done.value })))
-      // The upload is not any more as it was read: another attempt may have finished it, or a part has come.
+      // The upload changed since it was read: another attempt completed it, or a part arrived.
       if (done === OUTDATED) return complete(context, ask, named, reply)
       if (!isConditional(ask)) return reply(done)
-      // An earlier attempt may have made the object just now, so that `if-none-match` does not hold any more.
+      // `if-none-match` may have failed because an earlier attempt of this request just created the object.
       return readUpload(context, ask, undefined, (now) =>
         reply(now.ok && now.value.upload.etag !== '' ? answerOf(ask, now.value.upload) : done),
       )
@@ -128,7 +128,7 @@ function chosenOf(parts: SeenUpload['parts'], named: readonly NamedPart[]): Resu
   return problem('EntityTooSmall', `Part ${small.number} has less than 5 MiB, which only the last part may have.`)
 }
 
-/** As S3 makes it: the MD5 of the parts' MD5s, and their number. */
+/** S3's multipart ETag: the MD5 of the parts' MD5s, plus the part count. */
 function etagOf({ digests }: Context, parts: readonly NumberedPart[]): string {
   const hasher = digests.md5()
   hasher.update(concatBytes(parts.map(({ etag }) => fromHex(etag) ?? new Uint8Array())))
@@ -141,7 +141,7 @@ function answerOf(
   expiration: Fields = [],
 ): Parameters<Reply>[0] {
   const answer = xmlAnswer('CompleteMultipartUploadResult', [
-    // Programs store this address as that of the object, so it must be whole.
+    // `Location` must be an absolute URL: clients store it as the object's address.
     ['Location', origin + percentEncoded(percentDecoded(path), true)],
     ['Bucket', bucket],
     ['Key', nameOf(key)],

@@ -1,6 +1,6 @@
 /**
- * Ends uploads that nobody will finish: those of a bucket that is deleted, and old ones. Records of finished uploads go
- * as well, once no client asks for their answer again.
+ * Aborts multipart uploads that are abandoned or whose bucket is being deleted, and removes old records of completed
+ * ones.
  */
 import type { Done } from '../../../platform/base/index.ts'
 import { fromLatin1, latin1, ok } from '../../../platform/base/index.ts'
@@ -21,7 +21,10 @@ const PAGE = 100
 const PATIENCE_MS = 15_000
 const LOOK_MS = 3_600_000
 const DAY_MS = 86_400_000
-/** Open uploads end after a week unless a lifecycle rule gives them longer, and the answer of a finished one is kept for a day. */
+/**
+ * Incomplete uploads expire after a week unless a lifecycle rule allows longer. Completed ones are kept a day, for
+ * retries.
+ */
 const LASTS_MS = { open: 7 * DAY_MS, finished: DAY_MS } as const
 
 type UploadFilter = {
@@ -30,7 +33,7 @@ type UploadFilter = {
   readonly untilMs: () => number
 }
 
-/** Ends the uploads whose keys begin with a text, if they are over. */
+/** Removes the multipart uploads under a key prefix that match `isOver`. */
 export function endUploads(
   store: Store,
   which: UploadFilter,
@@ -71,14 +74,14 @@ function endEach(
       ],
       failure: [],
     }
-    // If somebody has used the upload meanwhile, it is looked at again another time.
+    // If the upload changed concurrently, the compare fails and a later pass reconsiders it.
     return store.commit(request, { untilMs: which.untilMs(), frees: true }, (ended) =>
       ended.ok ? endEach(store, which, others, done) : done(ended),
     )
   })
 }
 
-/** Ends old uploads from time to time, as long as this server leads the space. */
+/** Periodically removes expired multipart uploads while this server leads the object metadata space. */
 export function endOldUploads({ clock }: Pick<World, 'clock'>, tasks: Tasks, store: Store, leads: () => boolean): Task {
   const untilMs = (): number => clock.monotonicMs() + PATIENCE_MS
   const step = (ended: Done<void, Problem>): void =>

@@ -1,4 +1,4 @@
-/** ListMultipartUploads: the uploads of a bucket that are open, in the order of their objects' names. */
+/** ListMultipartUploads: a bucket's incomplete uploads, ordered by object key. */
 import type { Result } from '../../../platform/base/index.ts'
 import { fromLatin1, latin1, ok, utf8 } from '../../../platform/base/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
@@ -17,7 +17,7 @@ const MOST = 1000
 
 export type OpenUpload = { readonly key: string; readonly id: string; readonly createdMs: number }
 
-/** Reads the open uploads from a key of the store on, until `take` returns false. */
+/** Scans incomplete uploads in a key range until `take` returns false. */
 export function eachUpload(
   { store }: Pick<Context, 'store'>,
   ask: Ask,
@@ -59,7 +59,7 @@ export const listUploads: Operation = (context, ask, reply) => {
     find('upload-id-marker'),
   ]
   const base = uploadPrefix(bucket)
-  // Without an id, all uploads of the marked object have been listed.
+  // Without `upload-id-marker`, skip all uploads of the `key-marker` object.
   const after = marker === '' ? '' : `${base}${marker}\0${idMarker === '' ? 'g' : `${idMarker}\0`}`
   const start = `${base}${prefix}`
   const [uploads, groups] = [[] as OpenUpload[], new Set<string>()]

@@ -1,4 +1,4 @@
-/** The numbers that the parts of an upload have. */
+/** Validates multipart part numbers. */
 import type { Result } from '../../../platform/base/index.ts'
 import { ok } from '../../../platform/base/index.ts'
 import type { Ask } from '../ask.ts'

@@ -21,7 +21,7 @@ import { readUpload, stillOpen } from './reading.ts'
 import { checksumIn, encodeUploadedPart, type UploadedPart, uploadedPartKey, uploadKey } from './records.ts'
 import { putting, unchanged } from '../../metadata/index.ts'
 
-/** A part that was written and does not belong to its upload yet. `written` is undefined if it is empty. */
+/** A part that is written but not yet committed to its upload. `written` is undefined if it is empty. */
 type NewPart = {
   readonly number: number
   readonly part: Omit<UploadedPart, 'content'>
@@ -42,7 +42,7 @@ export const uploadPart: BodyOperation = (context, ask, content, reply) => {
   )
 }
 
-/** Adds the part to its upload, in the place of an earlier one with this number. */
+/** Commits a part to its upload, replacing any earlier part with that number. */
 function addPart(context: Context, ask: Ask, given: NewPart, done: (added: Result<void, Problem>) => void): void {
   const { number, part, written } = given
   const fail = (why: Result<never, Problem>): void => {
@@ -73,12 +73,12 @@ function addPart(context: Context, ask: Ask, given: NewPart, done: (added: Resul
     return context.store.commit(request, ask, (result) => {
       if (!result.ok) return fail(result)
       if (result.value.succeeded) return done(ok())
-      // The upload has ended, or somebody else has sent this part as well. Only a part that took too long is lost.
+      // If the upload or this part changed concurrently, retry. Otherwise it was the compare on the blob that failed.
       return readUpload(context, ask, number, (now) => {
         const isSame = now.ok && now.value.modRevision === modRevision && now.value.partsRevision === partsRevision
         if (!isSame) return addPart(context, ask, given, done)
         if (written === undefined || ask.isGone?.() === true) return fail(TOO_LATE)
-        // The shard of the part may have moved.
+        // The blob's placement group may have moved.
         return context.blobs.secure(written, (again) =>
           again === undefined
             ? done(TOO_LATE)

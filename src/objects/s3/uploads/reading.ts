@@ -1,4 +1,4 @@
-/** Reads an upload and its parts as they are at one moment. */
+/** Reads a multipart upload and its parts at one revision. */
 import type { Result } from '../../../platform/base/index.ts'
 import { ok } from '../../../platform/base/index.ts'
 import type { Compare, RangeResponse } from '../../../protocol/etcd/index.ts'
@@ -26,7 +26,7 @@ export type SeenUpload = {
   readonly upload: UploadRecord
   readonly modRevision: number
   readonly parts: readonly NumberedPart[]
-  /** When the newest of these parts was written, or 0. */
+  /** The highest mod revision of these parts, or 0. */
   readonly partsRevision: number
 }
 
@@ -35,7 +35,7 @@ const NO_SUCH_UPLOAD: Result<never, Problem> = problem(
   'There is no such upload: it was finished or aborted, or took more than seven days.',
 )
 
-/** Reads the upload that the request names, with one part or with all of them. */
+/** Reads the upload named by `uploadId`, with all its parts or only part `only`. */
 export function readUpload(
   { store }: Pick<Context, 'store'>,
   ask: Ask,
@@ -61,7 +61,7 @@ function seenIn(id: string, [found, listed]: readonly RangeResponse[]): Result<S
   return parts.ok ? ok({ id, upload: upload.value, modRevision: stored.modRevision, ...parts.value }) : parts
 }
 
-/** Reads the parts of an upload from their records. */
+/** Decodes an upload's part records. */
 export function partsIn(
   listed: RangeResponse | undefined,
 ): Result<Pick<SeenUpload, 'parts' | 'partsRevision'>, Problem> {
@@ -80,12 +80,12 @@ function unreadable(why: string): Result<never, Problem> {
   return problem('InternalError', `The record of an upload cannot be read: ${why}`)
 }
 
-/** Refuses an upload that is complete. */
+/** Maps a completed upload to `NoSuchUpload`. */
 export function stillOpen(seen: Result<SeenUpload, Problem>): Result<SeenUpload, Problem> {
   return seen.ok && seen.value.upload.etag !== '' ? NO_SUCH_UPLOAD : seen
 }
 
-/** Whether the upload is still as it was read, with all of its parts. They only vanish together with it. */
+/** Compares that hold if the upload and its parts are unchanged. Parts are only deleted with their upload. */
 export const asSeen = ({ bucket, key }: Ask, { id, modRevision, partsRevision }: SeenUpload): readonly Compare[] => [
   unchanged(uploadKey(bucket, key, id), modRevision),
   notSinceUnder(partsPrefix(id), partsRevision),

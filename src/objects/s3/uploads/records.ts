@@ -1,9 +1,9 @@
 /**
- * What the space of files stores about uploads in parts:
+ * Multipart upload records in the object metadata space:
  *
- * - `u/BUCKET/KEY`, a zero byte and the upload's id are an upload. Once it is complete, the record stays for a while
- *   with the answer, so that a client which asks again gets the same one.
- * - `p/UPLOAD/NUMBER` is a part that it has.
+ * - `u/BUCKET/KEY`, a zero byte and the upload id: an upload. After completion it holds the result for a while, for
+ *   retries.
+ * - `p/UPLOAD/NUMBER`: a part.
  */
 import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
 import type { MessageCodec } from '../../../protocol/etcd/index.ts'
@@ -15,17 +15,14 @@ import { STORED_FIELD, STORED_BLOB, type StoredField, type StoredBlob } from '..
 
 export type UploadRecord = {
   readonly createdMs: number
-  /** The header fields that the object will have. */
+  /** The headers to store with the object. */
   readonly fields: readonly StoredField[]
-  /**
-   * The checksum that its parts have, such as `crc32`, and the type of the whole object's. Empty if the client did not
-   * say it.
-   */
+  /** The declared checksum algorithm (such as `crc32`) and type. Empty if not declared. */
   readonly algorithm: string
   readonly checksumType: string
-  /** The ETag of the finished object, or empty while the upload is open. */
+  /** The completed object's ETag. Empty while the upload is incomplete. */
   readonly etag: string
-  /** The version that the upload has become, if its bucket keeps them. */
+  /** The completed object's version id, in a versioned bucket. */
   readonly version: string
 }
 
@@ -49,7 +46,7 @@ export type UploadedPart = {
   readonly modifiedMs: number
   readonly etag: string
   readonly sizeBytes: number
-  /** The blobs with the bytes. An empty part has none. */
+  /** The part's blobs. An empty part has none. */
   readonly content: readonly StoredBlob[]
   readonly checksums: readonly StoredField[]
 }
@@ -75,13 +72,13 @@ const SEPARATOR = '\0'
 export const isUploadId = (id: string): boolean => /^[0-9a-f]{32}$/.test(id)
 
 /**
- * Makes the id of an upload. Its first digit says which checksum the parts need, so that every server knows it when the
- * first byte of a part comes. Programs may leave it to the server to compute that checksum.
+ * Builds an upload id. Its first digit encodes the checksum algorithm, so that any server can hash a part from its
+ * first byte: clients may leave the checksum to the server.
  */
 export const uploadId = (random: string, algorithm: string): string =>
   (CHECKSUMS.findIndex((name) => name === algorithm) + 1).toString(16) + random.slice(1)
 
-/** Returns the checksum that a part of the upload needs which the request names. */
+/** Returns the checksum algorithm encoded in the request's upload id. */
 export function checksumIn({ parameters }: Pick<Ask, 'parameters'>): ChecksumName | undefined {
   const id = parameters.get('uploadId') ?? ''
   return isUploadId(id) ? CHECKSUMS[Number.parseInt(id.charAt(0), 16) - 1] : undefined
@@ -94,7 +91,7 @@ export const uploadKey = (bucket: string, key: string, id: string): Uint8Array =
 
 export const idIn = (stored: Uint8Array): string => latin1(stored).slice(-ID_CHARACTERS)
 
-/** Takes a key of an upload apart again. */
+/** Splits an upload's storage key into object key and upload id. */
 export function uploadIn(bucket: string, stored: Uint8Array): { readonly key: string; readonly id: string } {
   const name = latin1(stored).slice(uploadPrefix(bucket).length)
   return { key: name.slice(0, -ID_CHARACTERS - SEPARATOR.length), id: name.slice(-ID_CHARACTERS) }

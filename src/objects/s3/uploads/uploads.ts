@@ -53,12 +53,12 @@ export const abortUpload: Operation = (context, ask, reply) =>
     if (!seen.ok) return reply(seen)
     return removeUpload(context, ask, seen.value, (removed) => {
       if (!removed.ok) return reply(removed)
-      // A part has come meanwhile.
+      // If a part arrived concurrently, retry.
       return removed.value ? reply(ok(emptyAnswer(204))) : abortUpload(context, ask, reply)
     })
   })
 
-/** Removes an upload with its parts. The result is false if it is not any more as it was read. */
+/** Deletes an upload and its parts. The result is false if it changed since it was read. */
 export function removeUpload(
   { store }: Pick<Context, 'store'>,
   ask: Ask,

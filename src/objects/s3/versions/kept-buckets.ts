@@ -1,7 +1,4 @@
-/**
- * Remembers which buckets keep versions, so that a write to one of them need not be tried in the other way first. It
- * may be wrong.
- */
+/** Caches which buckets are versioned, so that writes can skip the unversioned attempt. Only a hint. */
 export type KeptBuckets = Pick<Set<string>, 'has' | 'add' | 'delete'>
 
 const MOST = 10_000

@@ -1,14 +1,14 @@
 /**
- * Lets the writes of one name wait for each other on this server. Each new version follows from the one before, so of several writes at once only
- * one can succeed, and the others would have to begin again.
+ * Serializes writes to the same object on this server. Each version builds on the previous one, so concurrent writes
+ * would conflict and retry.
  */
 export type NameLines = {
-  /** Calls `run` when it is its turn. It calls back once the next one may come. */
+  /** Runs `run` once it holds the lock for `name`. It must call `leave` to release it. */
   readonly enter: (name: string, run: (leave: () => void) => void) => void
 }
 
 export function createLines(): NameLines {
-  /** Who waits behind the write that is under way. */
+  /** The wait queue of each locked name. */
   const lines = new Map<string, (() => void)[]>()
   const next = (name: string, waiting: (() => void)[]): void => {
     const run = waiting.shift()

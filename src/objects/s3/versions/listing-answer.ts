@@ -1,7 +1,4 @@
-/**
- * ListObjectVersions. Programs that empty a bucket ask for this list as well, so that they need not know whether there
- * are versions.
- */
+/** ListObjectVersions. Clients also use it to empty unversioned buckets. */
 import type { Result } from '../../../platform/base/index.ts'
 import { latin1, ok, utf8 } from '../../../platform/base/index.ts'
 import { BEHIND_IDS, FIRST_ID, isVersionId, versionPlace } from '../../metadata/index.ts'
@@ -25,7 +22,7 @@ export const listAllVersions: Operation = (context, ask, reply) => {
     if (!page.ok) return reply(page)
     const { entries } = page.value
     const last = entries.at(-1)
-    // If the client asked for no entries at all, there is no next page either.
+    // With `max-keys=0` the response is never truncated.
     const isTruncated = page.value.isTruncated && last !== undefined
     const written = writerOf(ask)
     const tree: Tree = [
@@ -52,7 +49,7 @@ function wantedIn(ask: Ask): Result<WantedVersions, Problem> {
   const [after, version] = [markedIn(ask, 'key-marker'), find('version-id-marker')]
   if (after === '' && version !== '')
     return problem('InvalidArgument', 'A version-id-marker needs the key-marker that came with it.')
-  // Earlier versions of this server gave the marker `null`, and a name had only one version then.
+  // Older releases returned the marker `null`, when an object had only one version.
   const id = version === '' || version === NULL_VERSION ? BEHIND_IDS : version
   if (!isVersionId(id)) return problem('InvalidArgument', 'The version-id-marker is not one of this server.')
   const afterVersion = after === '' ? '' : versionPlace(after, id)
@@ -60,8 +57,8 @@ function wantedIn(ask: Ask): Result<WantedVersions, Problem> {
 }
 
 /**
- * The marker is always an id. Programs delete a page before they ask for the next one, and nobody could tell the place
- * of a null version that is gone.
+ * The marker is an internal id, never `null`: clients delete a page before requesting the next, and a deleted null
+ * version could not be located.
  */
 const nextOf = (ask: Ask, last: VersionEntry): Tree => [
   ['NextKeyMarker', markerOf(ask, 'group' in last ? last.group : last.key)],

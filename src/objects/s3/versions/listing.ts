@@ -1,7 +1,6 @@
 /**
- * Lists the versions of the objects in a bucket: the names in their order, and of each name the newest version first.
- * Current versions, markers and old versions have records of their own, which are read together and merged. So a page
- * costs the same however many versions a name has.
+ * Lists object versions by key, newest first. Merges three ranges (current versions, delete markers, noncurrent
+ * versions), so a page's cost does not depend on how many versions an object has.
  */
 import type { Done, Result } from '../../../platform/base/index.ts'
 import { fromLatin1, latin1, ok } from '../../../platform/base/index.ts'
@@ -35,17 +34,16 @@ export type VersionEntry = ListedVersion | { readonly group: string }
 
 export type VersionsPage = {
   readonly entries: readonly VersionEntry[]
-  /** Whether there are more entries behind the last one. */
   readonly isTruncated: boolean
 }
 
-/** `after` is the place of a version, as `versionPlace` makes it, or nothing. */
+/** `afterVersion` is a sort key from `versionPlace`, or empty. */
 export type WantedVersions = ListingRequest & { readonly afterVersion: string }
 
 type Progress = {
-  /** Everything up to this place was listed. */
+  /** The sort key of the last version consumed. */
   readonly passed: string
-  /** The first name that can have more. */
+  /** The first object key that may have more versions. */
   readonly from: string
 }
 type State = Progress & {
@@ -53,7 +51,7 @@ type State = Progress & {
   readonly entries: VersionEntry[]
   readonly reads: number
   readonly span: number
-  /** The revision at which the rest is read, as in `listing.ts`. */
+  /** The revision for follow-up reads, as in ListObjects. */
   readonly revision: number
 }
 
@@ -84,18 +82,16 @@ function readOn(context: ListingContext, ask: Ask, state: State, done: Done<Vers
     const { isFull, ...further } = take(found.value, state)
     const hasMore = found.value.end !== undefined
     if (isFull || !hasMore || isLong(context, ask, reads)) return done(ok({ entries, isTruncated: isFull || hasMore }))
-    // If one folder had all of these names, the next folder may be as large, and most of what is read would be skipped.
+    // Size the next read by what this one yielded: under large common prefixes, most keys read are skipped.
     const span = Math.max(LEAST_SPAN, 2 * (entries.length - known))
     return readOn(context, ask, { ...state, ...further, reads: reads + 1, span, revision: store.revision() }, done)
   })
 }
 
-/**
- * Reads as much of each kind as the page needs if the others have nothing. The first name can have been listed in part.
- */
+/** Each range reads enough to fill the page alone. The first object may already be partly listed. */
 function rangesFrom({ bucket }: Ask, { wanted, entries, passed, from, span }: State): readonly RangeRequest[] {
   const { prefix, most } = wanted
-  // The next page can begin behind everything that was asked for.
+  // The cursor may already be past the end of the prefix.
   if (behind(prefix) !== '' && from >= behind(prefix)) return []
   const limit = Math.min(span, most - entries.length + 1) + 1
   const within = (base: string, start: string, begin: string): RangeRequest =>
@@ -109,10 +105,10 @@ function rangesFrom({ bucket }: Ask, { wanted, entries, passed, from, span }: St
 }
 
 type Placed = ListedVersion & { readonly at: string }
-/** `end` is the place up to which nothing is missing. Undefined if there is nothing behind these versions. */
+/** The merge is complete up to the sort key `end`. Undefined if no more versions follow. */
 type Batch = { readonly versions: readonly Placed[]; readonly end: string | undefined }
 
-/** Brings what was read into one order. */
+/** Merges the three ranges by sort key. */
 function placed({ bucket }: Ask, answers: readonly RangeResponse[]): Result<Batch, Problem> {
   const versions: Placed[] = []
   let end: string | undefined
@@ -121,7 +117,7 @@ function placed({ bucket }: Ask, answers: readonly RangeResponse[]): Result<Batc
     for (const stored of kvs) {
       const head = headOf(stored)
       if (!head.ok) return head
-      // The three prefixes have the same length.
+      // The three key prefixes have the same length.
       const name = latin1(stored.key, stored.key.length, headPrefix(bucket).length)
       const key = isLatest ? name : versionIn(name).name
       const at = isLatest ? versionPlace(key, head.value.version || FIRST_ID) : name
@@ -133,7 +129,7 @@ function placed({ bucket }: Ask, answers: readonly RangeResponse[]): Result<Batc
   return ok({ versions: versions.sort((a, b) => (a.at < b.at ? -1 : 1)), end })
 }
 
-/** Adds entries for what was read, and returns where to read on. */
+/** Appends listing entries for the versions read, and returns where to resume. */
 function take({ versions, end }: Batch, state: State): Progress & { readonly isFull: boolean } {
   const { wanted, entries } = state
   let { passed, from } = state

@@ -1,4 +1,4 @@
-/** `skein bucket versions` and `undelete`: switches versions on together with the rule that ends them, and puts back what was deleted. */
+/** The RPCs behind `skein bucket versions` (versioning plus its lifecycle rule) and `undelete`. */
 import type { Failure } from '../../../platform/base/index.ts'
 import { EMPTY, failure, fromLatin1, latin1 } from '../../../platform/base/index.ts'
 import { toStatus } from '../../../api/etcd/index.ts'
@@ -25,7 +25,7 @@ import { undelete } from './undelete.ts'
 
 const PATIENCE_MS = 10_000
 
-/** The states of a bucket as people hear them. */
+/** Versioning states as reported to the CLI. */
 const STATES = { never: 'never', on: 'on', off: 'off' } as const
 
 export function undoHandlers(context: Context, users: FileUsers): ReadonlyMap<string, UnaryHandler> {
@@ -42,7 +42,7 @@ export function undoHandlers(context: Context, users: FileUsers): ReadonlyMap<st
       return call.respond([encodeKeepResponse({ state, ...retentionOf(rules?.kvs[0]?.value) } satisfies KeepResponse)])
     })
 
-  /** The rule comes first, because without it old versions would fill the disks if the second step failed. */
+  /** Write the lifecycle rule before enabling versioning: after a partial failure, versions would otherwise pile up. */
   const writeRule = (bucket: string, days: number, call: Call, then: () => void): void => {
     const key = rulesKey(bucket)
     store.read([range(key)], untilOf(call), (answers) => {
@@ -90,7 +90,7 @@ export function undoHandlers(context: Context, users: FileUsers): ReadonlyMap<st
     const { bucket, prefix, withinMs, isDryRun, withExpired, after } = request.value
     const caller = users.callerOf(call)
     const user = caller === undefined || caller.isRoot ? undefined : users.numberOf(caller.name)
-    // Nobody has given this user a right yet.
+    // A user without a number has never had a grant.
     if (user === undefined && caller?.isRoot === false) return call.fail(toStatus(NO_RIGHT))
     const ask = serverAsk({ bucket, key: '', user, untilMs: untilOf(call) })
     const sinceMs = clock.wallMs() - withinMs

@@ -1,4 +1,4 @@
-/** Deletes single versions for good. If the current one goes, the newest of the others takes its place. */
+/** Permanently deletes one version. Deleting the current version promotes the newest noncurrent one. */
 import type { Done, Result } from '../../../platform/base/index.ts'
 import { fromLatin1, ok } from '../../../platform/base/index.ts'
 import {
@@ -31,17 +31,17 @@ const ONLY_ROOT: Result<never, Problem> = problem(
   'Only root may delete single versions of a bucket that keeps them. Without a version, the object can be put back.',
 )
 
-/** Calls back with `PLAIN` if the bucket has never kept versions. It is no error if there is no such version. */
+/** Calls back with `PLAIN` if versioning was never enabled. A missing version is not an error. */
 export function removeVersion(context: Context, ask: Ask, wanted: Removed, done: Done<Written, Problem>): void {
   context.store.read(rangesFor(ask, wanted.version), ask.untilMs, (answers) =>
     answers.ok ? removeSeen(context, ask, { ...wanted, answers: answers.value }, done) : done(answers),
   )
 }
 
-/** With `isOld` the version stays if it has become the current one again. */
+/** With `isOld`, the version is spared if it has become current again. */
 type Removed = { readonly version: string; readonly isOld?: boolean }
 
-/** An id that is not among the old versions may still be that of the current one. */
+/** Reads both the current and the noncurrent records: the id may match either. */
 function rangesFor(ask: Ask, version: string): readonly RangeRequest[] {
   const { bucket, key } = ask
   const state = [...guardRanges(ask), ...stateRanges(ask), under(versionsOf(bucket, key), 1)]
@@ -51,7 +51,7 @@ function rangesFor(ask: Ask, version: string): readonly RangeRequest[] {
 }
 
 type Asked = Removed & { readonly answers: readonly RangeResponse[] }
-/** `conditions` hold as long as the answers are true. */
+/** `conditions` hold while the records read are unchanged. */
 type Removal = {
   readonly written: Written
   readonly conditions: readonly Compare[]
@@ -77,7 +77,7 @@ function removeSeen(context: Context, ask: Ask, asked: Asked, done: Done<Written
   })
 }
 
-/** Returns the id of the null version if that is wanted, and is among the old ones. */
+/** Plans the deletion. For a noncurrent null version, returns its internal id to look up instead. */
 function plan(ask: Ask, { version, isOld, answers }: Asked): Result<Removal | string, Problem> {
   const rest = judgeGuards(ask, answers)
   if (!rest.ok) return rest

@@ -1,4 +1,4 @@
-/** Switches versions on and off, and says whether they are on. */
+/** GetBucketVersioning and PutBucketVersioning. */
 import type { Done, Failure, Result } from '../../../platform/base/index.ts'
 import { err, ok } from '../../../platform/base/index.ts'
 import {
@@ -25,7 +25,7 @@ import type { Shape } from '../xml-shape.ts'
 import { shapeProblem } from '../xml-shape.ts'
 import { readXml } from '../xml.ts'
 
-/** According to S3, an answer without a status means that versions were never switched on. */
+/** In S3, a response without `Status` means that versioning was never enabled. */
 export const getVersioning: Operation = ({ store }, ask, reply) =>
   store.read(guardRanges(ask), ask.untilMs, (answers) => {
     const rest = answers.ok ? judgeGuards(ask, answers.value) : answers
@@ -37,7 +37,7 @@ export const getVersioning: Operation = ({ store }, ask, reply) =>
 
 const ONLY_ROOT = problem('AccessDenied', 'Only root may say whether a bucket keeps versions.')
 
-/** The S3 API reference spells the second element in both ways. */
+/** The S3 API reference uses both `MfaDelete` and `MFADelete`. */
 const SHAPE: Shape = { children: { VersioningConfiguration: ['Status', 'MfaDelete', 'MFADelete'] }, repeated: [] }
 
 export const putVersioning: BodyOperation = (context, ask, { bytes }, reply) => {
@@ -63,7 +63,7 @@ export const putVersioning: BodyOperation = (context, ask, { bytes }, reply) => 
 
 type Switching = Pick<Context, 'needVersions'> & { readonly store: Store }
 
-/** Versions that a bucket has stay if they are switched off. Its record then keeps its second key. */
+/** Enables or suspends versioning. Suspending keeps existing versions, and the versioned bucket key. */
 export function switchVersions(
   context: Switching,
   { bucket, untilMs }: Pick<Ask, 'bucket' | 'untilMs'>,
@@ -94,11 +94,11 @@ export function switchVersions(
         return result.value.succeeded ? done(ok()) : write()
       })
     })
-  // Older servers would take the bucket for one that does not exist, and must not serve it.
+  // Older servers would not see a versioned bucket, so require the feature level first.
   needVersions(untilMs, (known) => (known.ok ? write() : done(known)))
 }
 
-/** Returns the problem that programs for S3 are told if the cluster cannot keep versions yet. */
+/** Converts a failed feature level check for versioning into an S3 error. */
 export function problemFrom({ code, message }: Failure): Result<never, Problem> {
   if (code === 'unimplemented') return problem('NotImplemented', message)
   return problem('ServiceUnavailable', `The cluster cannot say now whether all servers know versions: ${message}`)

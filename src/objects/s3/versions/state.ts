@@ -1,4 +1,4 @@
-/** Reads what there is of a name in a bucket with versions, as it is at one moment. */
+/** Reads an object's records in a versioned bucket, at one revision. */
 import type { Result } from '../../../platform/base/index.ts'
 import { latin1, ok } from '../../../platform/base/index.ts'
 import type { Keeping, ObjectHead, StoredBlob } from '../../metadata/index.ts'
@@ -12,13 +12,13 @@ export type Place = Pick<Ask, 'bucket' | 'key'>
 
 export type NameState = {
   readonly keeping: Keeping
-  /** The current version, which is an object or a marker. Undefined if there is none. */
+  /** The current version or delete marker, if any. */
   readonly current: ObjectHead | undefined
-  /** The id under which the null version is among the old ones, or nothing. */
+  /** The internal id of the noncurrent null version, or empty. */
   readonly oldNull: string
   /** The blobs of the null version. */
   readonly nullBlobs: readonly StoredBlob[]
-  /** When each record of the name was written. The first is the head of the current object. */
+  /** The mod revisions of the object's records. The first is that of the current head. */
   readonly revisions: readonly number[]
 }
 
@@ -29,7 +29,7 @@ const keysOf = ({ bucket, key }: Place): readonly Uint8Array[] => [
   listKey(bucket, key),
 ]
 
-/** `stateIn` reads the answers to these ranges. */
+/** The ranges whose responses `stateIn` parses. */
 export const stateRanges = (place: Place): readonly RangeRequest[] => keysOf(place).map((key) => range(key))
 export const STATE_RANGES = 4
 
@@ -49,9 +49,7 @@ export function stateIn(keeping: Keeping, answers: readonly RangeResponse[]): Re
   })
 }
 
-/**
- * Makes conditions that hold if nothing of the name has changed, and the bucket still keeps versions in the same way.
- */
+/** Compares that hold if the object's records and the bucket's versioning state are unchanged. */
 export const asRead = (place: Place, { keeping, revisions }: NameState): readonly Compare[] => [
   unchanged(keptBucketKey(place.bucket), keeping.revision),
   ...keysOf(place).map((key, at) => unchanged(key, revisions[at] ?? 0)),

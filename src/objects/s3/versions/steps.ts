@@ -1,6 +1,6 @@
 /**
- * Says which records change when a name gets a new version, or loses one. These functions only compute, so that a test can compare them with a
- * plain list of versions.
+ * Computes the transaction operations that add or remove an object version. Pure, so tests can check it against a
+ * model.
  */
 import { fromLatin1 } from '../../../platform/base/index.ts'
 import type { ContentNames, ObjectHead, StoredBlob } from '../../metadata/index.ts'
@@ -22,7 +22,7 @@ import type { ObjectContent } from '../writing.ts'
 import { freeing, storing } from '../writing.ts'
 import type { NameState, Place } from './state.ts'
 
-/** What a version is apart from its place among the others. A marker has neither content nor fields. */
+/** A version before it is assigned an id. A delete marker has no content or headers. */
 export type NewVersion = Pick<ObjectHead, 'sizeBytes' | 'etag' | 'fields' | 'invocation' | 'modifiedMs'> & {
   readonly content: ObjectContent | undefined
   readonly isByRule?: boolean
@@ -33,7 +33,7 @@ export type Step = { readonly head: ObjectHead; readonly operations: readonly Re
 export const contentOf = ({ bucket, key }: Place, head: ObjectHead): ContentNames =>
   contentNames(`${bucket}/${key}`, head)
 
-/** Writes the current version, in the place of another one. */
+/** Writes the head of the current version, replacing `replaced`. */
 function heading({ bucket, key }: Place, head: ObjectHead, replaced: ObjectHead | undefined): readonly RequestOp[] {
   const [own, other] = [headKey(bucket, key), markerKey(bucket, key)]
   const [to, from] = head.isMarker ? [other, own] : [own, other]
@@ -41,7 +41,7 @@ function heading({ bucket, key }: Place, head: ObjectHead, replaced: ObjectHead 
   return [putting(to, encodeObjectHead(head)), ...(isOther ? [deleting(from)] : [])]
 }
 
-/** Puts the current version among the old ones. */
+/** Makes the current version noncurrent. */
 function retiring({ bucket, key }: Place, current: ObjectHead, replacedMs: number): readonly RequestOp[] {
   const isNull = isNullVersion(current)
   const version = current.version === '' ? FIRST_ID : current.version
@@ -51,13 +51,13 @@ function retiring({ bucket, key }: Place, current: ObjectHead, replacedMs: numbe
   ]
 }
 
-/** While versions are off, each new version is the null one, and takes the place of the one before, wherever that is. */
+/** Adds a version. While versioning is suspended it is the null version, and replaces any earlier null version. */
 export function adding(place: Place, state: NameState, made: NewVersion, random: string): Step {
   const { bucket, key } = place
   const { keeping, current, oldNull, nullBlobs } = state
   const { content, isByRule = false, ...described } = made
   const isNull = !keeping.isOn
-  // Programs sort versions by their times, and some name them by these.
+  // Keep timestamps strictly increasing: clients sort versions by them, and some use them as names.
   const modifiedMs = Math.max(made.modifiedMs, (current?.modifiedMs ?? 0) + 1)
   const version = versionAfter(current?.version ?? '', random)
   const head = { ...described, modifiedMs, version, isNull, replacedMs: 0, isMarker: content === undefined, isByRule }
@@ -75,10 +75,10 @@ export function adding(place: Place, state: NameState, made: NewVersion, random:
   }
 }
 
-/** A version and the blobs that have its content. */
+/** A version to delete, with its blobs. */
 export type Ended = { readonly head: ObjectHead; readonly blobs: readonly StoredBlob[] }
 
-/** Removes the current version. The newest of the old ones takes its place. */
+/** Deletes the current version and promotes `next`, the newest noncurrent one. */
 export function endingCurrent(
   place: Place,
   { head, blobs }: Ended,
@@ -107,12 +107,12 @@ export function endingOld(place: Place, { head, blobs }: Ended): readonly Reques
 function endingContent(place: Place, { head, blobs }: Ended): readonly RequestOp[] {
   if (head.isMarker) return []
   const { value, list } = contentOf(place, head)
-  // An upload whose only part was empty has a list without blobs.
+  // A multipart upload of one empty part leaves an empty blob list, so always delete the list.
   const other = blobs.length === 0 ? [deleting(fromLatin1(value))] : freeing(blobs)
   return [...other, deleting(fromLatin1(list))]
 }
 
-/** Writes a version as the only one of its name, or once more. `replaced` are the blobs of its content that there were. */
+/** Writes a version as the object's only one, or rewrites the current one. `replaced` are its previous blobs. */
 export function placing(
   place: Place,
   head: ObjectHead,
@@ -122,7 +122,7 @@ export function placing(
   return [...heading(place, head, undefined), ...keeping(place, head, content, replaced)]
 }
 
-/** Does the same with a version that is not the newest. */
+/** Like `placing`, for a noncurrent version. */
 export function placingOld(
   place: Place,
   head: ObjectHead,

@@ -1,6 +1,6 @@
 /**
- * Puts back what was deleted within a time. A file that was deleted earlier stays deleted, also if somebody has deleted it once more since:
- * what counts is when its newest content was deleted.
+ * Undeletes objects that were deleted since a given time. The delete marker directly above the newest version decides,
+ * so deleting an object again does not make it eligible.
  */
 import type { Done } from '../../../platform/base/index.ts'
 import { fromLatin1, latin1, ok } from '../../../platform/base/index.ts'
@@ -21,17 +21,16 @@ import { endingCurrent } from './steps.ts'
 
 export type Undeletion = {
   readonly prefix: string
-  /** The name after which to go on, or nothing. */
+  /** The pagination cursor: the last object key processed, or empty. */
   readonly after: string
-  /** Files come back that were deleted since this time. */
+  /** Only objects deleted since this time are restored. */
   readonly sinceMs: number
-  /** Also what a rule has deleted. */
+  /** Also restore objects that a lifecycle rule expired. */
   readonly withExpired: boolean
-  /** Only says what would come back. */
   readonly isDryRun: boolean
 }
 
-/** `next` is the name after which to go on. Undefined if this was all. */
+/** `next` is the pagination cursor. Undefined on the last page. */
 export type Undeleted = {
   readonly keys: readonly string[]
   readonly next: string | undefined
@@ -40,7 +39,7 @@ export type Undeleted = {
 
 const MARKERS_AT_ONCE = 100
 const VERSIONS_AT_ONCE = 100
-/** An answer takes no longer, and the caller asks for the rest. */
+/** The time budget for one page. The caller paginates. */
 const LONGEST_MS = 2_000
 const NOTHING_KEPT = problem('InvalidRequest', 'The bucket keeps no versions, so nothing is left of what was deleted.')
 
@@ -87,7 +86,7 @@ export function undelete(context: Context, ask: Ask, asked: Undeletion, done: Do
 
 const keyOf = (bucket: string, { key }: KeyValue): string => latin1(key).slice(markerPrefix(bucket).length)
 
-/** An object keeps its age when it is put back, so a rule that has expired it once expires it again. */
+/** An undeleted object keeps its age, so a lifecycle rule that expired it will expire it again. */
 function expirationOf(
   { clock, dayMs }: Context,
   rules: readonly Rule[],
@@ -101,7 +100,7 @@ function expirationOf(
   return [{ key: nameOf(key), rule: end.rule.id, atMs, isDue: end.atMs <= nowMs }]
 }
 
-/** Calls back with the head of the object if it is back, or would be without a dry run. */
+/** Calls back with the object's head if it was undeleted, or would be in a dry run. */
 function putBack(
   context: Context,
   ask: Ask,
@@ -124,10 +123,10 @@ function putBack(
   })
 }
 
-/** The newest object of a deleted name, and the keys of the old markers that are newer. */
+/** A deleted object's newest version, and the keys of the noncurrent delete markers above it. */
 type Newest = { readonly object: KeyValue; readonly markers: readonly Uint8Array[] }
 
-/** Calls back with undefined if the newest object was deleted before the given time, or by a rule that is not to be undone. */
+/** Calls back with undefined if the newest version was deleted before `sinceMs`, or expired without `withExpired`. */
 function findNewest(
   { store }: Context,
   ask: Ask,
@@ -144,7 +143,7 @@ function findNewest(
         const head = headOf(version)
         if (!head.ok) return done(head)
         if (!head.value.isMarker) return done(ok({ object: version, markers }))
-        // The oldest marker above the object has deleted it. Those above that one have changed nothing.
+        // The oldest delete marker above the version is the one that deleted it.
         if (head.value.modifiedMs < sinceMs || (head.value.isByRule && !withExpired)) return done(ok(undefined))
         markers.push(version.key)
       }
@@ -158,8 +157,8 @@ function findNewest(
 type Restoring = Newest & { readonly marker: KeyValue; readonly head: ObjectHead }
 
 /**
- * The marker on top goes last, together with the change that puts the object back. So a repetition finishes what was interrupted, and a name that
- * somebody has written meanwhile stays as it is.
+ * Removes the current delete marker last, atomically with promoting the version. So a retry completes an interrupted
+ * undelete, and a concurrent write is preserved.
  */
 function restore(context: Context, ask: Ask, restoring: Restoring, done: Done<boolean, Problem>): void {
   const { marker, head, object, markers } = restoring

@@ -1,7 +1,6 @@
 /**
- * Writes a new version of an object, or a delete marker. Each transaction demands that nothing of the name has changed since it was read, and
- * begins again otherwise. So of several clients that write one name at once, one succeeds in each round, and every answered write has a version
- * of its own.
+ * Writes a new version or delete marker with optimistic concurrency control. Of concurrent writers one succeeds per
+ * round and the rest retry, so every acknowledged write gets its own version.
  */
 import type { Done, Result } from '../../../platform/base/index.ts'
 import { ok, toHex } from '../../../platform/base/index.ts'
@@ -22,11 +21,11 @@ import type { NameState } from './state.ts'
 import { asRead, isSameState, stateIn, stateRanges } from './state.ts'
 import { adding } from './steps.ts'
 
-/** The bucket has never kept versions, so its objects are written in the other way. */
+/** Sentinel: versioning was never enabled, so use the unversioned write path. */
 export const PLAIN: Result<never, Problem> = problem('SlowDown', 'The bucket keeps no versions any more: try again.')
 
 const RANDOM_BYTES = 8
-/** The names of versions have a few bytes more than those of objects, and zero bytes count twice. */
+/** The limit on zero bytes in a versioned object key: each is escaped as two bytes, and the version id adds more. */
 const MOST_ZEROS = 391
 const TOO_LONG = problem('KeyTooLongError', 'The name has too many zero bytes for a bucket that keeps versions.')
 
@@ -52,9 +51,9 @@ function guardedState(ask: Ask, answers: readonly RangeResponse[]): Result<NameS
 function judge(context: Context, change: Change, state: NameState, done: Done<Written, Problem>): void {
   const { ask, head, basis } = change
   const { current } = state
-  // The write may have waited for others, and the client may have written something newer elsewhere.
+  // The write may have been queued, and a disconnected client may since have written something newer elsewhere.
   if (ask.isGone?.() === true) return done(CHANGED)
-  // The content that the object keeps belongs to the version before. So the caller begins again, and copies it.
+  // A new version cannot share the previous one's content, so the caller must retry and copy it.
   if (basis !== undefined && change.content === undefined) return done(CHANGED)
   if (basis !== undefined && basis.modRevision !== state.revisions[0]) return done(CHANGED)
   const object = current?.isMarker === true ? undefined : current
@@ -89,7 +88,7 @@ function write(context: Context, change: Change, state: NameState, done: Done<Wr
     success: [...made.operations, ...besides.success],
     failure: [...guardRanges(ask), ...stateRanges(ask)].map(reading),
   }
-  // A marker of a rule ends a file, and another rule frees its content later.
+  // A lifecycle delete marker is exempt from the quota, because it lets a later expiration free the content.
   store.commit(request, { ...ask, frees: isByRule && 'later' }, (result) => {
     if (!result.ok) return done(result)
     if (result.value.succeeded) return done(ok(written))
