@@ -1,4 +1,4 @@
-/** How long uploads keep the lease that they have got. */
+/** Tests the lifetime of blob upload leases. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KnownLease } from '../../client/leases/lease-stream.ts'
@@ -6,7 +6,7 @@ import { createSimulation } from '../../lab/index.ts'
 import type { TakenLease } from './blob-lease.ts'
 import { createBlobLeases } from './blob-lease.ts'
 
-/** `kept` are the leases that are renewed, every fifteen seconds if the space is reached. */
+/** `kept` holds the leases being renewed, every 15 seconds while the space is reachable. */
 function begin() {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
@@ -34,11 +34,11 @@ function begin() {
   return stage
 }
 
-test('the lease of a long upload is renewed although later ones got another', () => {
+test('a long upload’s lease is renewed after later uploads get a new one', () => {
   const stage = begin()
   const long = stage.take()
   stage.pass(20_000)
-  // For a while most copies of the space for files cannot be reached.
+  // The object metadata space loses its quorum for a while.
   stage.isReached = false
   stage.pass(30_000)
   assert.equal(stage.take(), undefined)
@@ -46,7 +46,7 @@ test('the lease of a long upload is renewed although later ones got another', ()
   const later = stage.take()
   assert.deepEqual([long?.id, later?.id], [1n, 2n])
   assert.deepEqual(stage.kept(), [1n, 2n])
-  // Whoever gives a lease back twice does not take it from others.
+  // Releasing a lease twice does not drop other references.
   const beside = stage.take()
   later?.release()
   later?.release()
@@ -54,7 +54,7 @@ test('the lease of a long upload is renewed although later ones got another', ()
   assert.deepEqual([beside?.id, stage.kept()], [2n, [2n]])
 })
 
-test('uploads share a lease, and get another one after some time, so that it ends with them', () => {
+test('uploads share a lease, which is rotated so that it eventually expires', () => {
   const stage = begin()
   const ids = new Set<bigint | undefined>()
   for (let minute = 0; minute < 60; minute++) {

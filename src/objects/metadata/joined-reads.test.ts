@@ -1,4 +1,4 @@
-/** Reads of the space for files that become one transaction. */
+/** Tests the batching of metadata reads. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -14,7 +14,7 @@ import { range } from './transactions.ts'
 const MOST = 128
 const TOOK_MS = 10
 
-test('each caller gets the answers to its own questions, one transaction after the other, and none too large', () => {
+test('each caller gets its own responses, from sequential transactions within the size limit', () => {
   const asked = fc.array(fc.record({ count: fc.integer({ min: 1, max: MOST }), afterMs: fc.nat(8) }), { maxLength: 30 })
   fc.assert(
     fc.property(asked, fc.nat(5), (questions, failing) => {

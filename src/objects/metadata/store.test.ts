@@ -1,4 +1,4 @@
-/** How the space of files is asked again while it does not answer. */
+/** Tests retries while the object metadata space is unavailable. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { InnerCalls } from '../../api/etcd/index.ts'
@@ -9,7 +9,7 @@ import { createStore } from './store.ts'
 const NO_LEADER = { code: GRPC_STATUS.unavailable, message: '', metadata: new Map([['skein-code', 'no-leader']]) }
 const NOTHING = { compare: [], success: [], failure: [] }
 
-test('a write is not tried again after its client has gone', async (t) => {
+test('a write is not retried after its client disconnects', async (t) => {
   const world = openNodeWorld({
     onFail(violation) {
       throw violation

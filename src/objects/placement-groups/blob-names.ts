@@ -1,7 +1,6 @@
 /**
- * Names new blobs, and writes their records before their first byte. The records are written for several blobs at once,
- * ahead of the uploads that will need them: otherwise each upload would wait for a transaction more. The more uploads
- * begin, the more names are kept ready. A server that gets no uploads keeps none.
+ * Allocates blob ids, and writes each blob's record before its first byte. Records are reserved in batches ahead of
+ * demand, which saves each upload a transaction. The pool grows with the upload rate, and is empty when idle.
  */
 import { toHex } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
@@ -13,23 +12,20 @@ import { deleting, encodeBlobRecord, isFirst, blobKey, putting } from '../metada
 
 const ID_BYTES = 16
 const PATIENCE_MS = 15_000
-/** Names that nobody has taken for so long are given up. */
+/** Reserved blob ids that stay unused this long are released. */
 const IDLE_MS = 10_000
-/** The most names that are kept ready. */
+/** The maximum size of the pool of reserved blob ids. */
 const MOST_READY = 16
 /** A transaction has at most 128 operations. */
 const MOST_AT_ONCE = 64
 
-/** A blob whose record exists as long as the lease. Whoever has taken the name releases the lease. */
+/** A reserved blob, whose record lives as long as the lease. The taker must release the lease. */
 export type NamedBlob = { readonly blob: BlobName; readonly lease: TakenLease }
 
 export interface BlobNames {
-  /** Calls back with a name, or with nothing if no record can be written now. */
+  /** Calls back with a reserved blob, or undefined if no record can be written now. */
   take(done: NameCallback): void
-  /**
-   * Deletes the records of blobs that nobody has kept, and tries again until that is answered. Their lease may last as
-   * long as other uploads that share it.
-   */
+  /** Deletes the records of uncommitted blobs, retrying until it succeeds: their shared lease may live on for long. */
   giveUp(blobs: readonly BlobName[]): void
 }
 
@@ -43,8 +39,8 @@ export type BlobNamesContext = {
 }
 
 /**
- * The version of a record is 1 as long as nobody has kept its blob. Each has a condition of its own, because some may
- * not exist.
+ * Deletes a blob's record if it is uncommitted (version 1). A nested txn, so that one missing record does not fail the
+ * batch.
  */
 function deletingUnkept(blob: BlobName): RequestOp {
   const key = blobKey(blob)
@@ -56,7 +52,7 @@ export function createBlobNames({ world, files, leases, choice }: BlobNamesConte
   let ready: readonly NamedBlob[] = []
   let waiting: readonly NameCallback[] = []
   let isReserving = false
-  /** How many names were taken since the timer was set. */
+  /** Blob ids taken since the idle timer was set. */
   let taken = 0
   let idle: Timer | undefined
   const untilMs = (): number => clock.monotonicMs() + PATIENCE_MS
@@ -83,7 +79,7 @@ export function createBlobNames({ world, files, leases, choice }: BlobNamesConte
     })
   }
 
-  /** Hands names to those who wait, in the order in which they came. */
+  /** Hands reserved blobs to waiters, in FIFO order. */
   const serve = (names: readonly NamedBlob[]): void => {
     const served = waiting.slice(0, names.length)
     waiting = waiting.slice(names.length)
@@ -91,7 +87,7 @@ export function createBlobNames({ world, files, leases, choice }: BlobNamesConte
     for (const [at, done] of served.entries()) done(names[at])
   }
 
-  /** Writes the records of as many blobs as uploads wait for, and of some more if uploads begin often. */
+  /** Reserves a blob for each waiting upload, plus some ahead if uploads are frequent. */
   const reserve = (): void => {
     const ahead = Math.min(taken - 1, MOST_READY)
     if (isReserving || (waiting.length === 0 && ready.length * 2 >= ahead)) return
@@ -117,7 +113,7 @@ export function createBlobNames({ world, files, leases, choice }: BlobNamesConte
       const success = names.map(({ blob }) => putting(blobKey(blob), encodeBlobRecord({ sizeBytes: 0 }), lease.id))
       return files.commit({ compare: [], success, failure: [] }, { untilMs: untilMs() }, (result) => {
         if (!result.ok) {
-          // The answer may have been lost.
+          // The commit may have succeeded although its response was lost.
           forget(names)
           return fail()
         }

@@ -1,23 +1,23 @@
-/** Reads a blob from one copy, and goes on at the same byte of another if that one is damaged or lost. */
+/** Reads a blob from one replica, and fails over to another at the same offset if it is corrupt or missing. */
 import type { Done, Failure } from '../../platform/base/index.ts'
 import { err, failure } from '../../platform/base/index.ts'
 import type { BlobName, BlobReading } from '../../storage/blobs/index.ts'
 
-/** Opens a copy at a byte. `onFailure` is called if it turns out to be damaged or incomplete. */
+/** A replica to read from. `onFailure` is called if a read from it fails. */
 export type Source = {
   readonly read: (blob: BlobName, from: number, to: number) => BlobReading
   readonly onFailure: (why: Failure) => void
 }
 
-/** A disk says `disk-failed` of a sector that it cannot read any more. */
+/** Error codes that mean the data is lost on that replica. `disk-failed` is an unreadable sector. */
 const GONE: ReadonlySet<string> = new Set(['not-found', 'data-corrupt', 'disk-failed'])
 
-/** Whether a copy does not have what was asked for. After other failures it may still have it. */
+/** Whether the replica definitely lacks the data. After other failures it may still have it. */
 export const isGone = ({ code }: Failure): boolean => GONE.has(code)
 
 /**
- * A copy that has failed is asked again once another one has read beyond that byte. So a blob can be read as long as
- * each piece of it is whole somewhere. The failure at the end is one of `isGone` only if that is true of every copy.
+ * A failed replica is retried once another has read past the bad offset, so a blob is readable if each block is intact
+ * somewhere. The final error satisfies `isGone` only if every replica's error does.
  */
 export function readCopies(blob: BlobName, from: number, to: number, sources: readonly Source[]): BlobReading {
   let at = from

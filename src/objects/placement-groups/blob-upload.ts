@@ -1,7 +1,6 @@
 /**
- * Writes one blob to all servers with a copy of its shard at once, as fast as the slowest of them takes it. A server
- * that fails or stalls is left behind, and fetches the blob later. The blob counts as soon as enough whole copies have
- * it on disk.
+ * Streams a blob to all replicas of its placement group in parallel, at the pace of the slowest. A failed or stalled
+ * replica is dropped and repairs itself later. The write succeeds once enough replicas have it on disk.
  */
 import type { Failure, MemberId } from '../../platform/base/index.ts'
 import { failure } from '../../platform/base/index.ts'
@@ -10,14 +9,13 @@ import type { Clock, Timer } from '../../platform/world/index.ts'
 import type { Pieces } from './pieces.ts'
 import { createPieces } from './pieces.ts'
 
-/** A copy that takes nothing for so long is left behind, if the others are enough. */
+/** A replica that stalls this long is dropped from the upload, if enough others remain. */
 const STALL_MS = 5_000
-/** If too few copies go on for so long, the upload fails, so that its client can try again with other servers. */
+/** An upload that makes no progress for this long fails, so that the client can retry on other servers. */
 const PATIENCE_MS = 60_000
 
 /**
- * One copy of the shard. A server that leaves the shard and comes back has another `id`, because it has removed
- * its files.
+ * A replica to write to. A server that leaves the placement group and rejoins gets a new `id`: its data was deleted.
  */
 export type Target = {
   readonly id: MemberId
@@ -25,27 +23,27 @@ export type Target = {
 }
 
 /**
- * So many bytes are sent at once, and written to a disk at once. A client's bytes come in smaller pieces, and each of
- * them would cost an answer of each server.
+ * The size of each network message and disk write. Client data is coalesced, because each message costs an ack per
+ * server.
  */
 export const PIECE_BYTES = 262_144
 
 /**
- * Whether a blob is safe that the copies `having` have, while those in `going` have it or still take it. The answer
- * changes if the shard moves during the upload.
+ * Whether a blob is durable, given the replicas that have it (`having`) and those that have or are still receiving it
+ * (`going`). Can change if the placement group moves during the upload.
  */
 export type IsEnough = (having: readonly MemberId[], going: readonly MemberId[]) => boolean
 type Copy = { readonly target: Target; writer: BlobWriter | undefined; isFull: boolean; isDone: boolean }
 
 export interface BlobUploading extends Omit<BlobWriter, 'finish'> {
   /**
-   * No more bytes come. `done` gets the copies that have the whole blob. It is not safe if the shard has moved to other
-   * servers meanwhile, and somebody has to bring it there.
+   * Ends the input. `done` gets the replicas with the complete blob. `isSafe` is false if the placement group has
+   * moved, and the caller must then re-replicate the blob.
    */
   finish(done: (copies: readonly MemberId[], isSafe: boolean) => void): void
-  /** Begins to write pieces of this size. The bytes that came before are kept until then. */
+  /** Starts writing to the replicas. Earlier writes are buffered until then. */
   open(blob: BlobName, targets: readonly Target[], isEnough: IsEnough, pieceBytes?: number): void
-  /** Ends the upload because it cannot begin. */
+  /** Fails an upload that could not be opened. */
   fail(why: Failure): void
 }
 
@@ -65,7 +63,7 @@ export function createBlobUpload(
 
   const active = (): readonly Copy[] => copies?.filter(({ writer }) => writer !== undefined) ?? []
   const idsOf = (some: readonly Copy[]): readonly MemberId[] => some.map(({ target }) => target.id)
-  /** Whether the blob can become safe if only these copies go on. */
+  /** Whether these replicas alone can make the blob durable. */
   const areEnough = (some: readonly Copy[]): boolean => isEnough(idsOf(some), idsOf(some))
 
   const stop = (): void => {
@@ -81,7 +79,7 @@ export function createBlobUpload(
     for (const copy of active()) copy.writer?.drop()
     onFailure(why)
   }
-  /** Looks whether enough copies have the whole blob. The others go on by themselves then. */
+  /** Completes the upload once enough replicas have the blob. The others finish in the background. */
   const conclude = (): void => {
     if (isOver || finished === undefined) return
     const ready = active().filter(({ isDone }) => isDone)
@@ -97,12 +95,12 @@ export function createBlobUpload(
     goOn()
     conclude()
   }
-  /** A copy that takes no more holds the others up. After a time it is given up, if the others are enough. */
+  /** A stalled replica blocks the others, so drop it after a timeout if enough remain. */
   const watchStall = (stalledMs: number = STALL_MS): void => {
     stalled?.cancel()
     stalled = clock.setTimer(STALL_MS, () => {
       const slow = active().filter((copy) => copy.isFull)
-      // If no copy goes on, it is not known yet which of them will be late.
+      // If all replicas are stalled, none can be singled out as the slow one.
       const late = slow.length === active().length ? [] : slow
       for (const copy of late) {
         if (isOver || !areEnough(active().filter((one) => one !== copy))) continue

@@ -1,4 +1,4 @@
-/** Keeps each blob on the servers that have a copy of its shard. */
+/** The blob store: writes each blob to the replicas of its placement group, and reads it from them. */
 import type { Failure, MemberId } from '../../platform/base/index.ts'
 import { failure } from '../../platform/base/index.ts'
 import type { ChunkStore, BlobName, BlobReading, Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
@@ -22,7 +22,7 @@ import type { FilesSpace, BlobLeases } from '../metadata/index.ts'
 import { blobKey, range, shardKey } from '../metadata/index.ts'
 
 const PATIENCE_MS = 15_000
-/** A chunk is sent in so many pieces at least. */
+/** The minimum number of messages per chunk. */
 const LEAST_PIECES = 16
 
 export type BlobsContext = {
@@ -33,17 +33,17 @@ export type BlobsContext = {
   readonly leases: BlobLeases
   readonly peers: Peers
   readonly places: () => readonly ServerPlace[]
-  /** Calls back with the blobs on this disk, or with nothing if they cannot be opened now. */
+  /** Calls back with the local chunk store, or undefined if it cannot be opened now. */
   readonly open: (done: (chunks: ChunkStore | undefined) => void) => void
-  /** A copy on this server is damaged or lacks something. */
+  /** Called when a read finds the local replica corrupt or incomplete. */
   readonly onDamage: (blob: BlobName) => void
 }
 
 type Asking = Pick<BlobsContext, 'self' | 'places'>
 
 /**
- * Judges a blob that the copies `having` have and those in `going` may still take. `tried` are all to which it
- * was sent.
+ * Whether a blob is durable. Replicas in `having` have it, those in `going` may still get it, and `tried` are all it
+ * was sent to.
  */
 function isSafeIn(
   context: Asking,
@@ -54,13 +54,13 @@ function isSafeIn(
 ): boolean {
   return isSafe(shard, having, () => {
     const reached = reachedNow(context)
-    // A copy that has come since then could have taken the blob. One that has failed could not.
+    // A replica added since the upload began could have taken the blob. One that failed could not.
     const isNew = ({ id, server }: ShardCopy): boolean => reached.has(server) && !tried.includes(id)
     return [...going, ...shard.copies.filter(isNew).map(({ id }) => id)]
   })
 }
 
-/** The shard may have moved since the servers began to take the blob. */
+/** Checks durability against the current replica set, which may have changed since the upload began. */
 const judging =
   (context: Asking & Pick<BlobsContext, 'map'>, blob: BlobName, targets: readonly Target[]): IsEnough =>
   (having, going) => {
@@ -84,7 +84,7 @@ export function createBlobs(context: BlobsContext): Blobs {
   }
 
   const begin: Blobs['begin'] = ({ onRoom, onFailure }) => {
-    /** Known once its record was written. */
+    /** Set once the blob's record has been written. */
     let named: NamedBlob | undefined
     let isOver = false
     let sizeBytes = 0
@@ -103,7 +103,7 @@ export function createBlobs(context: BlobsContext): Blobs {
         if (isOver) return undefined
         if (!made.ok) return upload.fail(made.error)
         return names.take((taken) => {
-          // The client has gone meanwhile. Other uploads can keep the lease alive for long, and the record with it.
+          // The client has disconnected. Delete the record now: other uploads may keep its lease alive for long.
           if (isOver) return taken === undefined ? undefined : discard(taken)
           named = taken
           const shard = taken === undefined ? undefined : map.get(taken.blob.shard)
@@ -149,7 +149,7 @@ export function createBlobs(context: BlobsContext): Blobs {
     }
   }
 
-  /** The copy on this disk comes first, once it is open. */
+  /** Reads a blob, preferring the local replica. */
   const read: Blobs['read'] = (blob, from, to) => {
     let reading: BlobReading | undefined
     let isClosed = false
@@ -173,7 +173,7 @@ export function createBlobs(context: BlobsContext): Blobs {
     }
   }
 
-  /** Writes the blob again in another shard, from the servers that have it, and gives this one up. */
+  /** Copies the blob to a new blob in a freshly chosen placement group, and abandons the original. */
   const copyAway = (blob: WrittenBlob, done: (copy: WrittenBlob | undefined) => void): void =>
     open((own) => {
       const end = (copy: WrittenBlob | undefined): void => {
@@ -181,7 +181,7 @@ export function createBlobs(context: BlobsContext): Blobs {
         done(copy)
       }
       if (own === undefined) return end(undefined)
-      // The servers of the blob may have left its shard, so all are asked.
+      // Ask every server: those that have the blob may have left its placement group.
       const reading = readCopies(blob, 0, blob.sizeBytes, everySource(context, own, blob, 0))
       return copyBlob(begin, reading, (copy) => end(copy.ok ? copy.value : undefined))
     })

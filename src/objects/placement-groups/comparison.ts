@@ -1,9 +1,8 @@
 /**
- * Compares the files of one shard on this disk with the records. What no record names is removed, and what is missing
- * is fetched.
+ * Anti-entropy for one placement group: deletes local chunks that have no record, and fetches missing ones.
  *
- * A record is older than the files of its blob, and never comes back. So a file may go if a linearizable read that
- * began after the file was seen shows no record of it, whatever any clock says.
+ * A record is written before its blob's chunks, and is never recreated. So a chunk is safe to delete if a linearizable
+ * read that started after it was listed finds no record. No clock is involved.
  */
 import type { Done } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
@@ -20,23 +19,23 @@ import { readShard } from './shard-reading.ts'
 import type { World } from '../../platform/world/index.ts'
 
 export type ComparisonContext = MendingContext & ReadingContext & { readonly world: World }
-/** Lets one shard after the other do what takes long. */
+/** Limits how many placement groups are repaired concurrently. */
 type InTurn = { readonly inTurn: Turnstile }
 
-/** What a server has of a shard. */
+/** The result of an anti-entropy pass over one placement group. */
 export type ComparisonResult = {
-  /** Which servers had copies of the shard. */
+  /** The replica set at the time of the pass. */
   readonly copies: ShardRecord['copies']
-  /** The blobs that belong on this disk, and their bytes. */
+  /** The number and total size of the blobs that belong on this disk. */
   readonly blobs: number
   readonly bytes: number
-  /** When these were counted. */
+  /** The revisions at which the blobs were counted. */
   readonly pages: ReadPages
-  /** Blobs that are not whole here yet. */
+  /** Blobs that are still incomplete on this server. */
   readonly late: number
-  /** Blobs that are whole on no server. */
+  /** Blobs with bytes that no server has. */
   readonly lost: number
-  /** Blobs that were incomplete here and are not any more. */
+  /** Blobs repaired in this pass. */
   readonly mended: number
 }
 
@@ -60,10 +59,10 @@ export function compareShard(
     return readShard(context, shard, (read) => {
       if (!read.ok) return done(read)
       const { blobs, isHere, pages } = read.value
-      // Whoever has left the shard keeps what the others have lost, until they have it again.
+      // A former replica keeps blobs that are marked lost, until the current replicas have recovered them.
       const isWanted = (note: BlobNote | undefined): boolean =>
         note !== undefined && (isHere || note.lost !== undefined)
-      // An upload that began before this server has left the shard goes on, so that its client need not send it again.
+      // Spare uploads that began before this server left the placement group, so that clients need not resend them.
       const isComing = (blob: BlobName): boolean => blobs.has(blob.id) && chunks.stateOf(blob) === 'coming'
       const surplus = listed.value.filter(({ blob }) => !isWanted(blobs.get(blob.id)) && !isComing(blob))
       return removeAll(chunks, surplus, (removed) => {
@@ -71,7 +70,7 @@ export function compareShard(
         const { copies } = read.value.shard
         if (!isHere) return done(ok({ copies, ...EMPTY_SHARD }))
         return mendAll(context, chunks, { shard, read: read.value, listed: listed.value }, (mended) => {
-          // A record without a size is that of a blob which is still being written.
+          // A record of size 0 is a blob still being written.
           const sizes = Array.from(blobs.values(), ({ sizeBytes }) => sizeBytes).filter((sizeBytes) => sizeBytes > 0)
           const bytes = sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0)
           done(ok({ copies, blobs: sizes.length, bytes, pages, ...mended }))
@@ -83,7 +82,7 @@ export function compareShard(
 
 type ShardInventory = { readonly shard: number; readonly read: ShardBlobs; readonly listed: readonly ChunkName[] }
 
-/** Mends one blob after another, once it is this shard's turn. */
+/** Repairs the placement group's incomplete blobs sequentially, within the concurrency limit. */
 function mendAll(
   context: ComparisonContext & InTurn,
   chunks: ChunkStore,
@@ -97,7 +96,7 @@ function mendAll(
     const missing = missingOf({ blob, sizeBytes: note.sizeBytes }, chunks, here.get(id))
     return { asked: { blob, note, shard: read.shard }, missing }
   }).filter(({ asked, missing }) => missing.length > 0 || asked.note.lost !== undefined)
-  // A full disk would refuse what the others send, again and again. Of what is lost something may be whole here.
+  // On a full disk, fetching would fail repeatedly. Lost blobs are still checked: they may be intact here.
   const possible = chunks.hasRoom() ? incomplete : incomplete.filter(({ asked }) => asked.note.lost !== undefined)
   const counts = { whole: 0, late: incomplete.length - possible.length, lost: 0 }
   const tell = (): void => done({ late: counts.late, lost: counts.lost, mended: counts.whole })
@@ -109,7 +108,7 @@ function mendAll(
         counts[outcome]++
         mendFrom(at + 1, ended)
       })
-    // A file that is there may be the one that is damaged.
+    // For a lost blob, verify the local chunks too: one that exists may be corrupt.
     if (one.asked.note.lost === undefined) return go(one.missing)
     return findDamage(context.world, chunks, { blob: one.asked.blob, sizeBytes: one.asked.note.sizeBytes }, go)
   }

@@ -1,7 +1,6 @@
 /**
- * Compares shards with their records when they are due, several at once: most of them lack nothing, and their records
- * may have a long way. What is missing is made again for a few shards at once, so that files leave the network and the
- * disk to others.
+ * Schedules anti-entropy passes. Many placement groups are checked at once, because that mostly waits on metadata
+ * reads. Only a few are repaired at once, to limit network and disk load.
  */
 import type { ChunkStore } from '../../storage/blobs/index.ts'
 import { createTurnstile } from '../../storage/blobs/index.ts'
@@ -12,24 +11,24 @@ import { joinReads } from '../metadata/index.ts'
 
 const AT_ONCE = 32
 const DAY_MS = 86_400_000
-/** A shard that lacks something is looked at again after this time. */
+/** The retry delay for a placement group with incomplete blobs. */
 const AGAIN_MS = 30_000
-/** What is lost is asked for again after this time: somebody may have found the old disk. */
+/** The retry delay for lost blobs: the operator may bring an old disk back. */
 const LOST_AGAIN_MS = 600_000
 
 export interface Comparisons {
-  /** Compares the shard soon. */
+  /** Schedules an anti-entropy pass for the placement group now. */
   begin(shard: number): void
-  /** Compares the shard after half a minute. */
+  /** Schedules an anti-entropy pass for the placement group in 30 seconds. */
   beginLater(shard: number): void
   close(): void
 }
 
 export type ComparisonsContext = ComparisonContext & {
   readonly chunks: ChunkStore
-  /** All shards. They are compared once a day. */
+  /** Returns all placement groups, for the daily pass. */
   readonly all: () => readonly number[]
-  /** How many blobs of the shard were deleted. One that is fetched at that moment would come back without a record. */
+  /** Counts blob deletions in the placement group. A fetch that races a deletion leaves an orphan. */
   readonly deletions: (shard: number) => number
   readonly onBegin: (shard: number) => void
   readonly onCompared: (shard: number, compared: ComparisonResult) => void
@@ -42,12 +41,12 @@ export function createComparisons(given: ComparisonsContext): Comparisons {
     files: { ...files, read: joinReads(world, files.read) },
     inTurn: createTurnstile(FETCHES_AT_ONCE),
   }
-  /** Shards that are to be compared, in this order. */
+  /** Placement groups due for anti-entropy, in FIFO order. */
   const due = new Set<number>()
   const comparing = new Set<number>()
-  /** How many blobs of a shard were lost when it was compared last. */
+  /** Lost blobs per placement group, as of its last pass. */
   const lost = new Map<number, number>()
-  /** When a shard is compared again by itself, by the monotonic clock. */
+  /** The next scheduled pass of each placement group, on the monotonic clock. */
   const planned = new Map<number, number>()
   let isClosed = false
 
@@ -55,10 +54,7 @@ export function createComparisons(given: ComparisonsContext): Comparisons {
     due.add(shard)
     world.endOfTurn(next)
   }
-  /**
-   * Compares the shard again after this time, or earlier if that is planned already. If each comparison that finds
-   * something missing planned one more, there would be more and more of them.
-   */
+  /** Schedules a pass after `delayMs`, unless an earlier one is pending. Otherwise retries would multiply. */
   const later = (shard: number, delayMs: number): void => {
     const atMs = world.clock.monotonicMs() + delayMs
     if ((planned.get(shard) ?? Number.POSITIVE_INFINITY) <= atMs) return
@@ -93,7 +89,7 @@ export function createComparisons(given: ComparisonsContext): Comparisons {
       lost.set(shard, compared.lost)
       onCompared(shard, compared)
       if (compared.late > 0) later(shard, AGAIN_MS)
-      // Disks sometimes fail for a moment, so a new loss is looked at again soon.
+      // Recheck a new loss soon: disk errors can be transient.
       else if (compared.lost > 0) later(shard, compared.lost > lostBefore ? AGAIN_MS : LOST_AGAIN_MS)
       else if (compared.mended > 0 && deletions(shard) !== deleted) later(shard, AGAIN_MS)
     })

@@ -1,20 +1,17 @@
-/** Removes the blobs from this disk whose records were deleted, also those that come only after that. */
+/** Removes local blobs whose records were deleted, including blobs that arrive after the deletion. */
 import type { ChunkStore, BlobName } from '../../storage/blobs/index.ts'
 
-/**
- * A blob can come late from a server with a slow connection. If even more were deleted meanwhile, the daily comparison
- * finds it.
- */
+/** How many deleted blob ids are remembered, to catch late arrivals. Daily anti-entropy catches the rest. */
 const MOST_KNOWN = 20_000
 
 export interface Deletions {
-  /** The record of the blob was deleted. */
+  /** Queues a blob whose record was deleted. */
   note(blob: BlobName): void
-  /** Whether the blob was deleted. Only the last ones are known. */
+  /** Whether the blob is among the recent deletions. */
   has(blob: BlobName): boolean
-  /** How many blobs of the shard were deleted. One that is fetched at that moment would come back without a record. */
+  /** Counts blob deletions in the placement group. A fetch that races a deletion leaves an orphan. */
   countOf(shard: number): number
-  /** Removes what was noted since the last call. `onFailure` is called if something may be left of a shard. */
+  /** Removes the queued blobs from disk. `onFailure` is called for placement groups in which chunks may remain. */
   carryOut(onFailure: (shard: number) => void): void
 }
 
@@ -40,15 +37,12 @@ export function createDeletions(chunks: ChunkStore): Deletions {
   }
 }
 
-/**
- * Removes all chunks of these blobs, and ends those that are still being written. `onFailure` is called if some may
- * be left.
- */
+/** Removes all chunks of these blobs and aborts writes in progress. `onFailure` is called if chunks may remain. */
 function removeBlobs(chunks: ChunkStore, shard: number, ids: ReadonlySet<string>, onFailure: () => void): void {
   chunks.list(shard, (listed) => {
     if (!listed.ok) return onFailure()
     const counts = new Map<string, number>()
-    // A blob that has no whole chunk yet would otherwise get one after this.
+    // Include blobs with no complete chunk yet, or their writes would leave an orphan.
     for (const id of ids) if (chunks.stateOf({ shard, id }) === 'coming') counts.set(id, 0)
     for (const { blob, number } of listed.value)
       if (ids.has(blob.id)) counts.set(blob.id, Math.max(number + 1, counts.get(blob.id) ?? 0))

@@ -1,6 +1,6 @@
 /**
- * Knows of a server that leaves the cluster whether files are there. The records that this server has heard of may be
- * old, and a server with files must not leave. So they are read anew, and the answer is yes until that was done.
+ * Checks whether a server that is leaving the cluster still has blob replicas. The cached placement map may be stale,
+ * so the answer is yes until a fresh read says no.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -10,26 +10,21 @@ import type { FilesSpace } from '../metadata/index.ts'
 import { SHARD_RECORDS } from '../metadata/index.ts'
 
 const PATIENCE_MS = 10_000
-/**
- * So long the answer counts that a server has nothing. It gets nothing new, because it is closed when this is asked.
- */
+/** How long an "empty" result stays valid. A leaving server gets no new replicas. */
 const EMPTY_MS = 5_000
 
 export const hasCopyOn = ({ copies }: ShardRecord, server: MemberId): boolean =>
   copies.some((copy) => copy.server === server)
 
-/** `isOn` says whether the server has files, as far as this one has heard. */
+/** `isOn` reports whether the cached placement map has a replica on the server. */
 export function createEmptiness(
   { clock, endOfTurn }: Pick<World, 'clock' | 'endOfTurn'>,
   files: Pick<FilesSpace, 'exists' | 'range'>,
   isOn: (server: MemberId) => boolean,
 ): (server: MemberId) => boolean {
-  /** When the records were asked that had nothing on a server. */
+  /** For each server, the start time of the last read that found it empty. */
   const emptyMs = new Map<MemberId, number>()
-  /**
-   * Each server has a question of its own: if they shared one, a server that keeps its files would hold up all others
-   * that leave.
-   */
+  /** Reads are tracked per server, so that one that still has replicas cannot block others from leaving. */
   const asking = new Set<MemberId>()
 
   const ask = (server: MemberId): void => {

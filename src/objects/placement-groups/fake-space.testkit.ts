@@ -1,4 +1,4 @@
-/** A space for files that has only what a test gives it. */
+/** Fakes of the object metadata space, for placement group tests. */
 import assert from 'node:assert/strict'
 import { latin1, memberId, ok } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
@@ -14,7 +14,7 @@ export const copyOn = (server: number, state: ShardCopy['state'] = 'stays'): Sha
   isChecked: false,
 })
 
-/** A space in memory and a clock. Questions must end in time, and transactions must be ones that the space takes. */
+/** An in-memory metadata space and clock, which assert deadlines and transaction limits. */
 export function memoryFiles(): { readonly around: Surroundings; readonly files: FilesSpace } {
   const around = new Surroundings()
   const files: Partial<FilesSpace> = {

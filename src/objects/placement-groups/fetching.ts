@@ -1,30 +1,30 @@
-/** Makes chunks again that are missing or damaged on this disk, from whatever other servers have of them. */
+/** Fetches missing or corrupt chunks from other servers. */
 import type { Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import type { ChunkName, ChunkStore, BlobName, BlobReading, BlobWriter, Turnstile } from '../../storage/blobs/index.ts'
 import { isGone } from './blob-reading.ts'
 
 export type SizedBlob = { readonly blob: BlobName; readonly sizeBytes: number }
-/** A chunk with the bytes of its blob that it has. */
+/** A chunk and its byte range within the blob. */
 export type Missing = { readonly chunk: ChunkName; readonly from: number; readonly to: number }
 
-/** The chunks that are still missing. Of those in `lost` no server has a whole copy, and the others may come later. */
+/** Chunks that could not be fetched: `lost` ones are intact on no server, `late` ones may be available later. */
 export type Unfetched = { readonly lost: readonly Missing[]; readonly late: readonly Missing[] }
 
 export type FetchingContext = {
   /** Reads a blob from all servers that may have it. */
   readonly readAnywhere: (blob: BlobName, from: number, to: number) => BlobReading
-  /** Lets only a few chunks be fetched at once, whoever asks for them. */
+  /** Limits concurrent chunk fetches across all callers. */
   readonly inLine: Turnstile
 }
 
 /**
- * So many chunks are fetched at once. One alone would mostly wait for an answer or for the disk. Each takes up to a
- * megabyte of memory, and more of them would keep the other servers from their clients.
+ * Concurrent chunk fetches. One alone would be latency-bound. More would cost up to 1 MB each, and compete with
+ * clients.
  */
 export const FETCHES_AT_ONCE = 4
 
-/** `numbers` are the chunks that are here. A blob that is still being written has the size 0. */
+/** Returns a blob's chunks that are not in `numbers`. A blob still being written has size 0, and so no chunks. */
 export function missingOf(
   { blob, sizeBytes }: SizedBlob,
   { chunkBytes }: Pick<ChunkStore, 'chunkBytes'>,
@@ -39,7 +39,7 @@ export function missingOf(
   return missing
 }
 
-/** Fetches all of these chunks, as many at once as `inLine` lets through. */
+/** Fetches the chunks, with concurrency limited by `inLine`. */
 export function fetchAll(
   context: FetchingContext,
   chunks: ChunkStore,
@@ -70,7 +70,7 @@ function fetchChunk(
   done: (outcome: FetchOutcome) => void,
 ): void {
   const reading = readAnywhere(chunk.blob, from, to)
-  /** Nothing is written before some server has sent something. */
+  /** The writer is opened only after the first successful read. */
   let writer: BlobWriter | undefined
   const take = (read: Result<Uint8Array>): void => {
     if (!read.ok) {

@@ -1,4 +1,4 @@
-/** Adds up what a server has of large files, for its metrics. */
+/** Aggregates this server's blob metrics. */
 import type { MemberId } from '../../platform/base/index.ts'
 import { DEFAULT_COPIES } from '../../platform/base/index.ts'
 import type { ServerPlace } from '../../cluster/placement/index.ts'
@@ -10,8 +10,8 @@ import type { ShardMap } from './shard-map.ts'
 import type { Tally } from './tally.ts'
 
 /**
- * `thin` counts blobs here of which another copy is missing or on a server that is away, and `uncheckedShards` the
- * shards of which this server does not know yet what it lacks.
+ * `thin` counts under-replicated local blobs. `uncheckedShards` counts local placement groups without an anti-entropy
+ * pass yet.
  */
 export type ShardsFigures = {
   readonly stored: Tally & { readonly thin: number; readonly uncheckedShards: number }
@@ -23,7 +23,7 @@ export type ShardsFigures = {
 export type FiguresContext = {
   readonly self: MemberId
   readonly places: () => readonly ServerPlace[]
-  /** How many servers are to have files, also if they have not started yet. */
+  /** The expected number of blob servers, including those not started yet. */
   readonly expected: () => number
 }
 

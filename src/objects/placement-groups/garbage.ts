@@ -1,7 +1,7 @@
 /**
- * Frees the blobs of objects that are gone, on the server that leads the space for files. It waits some minutes for
- * reads that have begun. The records go first, and the servers remove the files once they hear of that. Nothing is
- * freed that was listed after a hold has begun.
+ * Garbage-collects the blobs of deleted objects, on the leader of the object metadata space. After a grace period for
+ * reads in progress it deletes the records, and each server's watch then removes the chunks. Garbage listed after a
+ * backup pin was created is kept.
  */
 import { fromLatin1, latin1, whenAll } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
@@ -13,10 +13,10 @@ import { behind, decodeBlobList, deleting, GARBAGE, HOLDS, lostKey, blobKey, ran
 import type { ReadingContext } from './shard-reading.ts'
 
 const LOOK_MS = 60_000
-/** How long a read may go on after its object was deleted or replaced. */
+/** The grace period in which reads of a deleted or overwritten object can finish. */
 export const FREE_AFTER_MS = 600_000
 const PAGE = 100
-/** Each has two keys, and a transaction has at most 128 operations. */
+/** Blobs per transaction: each has two keys, and the limit is 128 operations. */
 const BLOBS_AT_ONCE = 50
 const PATIENCE_MS = 15_000
 
@@ -24,20 +24,20 @@ export type GarbageContext = Pick<ReadingContext, 'pageRecords'> & {
   readonly world: Pick<World, 'clock'>
   readonly tasks: Tasks
   readonly files: FilesSpace
-  /** Whether this server leads the space for files. */
+  /** Whether this server leads the object metadata space. */
   readonly leads: () => boolean
 }
 
 export function collectGarbage(context: GarbageContext): Task {
   const { world, tasks, files, leads, pageRecords = PAGE } = context
   const { clock } = world
-  /** When this server has seen an entry first. Its own clock counts, because others may be wrong. */
+  /** When each garbage entry was first seen, on the local monotonic clock: other clocks may be wrong. */
   const seenMs = new Map<string, number>()
   const untilMs = (): number => clock.monotonicMs() + PATIENCE_MS
   const pageFrom = (from: string): RangeRequest => range(fromLatin1(from), fromLatin1(behind(GARBAGE)), pageRecords)
 
   const readOn = (from: string, seen: Set<string>, ended: EndStep): void =>
-    // Both are read at one moment, so a hold that begins later has nothing to do with these entries.
+    // Garbage and pins are read at one revision, so a later pin cannot cover these entries.
     files.read([pageFrom(from), under(HOLDS)], untilMs(), (answers) => {
       if (!answers.ok) return ended(answers)
       const [listed, holds] = answers.value
@@ -51,7 +51,7 @@ export function collectGarbage(context: GarbageContext): Task {
         seen.add(name)
         if (clock.monotonicMs() - firstMs >= FREE_AFTER_MS && entry.modRevision < heldFrom) old.push(entry)
       }
-      // All entries are freed at the same time, because between regions each write takes long.
+      // Free all entries concurrently, because cross-region writes are slow.
       const freed = whenAll(old.length, (result) => {
         const last = entries.at(-1)
         if (!result.ok) return ended(result)
@@ -65,7 +65,7 @@ export function collectGarbage(context: GarbageContext): Task {
       }
     })
 
-  /** Removes the records of some blobs at a time, and the entry together with the last ones. */
+  /** Deletes the blob records in batches, and the garbage entry with the last batch. */
   const free = (entry: KeyValue, blobs: readonly BlobName[], done: EndStep): void => {
     const isLast = blobs.length <= BLOBS_AT_ONCE
     const records = blobs.slice(0, BLOBS_AT_ONCE).flatMap((blob) => [blobKey(blob), lostKey(blob)])

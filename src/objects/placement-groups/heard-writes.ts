@@ -1,7 +1,7 @@
-/** Tells of each blob that comes to this disk, whoever sends it. */
+/** Wraps a chunk store to report every completed write. */
 import type { ChunkStore, BlobName, BlobWriter } from '../../storage/blobs/index.ts'
 
-/** Returns the same store. It calls `onWritten` when a blob, or a chunk that was missing, is on disk. */
+/** `onWritten` is called when a blob or a repaired chunk is on disk. */
 export function hearWrites(chunks: ChunkStore, onWritten: (blob: BlobName) => void): ChunkStore {
   const heard = (blob: BlobName, writer: BlobWriter): BlobWriter => ({
     get waitingBytes() {

@@ -1,6 +1,6 @@
 /**
- * Ends holds that nobody renews any more, on the server that leads the space for files. As long as a hold lasts,
- * nothing is freed that was deleted after it has begun (`objects/s3/saving/holds.ts`).
+ * Expires stale backup pins, on the leader of the object metadata space. A pin blocks garbage collection of everything
+ * deleted after its creation (`s3/saving/holds.ts`).
  */
 import { fromLatin1, latin1, ok, whenAll } from '../../platform/base/index.ts'
 import { deleting, HOLDS, unchanged, under } from '../metadata/index.ts'
@@ -10,21 +10,20 @@ import type { GarbageContext } from './garbage.ts'
 
 const LOOK_MS = 30_000
 const PATIENCE_MS = 15_000
-/** Whoever needs a hold renews it several times a minute. */
+/** A pin expires after this long without renewal. Live pins are renewed several times a minute. */
 const ABANDONED_MS = 180_000
 /**
- * Holds end before a server has less room for files than this, because uploads count more than a backup that can
- * begin again.
+ * All pins are dropped if a server has less free space than this: uploads matter more than a backup, which can restart.
  */
 const LEAST_ROOM_BYTES = 1_073_741_824
 
 export type HoldsContext = Omit<GarbageContext, 'world'> & {
   readonly world: Pick<World, 'clock' | 'diagnostics'>
-  /** Calls back with the room of the fullest server. */
+  /** Calls back with the free space of the fullest server. */
   readonly leastRoomBytes: (done: (bytes: number) => void) => void
 }
 
-/** A hold, and since when it has been as it is by this server's clock. */
+/** A pin's mod revision, and when this server first saw that revision. */
 type SeenHold = { readonly modRevision: number; readonly sinceMs: number }
 
 export function endHolds({ world, tasks, files, leads, leastRoomBytes }: HoldsContext): Task {
@@ -54,7 +53,7 @@ export function endHolds({ world, tasks, files, leads, leastRoomBytes }: HoldsCo
         const done = whenAll(over.length, ended)
         for (const [name, { modRevision }] of over) {
           const key = fromLatin1(name)
-          // Somebody may have renewed it just now.
+          // The pin may have been renewed concurrently.
           const compare = isFull ? [] : [unchanged(key, modRevision)]
           files.commit({ compare, success: [deleting(key)], failure: [] }, { untilMs }, (deleted) =>
             done(deleted.ok ? ok() : deleted),

@@ -1,4 +1,6 @@
-/** Asks all servers what they have of large files, and finds the shards that would be lost without some of them. */
+/**
+ * Collects blob statistics from all servers, and finds the placement groups that would be lost without given servers.
+ */
 import type { MemberId } from '../../platform/base/index.ts'
 import { latin1, memberId, DEFAULT_COPIES } from '../../platform/base/index.ts'
 import { SHARDS } from '../../storage/blobs/index.ts'
@@ -15,11 +17,11 @@ import { SHARD_RECORDS } from '../metadata/index.ts'
 export type InspectionContext = SurveyContext & {
   readonly world: Pick<World, 'clock'>
   readonly files: Pick<FilesSpace, 'exists' | 'range'>
-  /** How many servers are to have files, also if they have not started yet. */
+  /** The expected number of blob servers, including those not started yet. */
   readonly expected: () => number
 }
 
-/** What each server has told of each shard. A server that is missing here is away. */
+/** Each server's statistics per placement group. Unreachable servers are absent. */
 type TalliesByServer = ReadonlyMap<MemberId, ReadonlyMap<number, ShardTally>>
 
 const PATIENCE_MS = 3_000
@@ -62,7 +64,7 @@ export function createInspection(context: InspectionContext): InspectFiles {
 const awayOf = ({ places }: Pick<InspectionContext, 'places'>, told: TalliesByServer): ReadonlySet<bigint> =>
   new Set(places().flatMap(({ server }) => (told.has(server) ? [] : [server])))
 
-/** Adds the servers that have no files and take none. */
+/** Marks full servers, and adds those that are full but hold no blobs. */
 const withFull = (servers: readonly FilesServer[], answers: Survey): readonly FilesServer[] => {
   const isFull = (id: bigint): boolean => answers.get(memberId(id))?.roomAndOne === 1
   const others = Array.from(answers.keys()).filter((id) => servers.every((one) => one.memberId !== id))
@@ -72,7 +74,7 @@ const withFull = (servers: readonly FilesServer[], answers: Survey): readonly Fi
   ]
 }
 
-/** Counts the copies that shards have fewer than there could be. */
+/** Counts the blob replicas missing relative to the achievable replication factor. */
 function missingIn(shards: ReadonlyMap<number, ShardRecord>, told: TalliesByServer, expected: number): number {
   const possible = Math.min(DEFAULT_COPIES, expected)
   let missing = 0
@@ -87,8 +89,8 @@ const byShard = ({ shards }: ShardTallies): ReadonlyMap<number, ShardTally> =>
   new Map(shards.map((tally) => [tally.shard, tally]))
 
 /**
- * A shard is safe if a whole copy is left. One that has not been compared yet may lack anything. If no server is
- * imagined to be lost, two incomplete copies may have everything together, so any copy that is reached will do.
+ * A placement group is safe if a replica verified as complete remains. If `without` is empty, any reachable replica
+ * suffices, because incomplete replicas may complement each other.
  */
 export function judge(
   shards: ReadonlyMap<number, ShardRecord>,
@@ -99,7 +101,7 @@ export function judge(
   const endangered = new Set<number>()
   for (const [shard, record] of shards) {
     const all = record.copies.flatMap(({ server }) => told.get(server)?.get(shard) ?? [])
-    // As long as nobody has compared the shard, nobody knows how many blobs it has, so it may have one.
+    // Before any anti-entropy pass the blob count is unknown, so assume one.
     const blobs = all.length === 0 ? 1 : Math.max(...all.map((tally) => tally.blobs))
     for (const copy of record.copies) {
       if (copy.state === 'leaving') continue

@@ -1,9 +1,9 @@
 /**
- * Keeps the files on this disk as the records say. It compares whole shards at the start, if their copies change, if the watch was
- * interrupted, and once a day. Between these times it follows each change of a blob.
+ * Reconciles the local chunks with the blob records. It runs anti-entropy at startup, on replica set changes, after a
+ * watch gap and daily, and applies watch events in between.
  *
- * A copy that joins `stays` once a comparison has found nothing missing. A copy that leaves goes once enough of those that stay have been
- * compared after that, so that every blob is on enough disks. What is lost on all servers holds nobody up.
+ * A joining replica becomes `stays` after a pass that finds nothing missing. A leaving one is removed once enough
+ * remaining replicas have passed again. Blobs lost on all servers do not block either step.
  */
 import { latin1 } from '../../platform/base/index.ts'
 import type { ChunkStore, BlobName } from '../../storage/blobs/index.ts'
@@ -28,28 +28,28 @@ import { createTallies } from './tally.ts'
 import type { Change } from '../metadata/index.ts'
 import { decodeBlobRecord, BLOB_RECORDS } from '../metadata/index.ts'
 
-/** Changes are collected for so long. A copy that is a little late then has the blob by itself. */
+/** Watch events are batched for this long, which lets a slightly slow upload arrive without a fetch. */
 const COLLECT_MS = 5_000
 
-/** Chunks that the disk has returned damaged, and how many of them are whole again. */
+/** Counts of corrupt chunks found and repaired. */
 export type Damage = { readonly found: number; readonly mended: number }
 
 export interface Keeper {
   readonly tallies: Pick<Tallies, 'get'>
   readonly damage: Damage
-  /** A record of a blob has changed. */
+  /** Handles a watch event for a blob record. */
   onBlob(change: Change): void
-  /** This server has a blob, or a chunk of it, on disk. */
+  /** Called when a blob or one of its chunks has been written locally. */
   onWritten(blob: BlobName): void
-  /** The shard was just made. */
+  /** Called for a newly created placement group. */
   begin(shard: number): void
-  /** The servers with copies of the shard have changed. */
+  /** Called when a placement group's replica set changes. */
   onShard(shard: Shard, before: ShardRecord): void
-  /** Compares all shards, because this server may have missed something. */
+  /** Runs anti-entropy on all placement groups, because watch events may have been missed. */
   compareAll(): void
-  /** Reads a blob whose copy here seems to be damaged, and replaces its bad chunks. */
+  /** Verifies a local blob that is suspected to be corrupt, and repairs its bad chunks. */
   check(blob: BlobName): void
-  /** Looks soon whether a blob that another server did not find here is missing. */
+  /** Schedules anti-entropy after a peer failed to find this blob here. */
   miss(blob: BlobName): void
   close(): void
 }
@@ -68,11 +68,11 @@ export function createKeeper(given: KeeperContext): Keeper {
   const damage = { found: 0, mended: 0 }
   let written = new Map<string, SizedBlob>()
   const deletions = createDeletions(chunks)
-  /** Shards of which a blob was heard of before they were. */
+  /** Placement groups for which a blob event arrived before the group's own record. */
   const early = new Set<number>()
-  /** Blobs that are read to find damage. */
+  /** Blobs being verified. */
   const checking = new Set<string>()
-  /** For each shard the copies that it had when nothing was missing here. */
+  /** For each placement group, the replica set under which the local replica was last found complete. */
   const whole = new Map<number, string>()
   let isClosed = false
   let collecting: Timer | undefined
@@ -80,7 +80,7 @@ export function createKeeper(given: KeeperContext): Keeper {
   const isHere = (shard: ShardRecord | undefined): boolean =>
     shard?.copies.some(({ server }) => server === self) === true
 
-  /** Says to the other servers that nothing is missing here, if they wait for it. Returns false if that is not known. */
+  /** Reports the local replica as complete, if a move is waiting for that. Returns false if it is not known to be. */
   const say = (number: number): boolean => {
     const shard = map.get(number)
     if (shard === undefined || !isHere(shard) || whole.get(number) !== nameOf(shard)) return false
@@ -98,7 +98,7 @@ export function createKeeper(given: KeeperContext): Keeper {
     deletions: deletions.countOf,
     onBegin: tallies.begin,
     onCompared(number, compared) {
-      // If the shard has come here meanwhile, nothing of it was compared.
+      // If this server became a replica during the pass, the pass checked nothing.
       tallies.set(number, isHere(compared) && isHere(map.get(number)) ? compared : undefined)
       whole.delete(number)
       if (compared.late > 0) return
@@ -139,7 +139,7 @@ export function createKeeper(given: KeeperContext): Keeper {
       }
       return mend(context, chunks, { asked, missing }, (outcome) => {
         checking.delete(blob.id)
-        // What no server can replace yet is found again.
+        // Do not count corruption that cannot be repaired yet: it will be found again.
         if (outcome !== 'late') damage.found += damaged
         if (outcome === 'whole') damage.mended += damaged
         if (damaged > 0) world.diagnostics.log('warn', 'files-damaged', { part: blob.id, chunks: damaged, outcome })
@@ -172,10 +172,10 @@ export function createKeeper(given: KeeperContext): Keeper {
       return collect()
     },
     onWritten(blob) {
-      // The blob may have been deleted, or its shard may have left this server, while it was on its way. Nobody would look for it again.
+      // The blob may have been deleted, or its placement group moved away, during the write. That leaves an orphan.
       const now = map.get(blob.shard)
       if (deletions.has(blob)) compare(blob.shard)
-      // The server that has sent the blob may still copy it from here to where it belongs now.
+      // Delay the cleanup: the sender may still copy the blob from here to its new placement group.
       else if (now !== undefined && !isHere(now)) comparisons.beginLater(blob.shard)
     },
     begin(shard) {
@@ -183,7 +183,7 @@ export function createKeeper(given: KeeperContext): Keeper {
       else if (isHere(map.get(shard))) tallies.set(shard, EMPTY_SHARD)
     },
     onShard(shard, before) {
-      // If only another server has said something, this one need not look at its files again.
+      // Skip anti-entropy if the change needs nothing from this server, or its replica is already known complete.
       if (isConcerned(shard, before, self) && !say(shard.number)) compare(shard.number)
     },
     compareAll() {
@@ -191,15 +191,15 @@ export function createKeeper(given: KeeperContext): Keeper {
     },
     check: (blob) =>
       readNote(context, blob, (asked) => {
-        // Servers that ask each other for a lost blob would find its damage again and again.
+        // Skip blobs marked lost: peers that ask each other for one would keep rediscovering its corruption.
         if (asked !== undefined && asked.note.lost === undefined) repair(asked, () => {})
       }),
     miss(blob) {
-      // Servers ask each other for lost blobs when they compare the shard. If that made the others compare it, they would never stop.
+      // Anti-entropy asks peers for lost blobs. If that triggered their anti-entropy, the servers would loop forever.
       const isLost = (tallies.get(blob.shard)?.lost ?? 0) > 0
-      // Many blobs are read while the last copy is still being written.
+      // Blobs are often read while the slowest replica is still being written.
       if (isLost || chunks.stateOf(blob) === 'coming') return
-      // The blob may also be deleted. Reads that go on finding nothing do not make this more frequent.
+      // The blob may just have been deleted. The delayed pass is debounced, so repeated misses add no work.
       if (isHere(map.get(blob.shard))) comparisons.beginLater(blob.shard)
     },
     close() {

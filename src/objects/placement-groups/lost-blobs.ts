@@ -1,6 +1,6 @@
 /**
- * Notes which blobs have lost bytes on all servers. Without such a note a server would wait for them for ever, nobody
- * would hear of the loss, and a server that returns with them later would delete them as surplus.
+ * Marks blobs that have lost bytes on all servers. Without the marker, repair would wait forever, the loss would go
+ * unreported, and a returning server would delete the last replica as surplus.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
@@ -12,7 +12,7 @@ import { deleting, encodeLostBlob, lostKey, blobKey, putting, shardKey, unchange
 
 const PATIENCE_MS = 15_000
 
-/** The revisions name the records of the blob and of its note. The latter is 0 if there is none. */
+/** A blob's record and its loss marker, if any, each with its mod revision. */
 export type BlobNote = {
   readonly sizeBytes: number
   readonly revision: number
@@ -25,7 +25,7 @@ export type NotingContext = {
   readonly files: Pick<FilesSpace, 'commit'>
 }
 
-/** The blob and its shard as they were when all servers were asked for it. */
+/** The records of a blob and its placement group, as read before asking the servers for the blob. */
 export type BlobState = {
   readonly blob: BlobName
   readonly note: BlobNote
@@ -33,8 +33,8 @@ export type BlobState = {
 }
 
 /**
- * Notes how many bytes of the blob no server has. `done` gets false if the blob or its shard has changed meanwhile:
- * then a server may have been asked before it got the blob.
+ * Records how many bytes of the blob are lost. `done` gets false if the blob or its placement group changed meanwhile:
+ * a server may have been asked before it received the blob.
  */
 export function noteLoss(
   context: NotingContext,
@@ -49,7 +49,7 @@ export function noteLoss(
   return change(context, asked, { lostBytes, wholeOn }, done)
 }
 
-/** This server has the whole blob again. The note goes once so many servers have it as a new blob needs. */
+/** Records that this server has recovered a lost blob. The loss marker is deleted once enough replicas have it. */
 export function noteReturn(context: NotingContext, asked: BlobState, done: (isNoted: boolean) => void): void {
   const { self } = context
   const { note, shard } = asked

@@ -1,4 +1,4 @@
-/** Makes one blob whole on this disk, or notes that it cannot be whole again. */
+/** Repairs one local blob, or marks it as lost. */
 import type { ChunkStore } from '../../storage/blobs/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { FetchingContext, Missing } from './fetching.ts'
@@ -8,7 +8,7 @@ import { noteLoss, noteReturn } from './lost-blobs.ts'
 
 export type MendingContext = FetchingContext & NotingContext & { readonly world: Pick<World, 'clock' | 'diagnostics'> }
 
-/** `lost` says that no server has all of the blob, and `late` that a server which is away may have the rest. */
+/** `lost`: some bytes are on no server. `late`: repair must be retried, for example because a server is unreachable. */
 export type MendingOutcome = 'whole' | 'lost' | 'late'
 
 export function mend(

@@ -1,7 +1,6 @@
 /**
- * Moves copies of shards by the rules for spaces, on the server that leads the space for files. It plans many changes
- * at the same time, because a server may have copies of all 256 shards. Whatever has changed meanwhile is planned anew
- * from the state that there is then.
+ * Rebalances placement groups with the planner for spaces, on the leader of the object metadata space. Moves are
+ * planned in bulk, because a server may be in all 256 groups, and each round replans from the current state.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import { groupId, ok, whenAll, DEFAULT_COPIES } from '../../platform/base/index.ts'
@@ -14,11 +13,11 @@ import { type Shard, unchecked } from './records.ts'
 import type { Plan, Room } from '../../cluster/placement/index.ts'
 
 const LOOK_MS = 2_000
-/** While copies move, the next ones can begin as soon as these are done. */
+/** The poll interval while replicas are moving, so that the next moves start promptly. */
 const MOVING_MS = 200
-/** So often the servers are asked for their room although nothing has to move. A full disk gives copies away. */
+/** How often free space is polled when nothing is moving. Replicas are moved off full disks. */
 const ROOM_MS = 30_000
-/** The watch shows a change so soon that the next look takes it into account. */
+/** The delay after a change, enough for the watch to deliver it before the next round. */
 const MOMENT_MS = 50
 
 export type MovesContext = {
@@ -27,7 +26,7 @@ export type MovesContext = {
   readonly map: Pick<ShardMap, 'all' | 'get' | 'change'>
   readonly leads: () => boolean
   readonly rooms: Pick<Rooms, 'ask'>
-  /** Returns the next changes of such copies. `ageMs` says for how long a copy has been listed. */
+  /** Plans the next replica changes. `ageMs` returns how long a replica has been in its replica set. */
   readonly plan: (spaces: readonly SpaceRecord[], ageMs: (copy: MemberId) => number, room?: Room) => readonly Plan[]
 }
 
@@ -51,7 +50,7 @@ export function moveShards({ world, tasks, map, leads, rooms, plan }: MovesConte
   }
 
   const noteListed = (shards: readonly Shard[], now: number): void => {
-    // Every server comes here every two seconds, and the records seldom change.
+    // Fast path: every server runs this every two seconds, and the records rarely change.
     if (shards.length === noted.length && shards.every((shard, at) => shard === noted[at])) return
     noted = shards
     const listed = new Set<MemberId>()
@@ -76,7 +75,7 @@ export function moveShards({ world, tasks, map, leads, rooms, plan }: MovesConte
     const done = whenAll(plans.length, (result) => ended(result, MOMENT_MS))
     for (const { space, copies } of plans) {
       const shard = map.get(space.number)
-      // What servers have found before says nothing about other copies.
+      // A new replica set invalidates earlier completeness checks.
       if (shard === undefined) done()
       else map.change(shard, copies.map(unchecked), done)
     }

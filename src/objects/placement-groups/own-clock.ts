@@ -1,4 +1,4 @@
-/** A clock whose timers end together, so that none of them keeps a stopped process alive. */
+/** A clock whose timers can all be cancelled at once, so that none keeps a stopped process alive. */
 import type { Clock, Timer } from '../../platform/world/index.ts'
 
 export type OwnClock = { readonly clock: Clock; readonly close: () => void }

@@ -1,6 +1,5 @@
 /**
- * Sends blobs to other servers and reads them there. The connections carry nothing else, so files never delay what
- * servers agree on.
+ * The client for blob transfers between servers. It uses dedicated connections, so that blobs never delay Raft traffic.
  */
 import type { Failure } from '../../platform/base/index.ts'
 import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
@@ -10,19 +9,16 @@ import type { ShardTallies } from '../../protocol/wire/index.ts'
 import { CHUNKS_PATHS, decodeShardTallies, encodeBlobRange } from '../../protocol/wire/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
 
-/** A blob of 5 GiB takes its time. Servers that are gone are noticed much earlier, because they answer no PING. */
+/** The write deadline is long enough for a 5 GiB blob. PING detects dead peers much sooner. */
 const WRITE_MS = 86_400_000
 const READ_MS = 10_000
-/**
- * No more is sent while so much was not taken. With another piece it is less than the window of a call, so nothing
- * waits on the way.
- */
+/** The limit on unacknowledged bytes. With one more message it still fits the stream's flow-control window. */
 const MAX_WAITING_BYTES = 524_288
 
 export type Peers = {
   readonly write: (server: Address, blob: BlobName, heard: BlobEvents) => BlobWriter
   readonly read: (server: Address, blob: BlobName, from: number, to: number) => BlobReading
-  /** Asks what the server has of each shard. Calls back with nothing if it does not say so in time. */
+  /** Fetches a server's statistics per placement group. Calls back with undefined on failure or timeout. */
   readonly tallies: (server: Address, untilMs: number, done: (told: ShardTallies | undefined) => void) => void
 }
 
@@ -39,9 +35,9 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
     write(server, blob, { onRoom, onFailure }) {
       const { connection, release } = lineTo(server)
       let stream: OpenStream | undefined
-      /** What came before the stream was open. */
+      /** Data written before the stream opened. */
       let early: Uint8Array[] = []
-      /** The sizes of what the other server has not taken yet. It says so for each message. */
+      /** The sizes of unacknowledged messages. The peer acknowledges each one. */
       let sent: number[] = []
       let waitingBytes = 0
       let isFull = false
@@ -115,7 +111,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
         next(done) {
           if (at >= to) return world.endOfTurn(() => done(ok(EMPTY)))
           const { connection, release } = lineTo(server)
-          /** Returns false if the call is over already. */
+          /** Settles the call. Returns false if it was already settled. */
           const isFirst = (): boolean => {
             if (settle !== own) return false
             settle = undefined
@@ -124,7 +120,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
           }
           let abandon = (): unknown => undefined
           const own = (): void => void (isFirst() && abandon())
-          // The call may end before `call` returns, because a closed connection answers at once.
+          // Set this first: on a closed connection, `call` completes synchronously.
           settle = own
           abandon = connection.call(
             {
@@ -132,7 +128,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
               metadata,
               message: encodeBlobRange({ ...blob, from: at, to }),
               deadlineMs: world.clock.monotonicMs() + READ_MS,
-              // Another copy can answer at once.
+              // Fail fast on a silent peer, so that the read fails over to another replica.
               onSilent: () => isFirst() && done(err(failure('connection-lost', `${server} does not answer`))),
             },
             (ended) => {
@@ -155,7 +151,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
         const request = { path: CHUNKS_PATHS.tallies, metadata, message: EMPTY, deadlineMs: untilMs }
         connection.call(request, ({ message, outcome }) => {
           release()
-          // If a machine has started again, only the next call shows that the old connection to it is gone.
+          // Retry once: after a peer reboots, only the next call reveals that the old connection is dead.
           if (isFirst && outcome === 'unknown' && world.clock.monotonicMs() < untilMs) return ask(false)
           const told = message === undefined ? undefined : decodeShardTallies(message)
           return done(told?.ok === true ? told.value : undefined)

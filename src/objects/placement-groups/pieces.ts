@@ -1,11 +1,11 @@
-/** Joins the bytes of a stream into pieces of one size. */
+/** Coalesces a byte stream into fixed-size buffers. */
 import { EMPTY } from '../../platform/base/index.ts'
 
 export interface Pieces {
-  /** How many bytes wait for the rest of their piece. */
+  /** Bytes buffered in the incomplete piece. */
   readonly waitingBytes: number
   push(bytes: Uint8Array): void
-  /** Hands over what waits, although it is shorter. */
+  /** Flushes the final, shorter piece. */
   end(): void
   clear(): void
 }

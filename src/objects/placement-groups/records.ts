@@ -1,7 +1,6 @@
 /**
- * What the space for files says of a shard: `s/SHARD` lists the servers with copies. A copy goes through the same
- * states as that of a space. One that joins takes new blobs at once and fetches the others. One that leaves stays
- * complete as long as another one joins.
+ * The placement group record: `s/GROUP` lists its replicas, which have the same states as those of a space. A joining
+ * replica takes new blobs at once and backfills the rest. A leaving one stays complete while another is joining.
  */
 import type { MemberId, Result } from '../../platform/base/index.ts'
 import { memberId, ok, SAFE_COPIES } from '../../platform/base/index.ts'
@@ -10,10 +9,10 @@ import { bigUint64Field, boolField, message, repeatedField, stringField } from '
 import { stays } from '../../cluster/placement/index.ts'
 import type { CopyReason, CopyPhase, SpaceCopy } from '../../protocol/wire/index.ts'
 
-/** `isChecked` says that nothing was missing there since the last copy has joined. */
+/** `isChecked`: anti-entropy found this replica complete since the last replica joined. */
 export type ShardCopy = SpaceCopy & { readonly isChecked?: boolean }
 export type ShardRecord = { readonly copies: readonly ShardCopy[] }
-/** `revision` names the state of the record. */
+/** `revision` is the record's mod revision. */
 export type Shard = ShardRecord & { readonly number: number; readonly revision: number }
 
 type StoredCopy = {
@@ -57,25 +56,25 @@ export function decodeShard(bytes: Uint8Array): Result<ShardRecord> {
   })
 }
 
-/** The copies that take new blobs. One that leaves does so as long as another one joins. */
+/** The replicas that receive new blobs. A leaving replica does so while another is joining. */
 export function takingCopies({ copies }: ShardRecord): readonly ShardCopy[] {
   const isMoving = copies.some(({ state }) => state === 'joining')
   return copies.filter(({ state }) => state !== 'leaving' || isMoving)
 }
 
-/** The copies that have every blob. */
+/** The replicas that should have every blob. */
 export const wholeCopies = (record: ShardRecord): readonly ShardCopy[] =>
   takingCopies(record).filter(({ state }) => state !== 'joining')
 
-/** How many whole copies must have a blob before it is safe without any other. */
+/** How many complete replicas must have a blob for it to be durable. */
 export const neededCopies = (record: ShardRecord): number => Math.min(SAFE_COPIES, wholeCopies(record).length)
 
 /**
- * Returns whether a new blob counts that the copies `having` have on disk. Two must have it, and a copy that joins is
- * as good as any other, because none goes before others have all that it has.
+ * Whether a new blob on the replicas in `having` is durable: two must have it. A joining replica counts, because no
+ * replica is removed before others have all its blobs.
  *
- * A cluster of one server has one copy. While it grows, one disk is enough only if no copy of `able` could be the
- * second one, so that a server which joins and takes nothing holds nobody up.
+ * While a single-server cluster grows, one is enough if `able` offers no second, so that an unresponsive joiner does
+ * not block writes.
  */
 export function isSafe(record: ShardRecord, having: readonly MemberId[], able: () => readonly MemberId[]): boolean {
   const taking = takingCopies(record)
@@ -85,16 +84,15 @@ export function isSafe(record: ShardRecord, having: readonly MemberId[], able: (
 }
 
 /**
- * Names the copies and their states. Each copy has an id of its own, so a state in which copies leave never comes back.
+ * A fingerprint of the replica set and its states. Replica ids are unique, so one with leaving replicas never recurs.
  */
 export const nameOf = ({ copies }: ShardRecord): string => copies.map(({ id, state }) => `${id} ${state}`).join()
 
 /**
- * Returns the copies after this server has found nothing missing in this state of the record. Undefined if that
- * changes nothing.
+ * Returns the replica set after this server has found its replica complete, or undefined if unchanged.
  *
- * A copy that joins stays from now on, and takes part in every write. Blobs that were written just before may still be
- * missing there, so copies that leave wait until enough others have been compared once more.
+ * A joining replica becomes `stays`. It may still lack blobs written just before, so leaving replicas are removed only
+ * after enough others have passed anti-entropy again.
  */
 export function settled({ copies }: ShardRecord, self: MemberId): readonly ShardCopy[] | undefined {
   const own = copies.find(({ server }) => server === self)
@@ -108,8 +106,8 @@ export function settled({ copies }: ShardRecord, self: MemberId): readonly Shard
 }
 
 /**
- * Whether a server has to compare its files because the copies have changed. Whoever keeps its copy hears of each blob
- * anyway, so it has nothing to do unless another copy waits for its word.
+ * Whether a replica set change requires anti-entropy on this server. An unchanged replica follows the watch, so it
+ * needs a pass only if a leaving replica waits for one.
  */
 export function isConcerned({ copies }: ShardRecord, before: ShardRecord, self: MemberId): boolean {
   const own = copies.find(({ server }) => server === self)
@@ -117,5 +115,5 @@ export function isConcerned({ copies }: ShardRecord, before: ShardRecord, self: 
   return own.state === 'joining' || settled({ copies }, self) !== undefined
 }
 
-/** The copy as long as nobody has compared it in the present state of the record. */
+/** Clears a replica's `isChecked` flag. */
 export const unchecked = (copy: ShardCopy): ShardCopy => ({ ...copy, isChecked: false })

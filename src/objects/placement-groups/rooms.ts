@@ -1,7 +1,4 @@
-/**
- * Knows how much room each server has for files, and how large each shard is, for the server that moves copies of
- * shards. It asks the others only if something is to move.
- */
+/** Tracks each server's free space and each placement group's size for the rebalancer, polling on demand. */
 import type { GroupId, MemberId } from '../../platform/base/index.ts'
 import { groupId } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -10,15 +7,15 @@ import type { Survey, SurveyContext } from './survey.ts'
 import { askAll } from './survey.ts'
 import type { Room } from '../../cluster/placement/index.ts'
 
-/** Answers serve for so long. */
+/** How long poll results are cached. */
 const FRESH_MS = 2_000
-/** If a server takes longer than this to answer, its last answer goes on to count. */
+/** The poll timeout. A server that misses it keeps its previous value. */
 const PATIENCE_MS = 1_000
 
 export type Rooms = {
-  /** Asks all servers, unless that was done a moment ago. */
+  /** Polls all servers, unless the cached results are fresh. */
   readonly ask: (done: (room: Room) => void) => void
-  /** Calls back with the room of the fullest server. */
+  /** Calls back with the free space of the fullest server. */
   readonly askLeast: (done: (bytes: number) => void) => void
 }
 
@@ -29,12 +26,12 @@ export type RoomsContext = SurveyContext & {
 
 const ENDLESS = Number.POSITIVE_INFINITY
 
-/** A copy that was on its way to a server when this was asked for its room. */
+/** A replica that was joining a server when its free space was polled. */
 type Coming = { readonly shard: number; readonly server: MemberId }
 
 export function createRooms(context: RoomsContext): Rooms {
   const { world, map } = context
-  /** What servers have said last. One that does not answer for a moment has probably not changed much. */
+  /** The last reported free space of each server, kept through short outages. */
   const rooms = new Map<MemberId, number>()
   const sizes = new Map<GroupId, number>()
   let askedMs = Number.NEGATIVE_INFINITY
@@ -46,8 +43,7 @@ export function createRooms(context: RoomsContext): Rooms {
 
   const room = (): Room => {
     const left = new Map(rooms)
-    // What has come completely since then has taken room that the server still counted. The plan counts what is
-    // still coming.
+    // Subtract replicas that finished joining since the poll. The planner accounts for those still joining.
     for (const one of coming)
       if (!isJoining(one)) left.set(one.server, (left.get(one.server) ?? ENDLESS) - sizeOf(groupId(one.shard)))
     return { sizeOf, of: (server) => left.get(server) ?? ENDLESS }

@@ -1,7 +1,4 @@
-/**
- * Finds damage before somebody reads it: every chunk is read once in a month, and a damaged one is made again from
- * other copies.
- */
+/** Scrubbing: reads every chunk once a month to find latent corruption, and repairs it from other replicas. */
 import type { Failure } from '../../platform/base/index.ts'
 import type { ChunkStore } from '../../storage/blobs/index.ts'
 import { SHARDS } from '../../storage/blobs/index.ts'
@@ -13,13 +10,13 @@ import type { BlobState } from './lost-blobs.ts'
 import type { ReadingContext } from './shard-reading.ts'
 import { readShard } from './shard-reading.ts'
 
-/** The disk rests for so many times as long as a chunk took. */
+/** Throttle: after each chunk, the scrubber sleeps this many times as long as the read took. */
 const REST = 9
 const SCRUB_MS = 30 * 86_400_000
 
 /**
- * Reads every chunk of the blob. `done` gets those that are damaged or not there, and how many of them the disk has
- * returned damaged. A chunk that is not there may never have been fetched, so it says nothing about the disk.
+ * Verifies every chunk of a blob. `done` gets the corrupt or absent chunks, and the number of corrupt ones. An absent
+ * chunk may never have been fetched, so it does not count against the disk.
  */
 export function findDamage(
   { clock }: Pick<World, 'clock'>,
@@ -43,7 +40,7 @@ export function findDamage(
   next(0)
 }
 
-/** `done` gets nothing if the chunk is whole. */
+/** `done` gets undefined if the chunk is intact. */
 function readThrough(chunks: ChunkStore, { chunk, from, to }: Missing, done: (why: Failure | undefined) => void): void {
   const reading = chunks.read(chunk.blob, from, to)
   const next = (): void =>
@@ -57,16 +54,13 @@ function readThrough(chunks: ChunkStore, { chunk, from, to }: Missing, done: (wh
 export type ScrubbingContext = ReadingContext & {
   readonly world: Pick<World, 'clock' | 'random'>
   readonly tasks: Tasks
-  /** In which time everything is read once. */
+  /** The duration of one full scrub cycle. */
   readonly scrubMs?: number
-  /** Reads one blob, and mends it if it is damaged. */
+  /** Verifies one blob, and repairs it if it is corrupt. */
   readonly check: (asked: BlobState, done: () => void) => void
 }
 
-/**
- * Reads one shard after another. It begins anywhere, so that a server which often restarts reads all of them in
- * the end.
- */
+/** Scrubs placement groups in order from a random start, so that a server that restarts often still covers them all. */
 export function scrub(context: ScrubbingContext): Task {
   const { world, tasks, scrubMs = SCRUB_MS, check } = context
   let shard = Math.floor(world.random.fraction() * SHARDS)

@@ -1,4 +1,4 @@
-/** Takes blobs from other servers, and gives them what is on the disk here. */
+/** The server side of blob transfers: handles chunk reads and writes from peers. */
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { EMPTY, err, failure } from '../../platform/base/index.ts'
 import type { ChunkStore, BlobName, BlobWriter } from '../../storage/blobs/index.ts'
@@ -18,24 +18,24 @@ export type ChunkServices = {
 
 export type ServingContext = {
   readonly world: World
-  /** Whether a server of this cluster calls. */
+  /** Whether the token belongs to a server of this cluster. */
   readonly isServer: (token: string | undefined) => boolean
-  /** Calls back with the blobs on this disk, or with nothing if they are not open now. */
+  /** Calls back with the local chunk store, or undefined if it cannot be opened now. */
   readonly open: (done: (chunks: ChunkStore | undefined) => void) => void
-  /** What this server has of each shard. */
+  /** Returns this server's statistics per placement group. */
   readonly ownTallies: () => ShardTallies
-  /** Another server has found that the copy on this disk is damaged. */
+  /** Called when a peer's read finds the local replica corrupt. */
   readonly onDamage: (blob: BlobName) => void
-  /** Another server has found that something of the blob is not on this disk. */
+  /** Called when a peer's read finds a chunk missing locally. */
   readonly onMissing: (blob: BlobName) => void
 }
 
 const FOREIGN = failure('permission-denied', 'only servers of this cluster may ask for parts of files')
-/** The answer once the whole blob is on disk. Before it come empty messages. */
+/** The final response, sent once the blob is on disk. Earlier, empty messages are acks. */
 const DONE: Readonly<Uint8Array> = Uint8Array.of(1)
 const CLOSED = failure('no-leader', 'this server does not know yet which files it has')
 
-/** The names become paths, so nothing else may be in them. */
+/** Validates the blob name strictly, because it becomes a file path. */
 function rangeIn(message: Uint8Array): Result<BlobRange> {
   const range = decodeBlobRange(message)
   if (!range.ok || (range.value.shard < SHARDS && /^[0-9a-f]{32}$/.test(range.value.id))) return range
@@ -54,7 +54,7 @@ export function chunkServices({ world, isServer, open, ownTallies, ...found }: S
       return reading.next((read) => {
         reading.close()
         if (read.ok) return call.respond([read.value])
-        // The other server reads on elsewhere, and nobody else would hear of the damage for a month.
+        // Trigger repair now: the peer just fails over, and the next scrub may be a month away.
         if (read.error.code === 'not-found') found.onMissing({ shard, id })
         else if (isGone(read.error)) found.onDamage({ shard, id })
         return call.fail(toStatus(read.error))
@@ -71,10 +71,10 @@ export function chunkServices({ world, isServer, open, ownTallies, ...found }: S
     let writer: BlobWriter | undefined
     let isOver = false
     let isWhole = false
-    /** The bytes that came before the blobs on this disk were open. */
+    /** Data received before the chunk store was open. */
     let early: Uint8Array[] = []
     let isNamed = false
-    /** How many messages were not acknowledged yet. */
+    /** The number of unacknowledged messages. */
     let owed = 0
     const fail = (why: Failure): void => {
       if (isOver) return
@@ -83,11 +83,9 @@ export function chunkServices({ world, isServer, open, ownTallies, ...found }: S
     }
     const isAllowed = isServer(call.metadata.get('token'))
     if (!isAllowed) world.endOfTurn(() => fail(FOREIGN))
-    /**
-     * Tells the other server for each message that it was taken, so that it never sends much more than the disk takes.
-     */
+    /** Acknowledges each message, as flow control that paces the sender to the disk. */
     const acknowledge = (): void => {
-      // After the end of the call this does nothing.
+      // `send` is a no-op once the call has finished.
       for (; owed > 0; owed--) call.send(EMPTY)
     }
     const take = (to: BlobWriter, bytes: Uint8Array): void => {

@@ -1,7 +1,6 @@
 /**
- * Writes which servers have copies of a shard. Everything that this server changes at the same time becomes one
- * transaction, because a drained server has copies of up to 256 shards, and each write between regions takes a fifth of
- * a second.
+ * Writes replica set changes in batches: draining a server touches up to 256 placement groups, and each cross-region
+ * write takes about 200 ms.
  */
 import type { AnyFailure, Done } from '../../platform/base/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
@@ -11,14 +10,11 @@ import { encodeShard } from './records.ts'
 import type { FilesSpace } from '../metadata/index.ts'
 import { putting, shardKey, unchanged } from '../metadata/index.ts'
 
-/** A transaction has at most 128 operations, and each change has one of its own in it. */
+/** Changes per transaction: the limit is 128 operations, and each change is a nested txn with a put. */
 const AT_ONCE = 64
 const PATIENCE_MS = 10_000
 
-/**
- * Replaces the copies of a shard, unless the record has changed since. `done` gets an error if nobody says whether that
- * was so.
- */
+/** Compare-and-swaps a placement group's replica set. `done` gets an error only if the request itself failed. */
 export type ChangeShard = (shard: Shard, copies: ShardRecord['copies'], done: Done<unknown, AnyFailure>) => void
 
 type Change = {
@@ -34,7 +30,7 @@ export function createChanges(
   let waiting: readonly Change[] = []
 
   const send = (): void => {
-    // No transaction may write a key twice. The later change is made for a state that is gone then, and has no effect.
+    // A transaction cannot write a key twice, so a second change to a group is deferred. Its compare will then fail.
     const first = new Map<number, Change>()
     for (const change of waiting)
       if (first.size < AT_ONCE && !first.has(change.shard.number)) first.set(change.shard.number, change)
@@ -53,7 +49,7 @@ export function createChanges(
   }
 }
 
-/** Other servers change shards too, so each change has a condition of its own and holds up no other one. */
+/** Each change is a nested txn, so that a conflict on one placement group does not fail the batch. */
 function changing({ shard: { number, revision }, copies }: Change): RequestOp {
   const key = shardKey(number)
   const txn = { compare: [unchanged(key, revision)], success: [putting(key, encodeShard({ copies }))], failure: [] }

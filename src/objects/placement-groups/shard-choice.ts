@@ -1,4 +1,4 @@
-/** Chooses the shards of new blobs: if possible those whose servers can all be reached and have room. */
+/** Chooses placement groups for new blobs, preferring those whose servers are all reachable and have free space. */
 import type { MemberId } from '../../platform/base/index.ts'
 import { SHARDS } from '../../storage/blobs/index.ts'
 import type { ServerPlace } from '../../cluster/placement/index.ts'
@@ -7,11 +7,11 @@ import type { Shard } from './records.ts'
 import { isSafe } from './records.ts'
 import type { ShardMap } from './shard-map.ts'
 
-/** How many shards are looked at for one whose copies can all be reached. */
+/** How many random placement groups are sampled to find a fully reachable one. */
 const TRIES = 16
 /**
- * Files leave a part of each disk to the database, and no server says when it has come to that. So it is asked again
- * after this time.
+ * How long a server counts as full after rejecting a blob. Servers do not announce reaching the disk reserve, so they
+ * are retried.
  */
 const FULL_MS = 60_000
 
@@ -23,36 +23,34 @@ export type ShardChoiceContext = {
 }
 
 export interface ShardChoice {
-  /** Returns a shard that can take a blob now, or nothing if there is none. */
+  /** Returns a placement group that can take a blob now, or undefined. */
   choose(): number | undefined
-  /** Whether a shard that was chosen earlier is still as good as the one that would be chosen now. */
+  /** Whether a previously chosen placement group is still as good as a fresh choice. */
   isGood(shard: number): boolean
-  /** A server had no room for a blob. */
+  /** Records that a server rejected a blob with `disk-full`. */
   onFull(server: MemberId): void
 }
 
-/** Returns the servers that can take parts now. */
+/** Returns the servers that are reachable and not full. */
 export function reachedNow({ self, places }: Pick<ShardChoiceContext, 'self' | 'places'>): ReadonlySet<MemberId> {
   const isReached = ({ server, address, awayMs, isFull }: ServerPlace): boolean =>
     awayMs === 0 && !isFull && (address !== undefined || server === self)
   return new Set(places().flatMap((place) => (isReached(place) ? [place.server] : [])))
 }
 
-/**
- * Returns how many copies of the shard are not on these servers, or infinity if a blob would not be safe on the others.
- */
+/** Counts the group's replicas that are not on these servers. Infinity if the rest cannot make a blob durable. */
 function missingOn(shard: Shard | undefined, servers: ReadonlySet<MemberId>): number {
   if (shard === undefined) return Number.POSITIVE_INFINITY
   const able = shard.copies.flatMap(({ id, server }) => (servers.has(server) ? [id] : []))
   return isSafe(shard, able, () => able) ? shard.copies.length - able.length : Number.POSITIVE_INFINITY
 }
 
-/** `missing` is infinity if no blob would be safe in any shard. */
+/** `missing` is infinity if no sampled placement group can make a blob durable. */
 type Choice = { readonly shard: number; readonly missing: number; readonly servers: ReadonlySet<MemberId> }
 
 export function createShardChoice(context: ShardChoiceContext): ShardChoice {
   const { world, map } = context
-  /** Until when a server that had no room for a blob counts as full. */
+  /** Until when each server counts as full. */
   const fullUntilMs = new Map<MemberId, number>()
 
   const chooseFrom = (servers: ReadonlySet<MemberId>): Choice => {
@@ -68,7 +66,7 @@ export function createShardChoice(context: ShardChoiceContext): ShardChoice {
     const reached = reachedNow(context)
     const nowMs = world.clock.monotonicMs()
     const roomy = chooseFrom(new Set(Array.from(reached).filter((server) => (fullUntilMs.get(server) ?? 0) <= nowMs)))
-    // If too few servers have room, one of them says so to the client.
+    // If too few servers have free space, use full ones too, so that the client gets `disk-full`.
     return Number.isFinite(roomy.missing) ? roomy : chooseFrom(reached)
   }
 

@@ -1,6 +1,6 @@
 /**
- * Knows which servers have copies of which shard. It follows the records in the space for files by a watch, and makes
- * them before the first blob is written.
+ * The placement map: a watched cache of each placement group's replica set. Creates the records before the first blob
+ * is written.
  */
 import type { LeveledFunction, MemberId, Result } from '../../platform/base/index.ts'
 import { err, failure, latin1, ok, DEFAULT_COPIES } from '../../platform/base/index.ts'
@@ -22,21 +22,18 @@ const AT_ONCE = 64
 const PATIENCE_MS = 10_000
 
 export interface ShardMap {
-  /** Begins to follow the records, if there is a space for files. */
+  /** Starts the watch, if the object metadata space exists. */
   look(): void
   get(shard: number): Shard | undefined
   all(): readonly Shard[]
-  /**
-   * Whether a copy of any shard is on the server. There may be one as long as this server does not hear of each change.
-   */
+  /** Whether the cached map has a replica on the server. Conservatively true while the watch is down. */
   isOn(server: MemberId): boolean
   /**
-   * Whether a copy may be on the server. It is not only if the records, read anew, have none there. They may have
-   * changed since this server heard of them last, and a server with copies must not leave the cluster. So the first
-   * answers are yes, until the records were read.
+   * Whether the server may have a replica. True until a fresh read finds none: the cache may be stale, and a server
+   * with replicas must not leave the cluster.
    */
   mayBeOn(server: MemberId): boolean
-  /** Calls back once there are records. */
+  /** Calls back once all placement group records exist, creating them if needed. */
   whenMade(done: (result: Result<void>) => void): void
   readonly change: ChangeShard
   close(): void
@@ -47,17 +44,17 @@ export type ShardMapContext = {
   readonly files: FilesSpace
   readonly places: () => readonly ServerPlace[]
   readonly need: (what: LeveledFunction, deadlineMs: number, done: (result: Result<void>) => void) => void
-  /** Called if a shard has changed that was known before. */
+  /** Called when a known placement group changes. */
   readonly onChange: (shard: Shard, before: ShardRecord) => void
-  /** Called if a shard was made after all others had been read. */
+  /** Called for a placement group created after the initial load. */
   readonly onNew: (shard: Shard) => void
-  /** Called once all records were read, and again if this server may have missed changes. */
+  /** Called after the initial load, and after each reload that follows missed watch events. */
   readonly onLoad: () => void
 }
 
 export function createShardMap({ world, files, places, need, onChange, onNew, onLoad }: ShardMapContext): ShardMap {
   const shards = new Map<number, Shard>()
-  /** Whether all records were read. */
+  /** Whether the initial load is complete. */
   let isRead = false
   let isHearing = false
   let waiting: ((result: Result<void>) => void)[] = []
@@ -107,7 +104,7 @@ export function createShardMap({ world, files, places, need, onChange, onNew, on
     else if (waiting.length > 0) make()
   }
 
-  /** Makes the records that are missing. Several servers may try that at once, and the first one wins. */
+  /** Creates the missing placement group records. If several servers race, the first wins. */
   const make = (): void => {
     if (isMaking || !isRead) return
     isMaking = true

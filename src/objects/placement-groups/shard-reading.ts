@@ -1,4 +1,4 @@
-/** Reads what the space for files says of the blobs of a shard. */
+/** Reads the blob records and loss markers of a placement group. */
 import type { Done, MemberId } from '../../platform/base/index.ts'
 import { err, failure, fromLatin1, latin1, ok } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
@@ -21,21 +21,21 @@ import {
 } from '../metadata/index.ts'
 
 const PATIENCE_MS = 15_000
-/** Records of a shard that are read at once. Dozens of shards are read at the same time. */
+/** The page size. It is small because dozens of placement groups are read concurrently. */
 const PAGE = 250
 
 export type ReadingContext = {
   readonly world: Pick<World, 'clock'>
   readonly self: MemberId
   readonly files: Pick<FilesSpace, 'read'>
-  /** How many records are read at once. They are fewer in tests, so that a few files fill many pages. */
+  /** The page size of metadata scans. Tests lower it to exercise pagination. */
   readonly pageRecords?: number | undefined
 }
 
-/** Each page has the blobs whose ids sort behind `after`, up to the next page, as they were at its revision. */
+/** The revision at which each page was read. A page covers the blob ids from after `after` up to the next page. */
 export type ReadPages = readonly { readonly after: string; readonly revision: number }[]
 
-/** All blobs of a shard by their ids. `isHere` says whether this server has a copy. */
+/** A placement group's blobs, by id. `isHere` is whether this server is a replica. */
 export type ShardBlobs = {
   readonly shard: ShardRecord & { readonly revision: number }
   readonly isHere: boolean
@@ -43,12 +43,12 @@ export type ShardBlobs = {
   readonly pages: ReadPages
 }
 
-/** Records of one kind. */
+/** A key prefix to scan, and the handler for its records. */
 type RecordKind = { readonly prefix: string; readonly take: (id: string, stored: KeyValue) => void }
-/** The place at which the next page begins. */
+/** The start key of the next page. */
 type PageStart = { readonly kind: RecordKind; readonly from: string }
 
-/** Reads the records of all blobs, and which of them are lost. */
+/** Reads all blob records and loss markers of a placement group. */
 export function readShard(context: ReadingContext, number: number, done: Done<ShardBlobs>): void {
   const { world, self, files, pageRecords = PAGE } = context
   const records = new Map<string, Omit<BlobNote, 'lost'>>()
@@ -57,7 +57,7 @@ export function readShard(context: ReadingContext, number: number, done: Done<Sh
   const blobs: RecordKind = { prefix: shardPrefix(number), take: (id, stored) => records.set(id, blobIn(stored)) }
   const losses: RecordKind = { prefix: lostPrefix(number), take: (id, stored) => lost.set(id, lossIn(stored)) }
 
-  /** Reads a page of each kind that has more. */
+  /** Reads the next page of each unfinished scan. */
   const page = (open: readonly PageStart[], revision: number): void => {
     const pages = open.map(({ kind, from }) => range(fromLatin1(from), fromLatin1(behind(kind.prefix)), pageRecords))
     const ranges = [range(shardKey(number)), ...pages]
@@ -65,12 +65,12 @@ export function readShard(context: ReadingContext, number: number, done: Done<Sh
       if (!answers.ok) return done(err(failure('no-leader', answers.error.message)))
       const [first, ...others] = answers.value
       const shard = shardIn(first)
-      // Without a record nobody knows whose blobs these are, so all of them stay.
+      // Without the placement group's record, ownership is unknown: fail, so that nothing is deleted.
       if (shard === undefined) return done(err(failure('not-found', `nothing is known of the shard ${number}`)))
-      // The shard has moved while its records were read, so perhaps other blobs belong here now.
+      // The replica set changed during the scan, so start over.
       if (revision !== 0 && revision !== shard.revision) return readShard(context, number, done)
       const left = open.flatMap(({ kind, from }, at): readonly PageStart[] => {
-        // A page begins at the last id of the one before, followed by a zero.
+        // A page starts at the previous page's last id plus a zero byte.
         if (kind === blobs)
           read.push({ after: from.slice(kind.prefix.length, -1), revision: others[at]?.header?.revision ?? 0 })
         const stored = others[at]?.kvs ?? []
@@ -89,7 +89,7 @@ export function readShard(context: ReadingContext, number: number, done: Done<Sh
   )
 }
 
-/** Reads the records of one blob. Calls back with nothing if it has none, or if nobody answers. */
+/** Reads one blob's records. Calls back with undefined if there are none or the read fails. */
 export function readNote(
   { world, files }: ReadingContext,
   blob: BlobName,
@@ -107,7 +107,7 @@ export function readNote(
   })
 }
 
-/** Reads the answer to a question for the record of a shard. */
+/** Decodes a placement group record from a range response. */
 export function shardIn(answer: RangeResponse | undefined): ShardBlobs['shard'] | undefined {
   const [stored] = answer?.kvs ?? []
   const record = stored === undefined ? undefined : decodeShard(stored.value)

@@ -1,4 +1,4 @@
-/** Joins the blobs of this room on one server. Nothing happens before somebody uses files. */
+/** Wires up blob storage on one server. It stays idle until the object metadata space exists. */
 import type { LeveledFunction, MemberId, Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { ChunkStore, BlobName, Blobs } from '../../storage/blobs/index.ts'
@@ -31,7 +31,7 @@ import { everySource } from './sources.ts'
 import type { InspectFiles, FilesSpaceContext, Follower } from '../metadata/index.ts'
 import { BLOB_RECORDS, createFilesSpace, createBlobLeases } from '../metadata/index.ts'
 
-/** How often a server that has no files yet looks whether it should. */
+/** How often a server checks whether the object metadata space has been created. */
 const LOOK_MS = 5_000
 const UNREACHED = err(failure('no-leader', 'object metadata (.files) could not be read'))
 const PATIENCE_MS = 10_000
@@ -44,17 +44,17 @@ export type ShardsContext = FilesSpaceContext &
     readonly tasks: Tasks
     readonly self: MemberId
     readonly places: () => readonly ServerPlace[]
-    /** How many servers are to have files, also if they have not started yet. */
+    /** The expected number of blob servers, including those not started yet. */
     readonly expected: () => number
     readonly isServer: (token: string | undefined) => boolean
     readonly need: (what: LeveledFunction, deadlineMs: number, done: (result: Result<void>) => void) => void
-    /** What else of this server follows records of the space. */
+    /** Other watchers of the object metadata space to start on this server. */
     readonly followers: readonly Follower[]
-    /** In which time every chunk on this disk is read once, to find damage. */
+    /** The duration of one full scrub cycle. */
     readonly scrubMs?: number
-    /** What the disk of this server still takes for files. */
+    /** Returns the local disk's free space for blobs. */
     readonly roomBytes: () => number
-    /** Opens the blobs on this disk that belong to one life of the space for files. */
+    /** Opens the local chunk store for one generation of the object metadata space. */
     readonly openChunks: (life: string) => ChunkStore
   }
 
@@ -63,11 +63,11 @@ export type Shards = {
   readonly services: ChunkServices
   readonly inspect: InspectFiles
   readonly figures: () => ShardsFigures
-  /** Whether the server has blobs of large objects, as far as this one has heard. */
+  /** Whether the cached placement map has a replica on the server. */
   readonly hasFiles: (server: MemberId) => boolean
-  /** Whether it may have some. The first answers are yes, until the records were read anew. */
+  /** Whether the server may have a replica. True until a fresh read finds none. */
   readonly mayHaveFiles: (server: MemberId) => boolean
-  /** Begins to keep the files on this disk as the records say, if there are any. */
+  /** Starts reconciling the local disk now, if the object metadata space exists. */
   readonly look: () => void
   readonly close: () => void
 }
@@ -102,7 +102,9 @@ export function createShards(given: ShardsContext): Shards {
   const onDamage = (blob: BlobName): void => keeper?.check(blob)
   const onMissing = (blob: BlobName): void => keeper?.miss(blob)
 
-  /** The blobs of another life of the space are in another directory, so that nobody takes them for surplus. */
+  /**
+   * Each generation of the space has its own directory, so that another generation's blobs are not deleted as orphans.
+   */
   const open = (done: (chunks: ChunkStore | undefined) => void): void => {
     if (chunks !== undefined || isClosed) return done(chunks)
     waiting.push(done)
@@ -118,7 +120,7 @@ export function createShards(given: ShardsContext): Shards {
         ]
         ends.push(keeper.close, ...working.map(({ end }) => end))
         map.look()
-        // Each comparison reads the records of its shard.
+        // The initial listing is limited to one record, because each anti-entropy pass reads its own.
         const { onBlob, compareAll } = keeper
         ends.push(files.follow({ prefix: BLOB_RECORDS, most: 1, onRead: compareAll, onChange: onBlob }))
         ends.push(...followers.map(files.follow))
@@ -129,7 +131,7 @@ export function createShards(given: ShardsContext): Shards {
     })
   }
 
-  /** The space may be made later, or this server may not have heard of it yet. */
+  /** Poll, because the space may be created later or not be known to this server yet. */
   const opening = tasks.begin({
     name: 'open-files',
     everyMs: LOOK_MS,

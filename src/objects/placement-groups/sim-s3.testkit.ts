@@ -1,4 +1,4 @@
-/** Sends signed requests to a server in the simulated world, over a connection of its own each time. */
+/** A simulated S3 client, which opens one connection per signed request. */
 import { createHash } from 'node:crypto'
 import { concatBytes, fromLatin1, latin1 } from '../../platform/base/index.ts'
 import type { SimProcess } from '../../lab/index.ts'
@@ -11,10 +11,10 @@ export type SimS3Request = {
   readonly path: string
   readonly body?: Uint8Array
   readonly fields?: Readonly<Record<string, string>>
-  /** How many bytes are written at once, and how long the client waits between. */
+  /** The size of each write, and the pause between writes. */
   readonly pieceBytes?: number
   readonly pauseMs?: number
-  /** When the client gives up. */
+  /** The client's timeout. */
   readonly patienceMs?: number
 }
 
@@ -22,7 +22,7 @@ export type AccessKey = { readonly id: string; readonly secret: string }
 
 const PATIENCE_MS = 60_000
 
-/** Resolves with the status 0 if the connection ends before an answer. */
+/** Resolves with status 0 if the connection closes before a response. */
 export function askS3(
   { world }: Pick<SimProcess, 'world'>,
   address: string,

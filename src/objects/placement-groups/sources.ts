@@ -1,4 +1,4 @@
-/** Chooses the servers that are asked for a blob, and decides what their silence means. */
+/** Chooses the servers to read a blob from, and decides which unreachable ones may still have it. */
 import type { MemberId } from '../../platform/base/index.ts'
 import { err, failure } from '../../platform/base/index.ts'
 import type { ChunkStore, BlobName, BlobReading } from '../../storage/blobs/index.ts'
@@ -9,7 +9,7 @@ import type { Peers } from './peers.ts'
 import type { ShardCopy } from './records.ts'
 import type { ShardMap } from './shard-map.ts'
 
-/** A server that is to lose its copy and is away for longer than this is not waited for. A restart takes less time. */
+/** Repair does not wait for a leaving replica that has been down this long. A restart takes less. */
 const GONE_MS = 60_000
 
 export type SourcesContext = {
@@ -20,7 +20,7 @@ export type SourcesContext = {
   readonly places: () => readonly ServerPlace[]
 }
 
-/** The copies of a blob on other servers, those that are reached first. */
+/** The blob's remote replicas, reachable ones first. */
 export function othersWith({ self, places, peers, map }: SourcesContext, blob: BlobName): readonly Source[] {
   const copies = map.get(blob.shard)?.copies
   return places()
@@ -33,10 +33,9 @@ export function othersWith({ self, places, peers, map }: SourcesContext, blob: B
 }
 
 /**
- * Everything from which a missing or damaged chunk can be made again: the copies of its shard, servers that had one
- * earlier, and the undamaged blocks on this disk. If all of them say that they do not have it, the content is lost. As
- * long as a server is away that should have a copy, nobody can say so. Each `chunk` begins at another server, so that
- * they share the work.
+ * All repair sources for a chunk: current replicas, other servers (former replicas), and intact local blocks. Data is
+ * lost only if all of them lack it, which cannot be concluded while a replica is unreachable. The first source rotates
+ * by `chunk`, to spread the load.
  */
 export function everySource(
   context: SourcesContext,
@@ -71,11 +70,13 @@ export function everySource(
 
 const sourceOf = (read: Source['read']): Source => ({ read, onFailure() {} })
 
-/** Whether the server will probably return with its copy. */
+/** Whether an unreachable replica is likely to return. */
 const isExpected = ({ state }: ShardCopy, place: ServerPlace | undefined): boolean =>
   state !== 'leaving' || (place !== undefined && place.awayMs <= GONE_MS)
 
-/** A server without a copy of the shard can have the blob by luck only, so nobody waits for its answer. */
+/**
+ * Treats any failure of a non-replica as not-found: it is unlikely to have the blob, so repair does not wait for it.
+ */
 const ignoringSilence =
   (read: Source['read']): Source['read'] =>
   (blob, from, to) => {

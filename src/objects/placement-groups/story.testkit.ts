@@ -1,4 +1,4 @@
-/** Simulated clusters that keep large objects, for tests. */
+/** A harness for integration tests of blob storage on simulated clusters. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connectClient } from '../../client/index.ts'
@@ -15,7 +15,7 @@ const SIZES = { inlineBytes: 1024, chunkBytes: 16_384, blockBytes: 1024 }
 export type Bench = {
   readonly simulation: Simulation
   readonly cluster: SimCluster
-  /** What the servers have logged. */
+  /** The names of the events that the servers have logged. */
   readonly events: readonly string[]
   readonly ask: (server: number, request: SimS3Request) => Promise<SimS3Answer>
 }

@@ -1,4 +1,4 @@
-/** Asks all servers what they have of large files, and how much room for more. */
+/** Polls all servers for their blob statistics and free space. */
 import type { MemberId } from '../../platform/base/index.ts'
 import { whenAll } from '../../platform/base/index.ts'
 import type { ServerPlace } from '../../cluster/placement/index.ts'
@@ -9,11 +9,11 @@ export type SurveyContext = {
   readonly self: MemberId
   readonly places: () => readonly ServerPlace[]
   readonly ownTallies: () => ShardTallies
-  /** Calls back with nothing if the server does not answer. */
+  /** Calls back with undefined if the server does not respond. */
   readonly askTallies: (server: Address, untilMs: number, done: (told: ShardTallies | undefined) => void) => void
 }
 
-/** A server that has not answered is missing. */
+/** Poll results by server. Servers that did not respond are absent. */
 export type Survey = ReadonlyMap<MemberId, ShardTallies>
 
 export function askAll(

@@ -1,20 +1,16 @@
 /**
- * Counts what this server has of large files, from the last comparison of each shard and from each change since then.
- *
- * A comparison takes time, and the watch may be ahead of it or behind it. So revisions decide which changes it has seen.
+ * Local blob statistics per placement group: the last anti-entropy result plus later watch events. The watch may lead
+ * or lag a pass, so revisions decide which events the pass already counted.
  */
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { ComparisonResult } from './comparison.ts'
 import type { ReadPages } from './shard-reading.ts'
 import { decodeBlobRecord } from '../metadata/index.ts'
 
-/**
- * `blobs` and `bytes` are what belongs on this disk, `late` what is not whole here yet, and `lost` what is whole on
- * no server.
- */
+/** `blobs` and `bytes`: what belongs on this disk. `late`: blobs incomplete here. `lost`: blobs complete nowhere. */
 export type Tally = Pick<ComparisonResult, 'blobs' | 'bytes' | 'late' | 'lost'>
 
-/** What the record of a blob was before a revision, and after it. */
+/** A blob record before and after a revision. */
 export type BlobChange = {
   readonly id: string
   readonly revision: number
@@ -23,16 +19,16 @@ export type BlobChange = {
 }
 
 export interface Tallies {
-  /** A comparison of the shard begins. It may miss the changes that come from now on. */
+  /** Marks the start of an anti-entropy pass. Later changes are buffered, because the pass may miss them. */
   begin(shard: number): void
-  /** Undefined if this server has no copy of the shard. */
+  /** Stores the result of a pass: undefined if this server is not a replica. */
   set(shard: number, compared: (Tally & Pick<ComparisonResult, 'pages'>) | undefined): void
   change(shard: number, change: BlobChange): void
-  /** Undefined if the shard was not compared since this server has started. */
+  /** Undefined if the placement group has had no anti-entropy pass since startup. */
   get(shard: number): Tally | undefined
 }
 
-/** This says by how much one change of a blob has moved the counts. */
+/** The effect of one blob change on the counts. */
 type Difference = Pick<BlobChange, 'id' | 'revision'> & Pick<Tally, 'blobs' | 'bytes'>
 
 const sizeOf = (record: KeyValue | undefined): number => {
@@ -42,7 +38,7 @@ const sizeOf = (record: KeyValue | undefined): number => {
 
 export function createTallies(): Tallies {
   const shards = new Map<number, { readonly tally: Tally; readonly pages: ReadPages }>()
-  /** What has changed in each shard since its present comparison began. */
+  /** Changes to each placement group since its current anti-entropy pass began. */
   const meanwhile = new Map<number, Difference[]>()
 
   const add = (shard: number, { id, revision, blobs, bytes }: Difference): void => {
@@ -68,7 +64,7 @@ export function createTallies(): Tallies {
     change(shard, { id, revision, before, after }) {
       const [had, has] = [sizeOf(before), sizeOf(after)]
       if (had === has) return
-      // A record without a size is that of a blob which is still being written.
+      // A record of size 0 is a blob still being written.
       const difference = { id, revision, blobs: Math.sign(has) - Math.sign(had), bytes: has - had }
       meanwhile.get(shard)?.push(difference)
       add(shard, difference)

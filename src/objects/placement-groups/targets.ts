@@ -1,4 +1,4 @@
-/** The servers to which a new blob is sent. */
+/** Resolves the replicas that a new blob is written to. */
 import type { MemberId } from '../../platform/base/index.ts'
 import type { ChunkStore } from '../../storage/blobs/index.ts'
 import type { ServerPlace } from '../../cluster/placement/index.ts'
@@ -14,7 +14,7 @@ export type TargetsContext = {
   readonly peers: Pick<Peers, 'write'>
 }
 
-/** Returns the copies of the shard that can be reached now. `own` are the blobs on this disk, if they are open. */
+/** Returns the placement group's reachable replicas. `own` is the local chunk store, if it is open. */
 export function targetsOf(
   { self, places, peers }: TargetsContext,
   { onFull }: Pick<ShardChoice, 'onFull'>,

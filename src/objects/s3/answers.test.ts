@@ -1,4 +1,4 @@
-/** What programs are told about objects, and what is refused before it takes effect. */
+/** Tests S3 responses for objects, and the rejection of invalid requests. */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
@@ -20,7 +20,7 @@ function withCat(fields: Sent['fields'] = {}): Service {
   return service
 }
 
-test('every range of a value and of a blob has its bytes, and says which they are', () => {
+test('range reads of inline and blob objects return the right bytes and Content-Range', () => {
   const service = Service.withBucket()
   const borders = ['', 0, 1, 3, 4, 9, 10]
   for (const body of ['', '0123', TEXT]) {
@@ -38,7 +38,7 @@ test('every range of a value and of a blob has its bytes, and says which they ar
   }
 })
 
-test('conditions of a read, and those on the source of a copy, count in the order of RFC 9110', () => {
+test('read and copy source preconditions are evaluated in RFC 9110 order', () => {
   const service = withCat({ 'x-amz-checksum-sha1': digest('sha1', TEXT, 'base64') })
   for (const [fields, status] of [
     [{ 'if-modified-since': dateOf(-1) }, 200],
@@ -66,7 +66,7 @@ test('conditions of a read, and those on the source of a copy, count in the orde
   assert.deepEqual([TAG, dateOf(0), `W/${TAG}`, '"other"', dateOf(1)].map(rest), ['89', '89', TEXT, TEXT, TEXT])
 })
 
-test('an object comes back with the fields that were stored, unless the request asks for others', () => {
+test('an object is returned with its stored headers, unless the request overrides them', () => {
   const stored = { 'content-type': 'application/pdf', 'cache-control': 'no-cache', 'x-amz-meta-empty': '' }
   const checksum = { 'x-amz-checksum-sha256': digest('sha256', TEXT, 'base64') }
   const service = withCat({ ...stored, ...checksum, 'content-encoding': 'AWS-chunked, gzip', expires: '', other: 'a' })
@@ -108,7 +108,7 @@ test('an object comes back with the fields that were stored, unless the request 
   assert.match(listed, /<X-Amz-Meta-Empty>/)
 })
 
-test('a request that is wrong is refused by its code, changes nothing, and keeps no blob', () => {
+test('an invalid request gets its error code, changes nothing and leaks no blob', () => {
   const service = withCat()
   const metadata = (sizeBytes: number): Sent['fields'] => ({ 'x-amz-meta-a': 'a'.repeat(sizeBytes - 12) })
   const copy = { 'x-amz-copy-source': '/photos/cat' }
@@ -183,7 +183,7 @@ test('a request that is wrong is refused by its code, changes nothing, and keeps
   for (const [code, status] of Object.entries(STATUS_OF)) assert.ok(status >= 400 && status <= 507, code)
 })
 
-test('only a signature that is right, recent and of a key that exists lets a body in', () => {
+test('a body is accepted only with a valid, recent signature from an existing access key', () => {
   const service = withCat()
   const outcomeOf = ({
     id = service.key,
@@ -220,7 +220,7 @@ test('only a signature that is right, recent and of a key that exists lets a bod
 })
 type Signing = { id?: string; secret?: string; ms?: number; payload?: string; more?: object }
 
-test('a client that waits, or has much to send, learns before its body that it would send it in vain', () => {
+test('large and 100-continue uploads are rejected before the body is sent', () => {
   const service = withCat({ 'amz-sdk-invocation-id': 'first' })
   const waits = { expect: '100-Continue', 'if-none-match': '*' }
   for (const [path, fields, outcome, isAsked] of [
@@ -240,7 +240,7 @@ test('a client that waits, or has much to send, learns before its body that it w
   service.checkBlobs()
 })
 
-test('a bucket in the host counts if it exists, and an unclear host makes and lists nothing', () => {
+test('a virtual-hosted bucket must exist, and an unrecognized host creates and lists nothing', () => {
   const service = withCat()
   service.must('PUT /', { fields: { host: `films.${HOST}` } })
   for (const [host, line, outcome, sent] of [
@@ -262,7 +262,7 @@ test('a bucket in the host counts if it exists, and an unclear host makes and li
   assert.deepEqual(textsIn(service.must('GET /'), 'Buckets/Bucket/Name'), ['films', 'photos'])
 })
 
-test('a page of any origin may ask whether it can send a signed request', () => {
+test('CORS preflights succeed for any origin', () => {
   const service = withCat()
   const fields = { 'access-control-request-method': 'PUT', 'access-control-request-headers': 'range,x-amz-date' }
   const told = service.must('OPTIONS /photos/cat', { fields, isUnsigned: true }).fields
@@ -279,7 +279,7 @@ test('a page of any origin may ask whether it can send a signed request', () => 
   )
 })
 
-test('trouble with disks is told to the client and counted, and never looks like a whole object', () => {
+test('disk errors are reported and counted, and never look like a complete object', () => {
   const service = withCat()
   const outcomes = (disks: Service['disks']): readonly string[] => {
     service.disks = disks
@@ -299,7 +299,7 @@ test('trouble with disks is told to the client and counted, and never looks like
   assert.equal(service.ask('PUT /photos?versioning', switching('Enabled')).outcome, '501 NotImplemented')
 })
 
-test('a client that goes, or stops to read or to send, is given up and leaves nothing open', () => {
+test('a client that disconnects or stalls is dropped without leaks', () => {
   const service = withCat()
   for (const line of ['GET /photos/cat', 'PUT /photos/dog', 'GET /photos?policy'])
     for (const goes of ['at once', 'later', 'never']) {
@@ -320,7 +320,7 @@ test('a client that goes, or stops to read or to send, is given up and leaves no
   assert.equal(service.space.under('o/').length, 1)
 })
 
-test('a body may take any time as long as it keeps its pace, and that time is not counted as the server’s', () => {
+test('a body at the minimum rate never times out, and does not count as server latency', () => {
   const service = Service.withBucket()
   for (const [lastBytes, status] of [
     [65_536, 200],
@@ -348,7 +348,7 @@ test('a body may take any time as long as it keeps its pace, and that time is no
   })
 })
 
-test('answers name the versions that were written, copied and deleted', () => {
+test('responses carry the ids of written, copied and deleted versions', () => {
   const service = withCat()
   const status = (): readonly string[] => textsIn(service.must('GET /photos?versioning'), 'Status')
   const idOf = (line: string, sent?: Sent): string | undefined => service.ask(line, sent).fields['x-amz-version-id']

@@ -1,10 +1,10 @@
-/** How a path is divided into a bucket and the name of an object. */
+/** Tests the parsing of a path into bucket and object key. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
 import { nameOf, placeOf } from './ask.ts'
 
-test('a name has up to 1,024 bytes of UTF-8, and everything behind the bucket belongs to it', () => {
+test('an object key is the rest of the path, up to 1,024 bytes of UTF-8', () => {
   const read = (path: string): string => {
     const place = placeOf(path)
     return place.ok ? `${place.value.bucket} ${nameOf(place.value.key)}` : place.error.code

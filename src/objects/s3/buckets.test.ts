@@ -1,4 +1,4 @@
-/** What makes a bucket, and what the deletion of one leaves alone. */
+/** Tests bucket creation and deletion. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
@@ -8,7 +8,7 @@ import { MemorySpace } from './memory-space.testkit.ts'
 import { encodeUpload, uploadKey } from './uploads/records.ts'
 import { putting } from '../metadata/index.ts'
 
-test('whoever deletes a folder as if it were a bucket changes nothing of the bucket around it', () => {
+test('deleting a bucket name with a slash leaves the enclosing bucket unchanged', () => {
   const space = new MemorySpace()
   const context = { store: space.store, clock: { wallMs: () => 1000, monotonicMs: () => 0 } }
   const now = (run: (done: (result: { readonly ok: boolean }) => void) => void): boolean => {
@@ -33,7 +33,7 @@ test('whoever deletes a folder as if it were a bucket changes nothing of the buc
   assert.deepEqual(space.under(''), [])
 })
 
-test('if a host name may contain the bucket, nothing that can be an object makes one', () => {
+test('a possible PutObject to an unrecognized host never creates a bucket', () => {
   const outcome = (body: string, field?: string, isHostUnclear = true): string => {
     const space = new MemorySpace()
     const context = { store: space.store, clock: { wallMs: () => 1000, monotonicMs: () => 0 } }

@@ -1,4 +1,4 @@
-/** The list of files that would be lost, which comes in pages. */
+/** Tests the paginated report of lost and at-risk objects. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromLatin1, latin1, ok } from '../../platform/base/index.ts'
@@ -11,7 +11,7 @@ import { checkHandler } from './checking.ts'
 import { MemorySpace } from './memory-space.testkit.ts'
 
 const OBJECTS = 2_600
-/** The shard that would be lost. Every second object has a blob there. */
+/** The at-risk placement group. Every second object has a blob in it. */
 const ENDANGERED = 5
 const VERSION = 'fffffffe0123456789abcdef'
 const SERVERS = [1n, 2n, 3n]
@@ -24,7 +24,7 @@ function spaceWithFiles(): MemorySpace {
   const success = Array.from({ length: OBJECTS }, (_, at) => {
     const blob = { shard: at % 2 === 0 ? ENDANGERED : 6, id: String(at).padStart(32, '0'), sizeBytes: 10 }
     const lost = at % 1000 === 1 ? [putting(lostKey(blob), encodeLostBlob({ lostBytes: 1, wholeOn: [] }))] : []
-    // Some have a list of their own for each version.
+    // Some objects have a per-version blob list.
     const { list } = contentNames(nameOf(at), { version: at % 5 === 0 ? VERSION : '', isNull: false })
     return [putting(fromLatin1(list), encodeBlobList({ blobs: [blob] })), ...lost]
   }).flat()
@@ -33,7 +33,7 @@ function spaceWithFiles(): MemorySpace {
   return space
 }
 
-test('every file that is lost or endangered is named once, in pages that come in time', () => {
+test('every lost or at-risk object is reported once, in pages that meet their deadline', () => {
   const space = spaceWithFiles()
   let nowMs = 1_000_000
   let takesMs = 0
@@ -66,7 +66,7 @@ test('every file that is lost or endangered is named once, in pages that come in
     assert.ok(decoded.ok)
     return decoded.value
   }
-  // Quick reads fill a page, and slow ones end it early.
+  // Fast reads fill a page, and slow ones truncate it.
   for (const [within, eachMs] of [
     ['', 70],
     ['cats', 70],

@@ -1,4 +1,4 @@
-/** The space of files in memory, with the content of large objects, so that tests can read what they have written. */
+/** An in-memory object metadata space that also stores blob content, so that tests can read back their writes. */
 import assert from 'node:assert/strict'
 import { concatBytes, crc32, ok } from '../../platform/base/index.ts'
 import type { Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
@@ -7,7 +7,6 @@ import { digestsOf } from './digests.ts'
 import { knowsVersions, MemorySpace } from './memory-space.testkit.ts'
 import type { Context } from './service-types.ts'
 
-/** A space whose blobs have their content. */
 export function contentSpace(): {
   readonly space: MemorySpace
   readonly context: Context
@@ -55,7 +54,7 @@ export function contentSpace(): {
   return { space, context, blob }
 }
 
-/** Reads the whole content of an answer. */
+/** Reads a response's whole body. */
 export function contentIn({ body, content }: Pick<Answer, 'body' | 'content'>): Uint8Array {
   const pieces = [body]
   const readOn = (): void =>

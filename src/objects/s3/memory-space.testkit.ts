@@ -1,6 +1,6 @@
 /**
- * The space of files in memory, for tests of what happens at the same time. Questions wait until `step` answers one of them, so that a test
- * decides their order. An answer can be lost, and then nobody knows whether the transaction has taken effect.
+ * An in-memory object metadata space for concurrency tests. Requests queue until `step` runs one, so the test controls
+ * their order. A request or its response can be lost.
  */
 import { failure, fromLatin1, latin1, ok, toHex } from '../../platform/base/index.ts'
 import type { BlobName, Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
@@ -23,7 +23,7 @@ import { rememberKept } from './versions/kept-buckets.ts'
 import { createLines } from './versions/lines.ts'
 import { blobKey, shardKey } from '../metadata/index.ts'
 
-/** A cluster in which nobody has to log in. */
+/** A cluster with auth disabled. */
 export const NO_USERS: FileUsers = {
   learn: (_untilMs, done) => done(ok()),
   areNeeded: () => false,
@@ -34,7 +34,7 @@ export const NO_USERS: FileUsers = {
   number: (_name, _deadlineMs, done) => done({ ok: false, error: failure('invalid-request', 'there is no such user') }),
 }
 
-/** What operations need besides, in a cluster whose servers all know versions. */
+/** The versioning part of an operation's context, for a cluster whose feature level supports it. */
 export const knowsVersions = (): Pick<Context, 'kept' | 'lines' | 'rules' | 'dayMs' | 'needVersions'> => ({
   kept: rememberKept(),
   lines: createLines(),
@@ -65,7 +65,7 @@ export class MemorySpace {
       }),
   }
 
-  /** Every blob has a record until it is given up, as in the cluster, and content is not kept at all. */
+  /** A fake blob store: each blob has a record until it is abandoned, but content is discarded. */
   readonly blobs: Blobs = {
     begin: () => ({
       waitingBytes: 0,
@@ -78,10 +78,10 @@ export class MemorySpace {
     read: () => ({ next: (done) => done(ok(new Uint8Array())), close() {} }),
   }
 
-  /** Whether a blob whose shard has moved can be written again. */
+  /** Whether re-replication succeeds for a blob whose placement group has moved. */
   canCopy = true
 
-  /** Returns a new blob that no transaction keeps yet. */
+  /** Returns a new, uncommitted blob. */
   blob(sizeBytes = 9): WrittenBlob {
     const blob = {
       shard: 0,
@@ -92,7 +92,7 @@ export class MemorySpace {
     return { ...blob, sizeBytes, copies: [], shardRevision: this.#kvs.get(latin1(shardKey(0)))?.modRevision ?? 0 }
   }
 
-  /** Returns another space with the same records, so that many trials can begin with them. */
+  /** Clones the space, so that many trials can start from the same records. */
   copy(): MemorySpace {
     const other = new MemorySpace()
     for (const [key, stored] of this.#kvs) other.#kvs.set(key, stored)
@@ -105,22 +105,22 @@ export class MemorySpace {
     return this.#waiting.length
   }
 
-  /** Answers one question. */
+  /** Runs one queued request. */
   step(which: number, fate: Fate = 'answered'): void {
     this.#waiting.splice(which, 1)[0]?.(fate)
   }
 
-  /** Answers all questions in their order, also those that follow from the answers. */
+  /** Runs all queued requests in order, including those that they trigger. */
   settle(): void {
     while (this.#waiting.length > 0) this.step(0)
   }
 
-  /** All keys that begin with this text, with their values. */
+  /** Returns all keys and values under a prefix. */
   under(prefix: string): readonly (readonly [key: string, value: Uint8Array])[] {
     return this.#sorted().flatMap(([key, { value }]) => (key.startsWith(prefix) ? [[key, value] as const] : []))
   }
 
-  /** Writes the blob again if its shard has changed. */
+  /** Rewrites the blob if its placement group has changed. */
   #secure(blob: WrittenBlob, done: (blob: WrittenBlob | undefined) => void): void {
     this.#waiting.push(() => {
       const isThere = this.#kvs.has(latin1(blobKey(blob)))

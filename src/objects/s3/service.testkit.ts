@@ -1,7 +1,6 @@
 /**
- * One server of this room with its space, its disks and its clock in memory. Requests come signed, as a program sends
- * them, and run to their end at once. Each of them is held to what all requests promise: one answer, questions to the
- * space that it can take and that end in time, and nothing that stays open afterwards.
+ * An in-memory S3 server for tests. Signed requests run to completion synchronously. Each is checked for exactly one
+ * response, metadata requests within limits and deadlines, and no leaked resources.
  */
 import assert from 'node:assert/strict'
 import { concatBytes, EMPTY, ok, type Result, text, utf8 } from '../../platform/base/index.ts'
@@ -17,18 +16,18 @@ import { decodeUploadedPart } from './uploads/records.ts'
 import { type Element, readXml } from './xml.ts'
 
 export const HOST = 'files.test'
-/** Longer content goes into blobs. */
+/** Larger objects go into blobs. */
 const INLINE_BYTES = 8
 
 export type Sent = {
   readonly body?: string | Uint8Array
   readonly fields?: Readonly<Record<string, string>>
   readonly key?: string
-  /** The path has its signature already, or the request has none. */
+  /** Do not sign: the path is presigned, or the request is anonymous. */
   readonly isUnsigned?: boolean
 }
 export type Heard = {
-  /** The status, and S3's code behind it if the answer has one. `0` if the connection was reset. */
+  /** The HTTP status and the S3 error code, if any. `0` if the connection was reset. */
   readonly outcome: string
   readonly fields: Readonly<Record<string, string>>
   readonly body: Uint8Array
@@ -36,7 +35,7 @@ export type Heard = {
   readonly wasAskedForBody: boolean
 }
 
-/** Returns the texts of all elements at a path such as `Contents/Key`. */
+/** Returns the text of all XML elements at a path such as `Contents/Key`. */
 export function textsIn({ body }: Pick<Heard, 'body'>, path: string): readonly string[] {
   const root = readXml(body)
   let found: readonly Element[] = [root.ok ? root.value : assert.fail(text(body))]
@@ -49,7 +48,7 @@ export function valueOf<T>(result: Result<T, { readonly message: string }>): T {
   return result.ok ? result.value : assert.fail(result.error.message)
 }
 
-/** The body that switches versions on or off. */
+/** A PutBucketVersioning request body. */
 export const switching = (status: string): Sent => ({
   body: `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`,
 })
@@ -57,11 +56,11 @@ export const switching = (status: string): Sent => ({
 export class Service extends Surroundings {
   readonly files: Files
   readonly counts: RequestCounts
-  /** The access key with which requests are signed unless they name another one. */
+  /** The default access key for signing requests. */
   key = ''
   readonly refusedUploads: string[] = []
 
-  /** A server that is made from another one has the same records: a copy of them, or the very same space. */
+  /** With `from`, the server starts with a clone of that server's records, or shares `space` if given. */
   constructor(from?: Service, space?: MemorySpace) {
     super(from, space)
     this.key = from?.key ?? ''
@@ -97,7 +96,7 @@ export class Service extends Surroundings {
     return service
   }
 
-  /** Begins a request such as `GET /photos/cat`. Its client is slow: it has to read each piece before the next one. */
+  /** Starts a request such as `GET /photos/cat`, from a slow client that applies backpressure on every write. */
   open(line: string, { fields = {}, key = this.key, isUnsigned }: Sent = {}): Opened {
     const [method = '', path = ''] = line.split(' ')
     this.leastRevision = this.store.revision()
@@ -169,14 +168,14 @@ export class Service extends Surroundings {
     }
   }
 
-  /** Makes a request that must succeed. */
+  /** Sends a request and asserts a 2xx status. */
   must(line: string, sent: Sent = {}): Heard {
     const heard = this.ask(line, sent)
     assert.match(heard.outcome, /^2/, `${line}: ${heard.text}`)
     return heard
   }
 
-  /** Makes a call of `skein.v1.Files`, and returns its answer or the code of its failure. */
+  /** Calls a `skein.v1.Files` RPC, and returns its response or error code. */
   call(path: string, message: Uint8Array, metadata: Readonly<Record<string, string>> = {}): Uint8Array | string {
     const told: (Uint8Array | string)[] = []
     const call: Partial<Call> = {
@@ -191,13 +190,13 @@ export class Service extends Surroundings {
     return told[0] ?? ''
   }
 
-  /** Makes a call about buckets, keys or rights that must succeed. */
+  /** Calls a bucket, access key or grant RPC, and asserts success. */
   entries(name: keyof typeof FILES_PATHS, asked: object = {}, user: string = 'root'): readonly FilesEntry[] {
     const told = this.call(FILES_PATHS[name], encodeFilesRequest({ name: '', user: '', right: 0, ...asked }), { user })
     return typeof told === 'string' ? assert.fail(`${name}: ${told}`) : valueOf(decodeFilesResponse(told)).entries
   }
 
-  /** Each blob is named once: by a version, by an upload, or among those that are to be removed. */
+  /** Asserts that each blob is referenced exactly once: by a version, a multipart upload or a garbage entry. */
   checkBlobs(): void {
     const lists = [LISTS, NAMED_LISTS, GARBAGE].flatMap((prefix) => this.space.under(prefix))
     const named = [
@@ -217,7 +216,7 @@ export type Opened = {
     readonly ends: ('end' | 'abort')[]
     isAsked: boolean
     isPaused: boolean
-    /** Whether the client reads what it is sent. */
+    /** Whether the client reads the response. */
     reads: boolean
   }
 }

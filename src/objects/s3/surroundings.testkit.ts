@@ -1,4 +1,4 @@
-/** What a server of this room has around it, in memory: the space, disks, a clock and users. Tests can break each. */
+/** In-memory dependencies of the S3 service, with fault injection: metadata space, disks, clock and users. */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { concatBytes, crc32, EMPTY, err, failure, latin1, ok } from '../../platform/base/index.ts'
@@ -24,20 +24,20 @@ export class Surroundings {
   readonly store: Store
   readonly blobs: Blobs
   readonly fileUsers: FileUsers
-  /** The time, and how far the wall clock is ahead of the monotonic one. */
+  /** The monotonic time, and the wall clock's offset from it. */
   nowMs = 0
   offsetMs: number = NOON_MS
-  /** The users by their numbers, which begin with 1. Undefined if nobody has to log in. */
+  /** User names, numbered from 1. Undefined if auth is disabled. */
   users: (string | undefined)[] | undefined
-  /** What the rest of the server answers if it is asked to make the space, or about users, versions and holds. */
+  /** Injected failures for creating the space, user lookups, and the versioning and pin feature checks. */
   readonly troubles: Partial<Record<'prepare' | 'learn' | 'number' | 'versions' | 'holds', Failure>> = {}
-  /** No read may be from before this revision, because it would miss what was answered. */
+  /** The lowest revision that a read may use without missing an acknowledged write. */
   leastRevision = 0
-  /** What is wrong with the disks. */
+  /** The injected disk fault. */
   disks: 'well' | 'unreadable' | 'full' | 'gone' = 'well'
-  /** Is called before the space answers a question, and says what becomes of it. */
+  /** Called before each metadata request. Decides whether the request or its response is lost. */
   onQuestion: () => Fate | void = () => {}
-  /** Is called with the key of each record that the space has answered with. */
+  /** Called with the key of each record that a read returns. */
   onRecord: (key: string) => void = () => {}
   readonly #contents: Map<string, Uint8Array>
   readonly #turns: (() => void)[] = []
@@ -58,12 +58,12 @@ export class Surroundings {
     this.fileUsers = this.#users()
   }
 
-  /** How many timers and readings of blobs are open. */
+  /** The number of pending timers. */
   get timers(): number {
     return this.#timers.size
   }
 
-  /** How many blobs were begun, and have neither been finished nor dropped, nor have failed. */
+  /** The number of blob writes still open. */
   get unfinished(): number {
     return this.#writings.size
   }
@@ -76,7 +76,7 @@ export class Surroundings {
     for (this.space.settle(); this.#turns.length > 0; this.space.settle()) this.#turns.shift()?.()
   }
 
-  /** Lets time pass, and runs the timers that end in it. */
+  /** Advances the clock and fires due timers. */
   pass(ms: number): void {
     const endMs = this.nowMs + ms
     for (this.settle(); ; this.settle()) {
@@ -89,7 +89,7 @@ export class Surroundings {
     this.nowMs = Math.max(this.nowMs, endMs)
   }
 
-  /** Writes a record past all calls, as damage or another version would. */
+  /** Writes a raw record, to simulate corruption or another release. */
   plant(key: Uint8Array, value: Uint8Array): void {
     this.space.store.commit({ compare: [], success: [putting(key, value)], failure: [] }, { untilMs: 0 }, () => {})
     this.space.settle()
@@ -155,7 +155,7 @@ export class Surroundings {
     }
   }
 
-  /** The disks are slow too: they have room for the next piece only in the next turn. */
+  /** The fake disks apply backpressure: they accept one write per turn. */
   #blobs(): Blobs {
     const { space } = this
     const keep = (blob: WrittenBlob, bytes: Uint8Array): WrittenBlob => (this.#contents.set(blob.id, bytes), blob)
@@ -183,7 +183,7 @@ export class Surroundings {
           },
           drop: () => {
             this.#writings.delete(pieces)
-            // In a cluster a finished blob that nothing keeps ends with its lease, some minutes later.
+            // In a real cluster, an uncommitted blob expires with its lease some minutes later.
             if (written !== undefined) space.blobs.giveUp(written)
           },
         }
@@ -207,7 +207,7 @@ export class Surroundings {
     }
   }
 
-  /** The caller's name stands in the metadata as `user`. `root` and `admin` may do everything. */
+  /** The caller is the `user` metadata entry. `root` and `admin` have all permissions. */
   #users(): FileUsers {
     const isRoot = (name: string | undefined): boolean => name === 'root' || name === 'admin'
     const nameOf = (number: number): string | undefined => this.users?.[number - 1]
@@ -237,7 +237,7 @@ const FULL = failure('disk-full', 'the disk is full')
 const GONE = failure('unreachable', 'the disk is gone')
 const NO_USER = failure('invalid-request', 'there is no such user')
 
-/** The space refuses a transaction that writes a key twice, so this does as well. */
+/** Returns a transaction's operation count. Like the real space, rejects one that writes a key twice. */
 function sizeOf({ compare, success, failure: otherwise }: TxnRequest): number {
   const written = success.flatMap((one) => (one.type === 'put' ? [latin1(one.put.key)] : []))
   const deleted = success.flatMap((one) => (one.type === 'deleteRange' ? [latin1(one.deleteRange.key)] : []))

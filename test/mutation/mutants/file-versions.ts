@@ -136,7 +136,7 @@ export const FILE_VERSION_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/s3/checking.test.ts',
-      name: 'every file that is lost or endangered is named once, in pages that come in time',
+      name: 'every lost or at-risk object is reported once, in pages that meet their deadline',
     },
   },
 ]
