@@ -5,14 +5,11 @@ import { runInNewContext } from 'node:vm'
 import { toBytes, withBytes } from './bytes.ts'
 import { codecs, encodeValue } from './codec.ts'
 
-/**
- * `Buffer.from` returns such an object in a test with jsdom: its class is called Uint8Array, but is not the one of this
- * module.
- */
+/** A cross-realm Uint8Array, like those from `Buffer.from` under jsdom. */
 const foreign = runInNewContext('new Uint8Array([0, 104, 105, 0]).subarray(1, 3)') as Uint8Array
 const hi = new TextEncoder().encode('hi')
 
-test('bytes of another Uint8Array class are bytes, over the same memory', () => {
+test('accepts a cross-realm Uint8Array without copying', () => {
   assert.notEqual(Object.getPrototypeOf(foreign), Uint8Array.prototype)
   const bytes = toBytes('the key', foreign)
   assert.ok(bytes instanceof Uint8Array)
@@ -22,12 +19,12 @@ test('bytes of another Uint8Array class are bytes, over the same memory', () => 
   assert.deepEqual(withBytes({ success: [{ value: foreign, lease: 1n }] }), { success: [{ value: hi, lease: 1n }] })
 })
 
-test('codecs take them and may return them', () => {
+test('codecs accept and may return cross-realm arrays', () => {
   assert.deepEqual(encodeValue(codecs.bytes, hi, foreign), hi)
   assert.deepEqual(encodeValue({ name: 'own', encode: () => foreign, decode: () => 0 }, hi, 0), hi)
 })
 
-test('other views of memory are refused, and errors of another class are quoted by their message', () => {
+test('rejects other buffer views, and quotes cross-realm errors by message', () => {
   for (const value of [new Uint16Array(2), new DataView(new ArrayBuffer(2)), new ArrayBuffer(2), [1, 2]])
     assert.throws(() => toBytes('the key', value), { code: 'invalid-request' })
   const failing = {

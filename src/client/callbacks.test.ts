@@ -1,4 +1,4 @@
-/** What functions of the application throw changes nothing of what the client does, whatever it is that they throw. */
+/** Tests that exceptions from application callbacks never affect the client. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { asViolation, callback, messageOf } from '../platform/base/index.ts'
@@ -29,7 +29,7 @@ test('everything that can be thrown has a message', () => {
   assert.equal(messageOf(new TypeError('')), 'TypeError')
 })
 
-test('a function that throws again and again is told of less and less often', () => {
+test('warnings about a repeatedly throwing callback are rate-limited', () => {
   const told: string[] = []
   const call = callback((code, message) => void told.push(`${code}: ${message}`), 'the logger', thrower('closed'))
   for (let i = 0; i < 100; i++) call()
@@ -40,7 +40,7 @@ test('a function that throws again and again is told of less and less often', ()
   ])
 })
 
-story('a worker goes on although its onError throws', async ({ simulation, clients: [client], warnings }) => {
+story('a worker continues if its onError throws', async ({ simulation, clients: [client], warnings }) => {
   const jobs = client.queue('jobs', codecs.text)
   const done: string[] = []
   const kinds = [...unreadable().map(thrower), (): unknown => Promise.reject(new Error('the log is closed'))]
@@ -62,7 +62,7 @@ story('a worker goes on although its onError throws', async ({ simulation, clien
   }
 })
 
-story('calls and followed values go on although those who hear of them throw', async (it) => {
+story('calls and follow continue if their callbacks throw', async (it) => {
   const { simulation, cluster, clients, warnings } = it
   const warn = (code: string, message: string): void => void (warnings as string[]).push(`${code}: ${message}`)
   for (const thrown of unreadable()) {
@@ -98,7 +98,7 @@ story('a codec may throw anything, and the error names the key', async ({ client
   }
 })
 
-story('a session is stored although the answer to it throws', async ({ simulation, clients: [client], warnings }) => {
+story('a session is stored even if its callback throws', async ({ simulation, clients: [client], warnings }) => {
   const store = sessionStore(Object, client)
   store.set('ann', { cookie: { originalMaxAge: 60_000 } }, thrower(undefined))
   await simulation.sleep(500)

@@ -1,4 +1,4 @@
-/** The client's promises in the simulated world, while servers crash and connections break. */
+/** Tests the client's guarantees in the simulator, under crashes and broken connections. */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { EMPTY, SkeinError, text, utf8 } from '../platform/base/index.ts'
@@ -17,8 +17,8 @@ const PAUSE_MS = 40
 type Tally = { acknowledged: number; readonly failures: string[] }
 
 /**
- * Each writer puts to its own key until the time is over, and notes failures. It pauses between writes, which saves the
- * simulator nine tenths of the work, and faults still hit some writes.
+ * Puts to one key until the deadline, recording failures. The pauses cut simulation cost by 90%, and faults still hit
+ * some writes.
  */
 async function write(simulation: Simulation, client: Client, key: Uint8Array, tally: Tally): Promise<void> {
   for (let i = 0; simulation.nowMs <= RUN_MS; i++) {
@@ -121,7 +121,7 @@ describe('client in the simulated world', () => {
   })
 })
 
-test('a transaction that only reads sees all that was written before, wherever it is asked, and takes no place in the log', async () => {
+test('a read-only transaction is linearizable on any server, and appends no log entry', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 3)
   await simulation.runAsync(async () => {
@@ -151,7 +151,7 @@ test('a transaction that only reads sees all that was written before, wherever i
   })
 })
 
-test('an endpoint that is none is refused at once, with what to write', () => {
+test('a malformed endpoint is rejected at once, with the correct form', () => {
   const { world } = createSimulation({ seed: 1, yieldMacrotask }).process('client')
   const cases: readonly [endpoint: string, message: RegExp][] = [
     ['localhost', /"localhost" is not an endpoint; write HOST:PORT/],
@@ -170,7 +170,7 @@ test('an endpoint that is none is refused at once, with what to write', () => {
   assert.throws(() => connectClient(world, { endpoints: noList }), /a list of endpoints, for instance endpoints: \['/)
 })
 
-test('endpoints of a list that was split at its commas have no spaces any more', async () => {
+test('endpoints are trimmed of whitespace', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 3)
   const { world } = simulation.process('client')
@@ -185,7 +185,7 @@ test('endpoints of a list that was split at its commas have no spaces any more',
   })
 })
 
-test('metadata is sent whatever the case of its names, and refused at once where it cannot be', async () => {
+test('metadata names are case-insensitive, and invalid metadata is rejected at once', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 1)
   const { world } = simulation.process('client')

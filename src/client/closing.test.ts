@@ -1,13 +1,11 @@
-/**
- * If a client is closed, everything that waits at it fails and nothing goes on. Otherwise the process would never end.
- */
+/** Tests that closing a client fails all waits and stops all work, so that the process can exit. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimCluster, createSimulation } from '../lab/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 import { codecs, connectClient } from './index.ts'
 
-test('who waits without a lease is told when the client is closed', async () => {
+test('waits without a lease fail when the client closes', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 1)
   await simulation.runAsync(async () => {
@@ -32,7 +30,7 @@ test('who waits without a lease is told when the client is closed', async () => 
   })
 })
 
-test('idle workers stop when the client is closed, and so do those that come later', async () => {
+test('closing the client stops idle workers, and any started later', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 3)
   await simulation.runAsync(async () => {

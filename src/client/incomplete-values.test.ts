@@ -1,6 +1,4 @@
-/**
- * Values that would be stored as `{}` although they have content: promises are refused, and the loss of others is told.
- */
+/** Tests values that JSON would store as `{}`: promises are rejected, and others cause a warning. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { jsonLossIn } from '../platform/base/index.ts'
@@ -10,7 +8,7 @@ import { story } from './simulated.testkit.ts'
 
 type Account = { readonly balance: number }
 
-test('only what JSON loses counts', () => {
+test('only values that JSON loses are flagged', () => {
   class Plain {
     readonly id = 1
   }
@@ -39,7 +37,7 @@ test('only what JSON loses counts', () => {
   assert.equal(jsonLossIn(both)?.name, 'Promise')
 })
 
-story('a promise is refused before anything is written, wherever a value can be given', async (it) => {
+story('a promise is rejected as a value everywhere, before anything is written', async (it) => {
   const { simulation, clients } = it
   const [client] = clients
   const accounts = client.with({ codec: codecs.json(), prefix: 'account/' })
@@ -48,7 +46,7 @@ story('a promise is refused before anything is written, wherever a value can be 
   const none = (): never => Promise.reject(new Error('the database is away')) as never
   const jobs = client.queue('jobs', codecs.json())
   const texts = client.with({ codec: codecs.text })
-  /** As many libraries for databases have it: the query begins when somebody waits for it. */
+  /** A lazy thenable, like many database libraries' queries. */
   const query = Object.fromEntries(new Map([['then', () => assert.fail('a query began')]]))
   const stored = async (value: unknown): Promise<void> =>
     new Promise((resolve, reject) =>
@@ -78,17 +76,17 @@ story('a promise is refused before anything is written, wherever a value can be 
     assert.deepEqual((await accounts.get('ann'))?.value, before, String(write))
   }
   assert.deepEqual([await jobs.size(), await client.get('session/ann')], [0, undefined])
-  // None of the promises above may end the process later.
+  // None of these promises may cause an unhandled rejection later.
   await simulation.sleep(100)
 })
 
-story('a codec whose own work is not done yet is refused', async ({ clients: [client] }) => {
+story('an asynchronous codec is rejected', async ({ clients: [client] }) => {
   const late = { name: 'late', encode: async () => Promise.reject(new Error('x')), decode: () => 'x' }
   const view = client.with({ codec: late as unknown as Codec<string> })
   await assert.rejects(view.put('a', 'b'), { code: 'codec-failed', message: /it returned object, not a Uint8Array/ })
 })
 
-story('a Map, a Set and an error are stored as before, and a warning says as what', async (it) => {
+story('a Map, Set or Error is stored lossily, with a warning', async (it) => {
   const { clients, cluster, simulation, warnings } = it
   const [client] = clients
   const values = client.with({ codec: codecs.json() })
@@ -112,7 +110,7 @@ story('a Map, a Set and an error are stored as before, and a warning says as wha
   const naive: Codec<unknown> = { ...entries, encode: (value) => codecs.text.encode(JSON.stringify(value)) }
   await client.with({ codec: naive }).put('b', new Set([1]))
   assert.equal(warnings.length, told + 1)
-  // Nobody listens in a simulated world, and nothing else changes.
+  // The simulated World has no warning handler, which changes nothing else.
   const { world } = simulation.process('eve')
   const eve = connectClient(world, { endpoints: cluster.endpoints })
   await eve.with({ codec: codecs.json() }).put('c', new Map())

@@ -1,6 +1,4 @@
-/**
- * An option that a function does not have is named in a warning, with the right one, and the call goes on without it.
- */
+/** Tests that an unknown option causes a warning that suggests the right name, and is otherwise ignored. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { unknownOption } from '../platform/base/index.ts'
@@ -8,10 +6,10 @@ import type { Client } from './index.ts'
 import { checkClientOptions, codecs, sessionStore } from './index.ts'
 import { story } from './simulated.testkit.ts'
 
-/** Programs in JavaScript may give anything. */
+/** Bypasses the type checker, as JavaScript callers do. */
 const wrong = (options: object): never => options as never
 
-story('a schedule with an unknown field is refused, because the job would come at the wrong time', async (it) => {
+story('a schedule with an unknown field is rejected', async (it) => {
   const jobs = it.clients[0].queue('jobs', codecs.text)
   const cron = '0 9 * * *'
   const schedules = [
@@ -26,7 +24,7 @@ story('a schedule with an unknown field is refused, because the job would come a
     })
 })
 
-story('functions of every kind name the option that was meant', async ({ clients: [client], warnings }) => {
+story('every kind of method suggests the intended option', async ({ clients: [client], warnings }) => {
   const texts = client.with({ codec: codecs.text })
   const jobs = client.queue('jobs', codecs.text)
   await client.spaces.create('carts', { kind: 'available' })
@@ -91,7 +89,7 @@ story('functions of every kind name the option that was meant', async ({ clients
     assert.equal(warnings.length, before + 1, String(warnings.slice(before)))
   }
   assert.equal((await texts.get('a'))?.value, 'b')
-  // Options that are right, or left out, are told to nobody.
+  // Valid or absent options cause no warning.
   const before = warnings.length
   await client.put('a', 'b', { ttlSeconds: 5, timeoutMs: 1_000 })
   await texts.put('a', 'b', { previous: true, ttlSeconds: 5 })
@@ -103,7 +101,7 @@ story('functions of every kind name the option that was meant', async ({ clients
   assert.deepEqual(warnings.slice(before), [])
 })
 
-test('a new client names them as well', () => {
+test('warns about unknown client and TLS options', () => {
   const told: string[] = []
   checkClientOptions(wrong({ endpoints: ['a:1'], servers: ['b:1'] }), (_code, message) => void told.push(message))
   const tls = { caFile: 'ca.pem', files: { cafile: 'ca.pem' } }
@@ -118,7 +116,7 @@ test('a new client names them as well', () => {
   ])
 })
 
-test('the right name is found by what it means, and none is made up', () => {
+test('suggests a name by meaning, and none if nothing matches', () => {
   const names = ['ttlSeconds', 'timeoutMs', 'signal']
   const meant = ['ttl', 'TTL', 'ttlMs', 'maxAge', 'ttlSecond', 'timeout', 'AbortSignal', 'colour']
   const told = meant.map((name) => unknownOption('f', { [name]: 1 }, names)?.split('; ')[1])

@@ -1,4 +1,4 @@
-/** The sentences about lifecycle rules. */
+/** Tests the descriptions of lifecycle rules. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { describeExpirations, describeRule } from './retention-text.ts'

@@ -1,14 +1,14 @@
-/** Names that UTF-8 cannot hold: nothing new is written under them, and what is there can be read and deleted. */
+/** Tests names with lone surrogates: writes are rejected, but reads and deletions work. */
 import assert from 'node:assert/strict'
 import { codecs } from './index.ts'
 import { story } from './simulated.testkit.ts'
 
 const [ANN, BOB] = ['Ann 🎉', 'Ann 🚀'].map((name) => name.slice(0, 5)) as [string, string]
-/** This is what both became. */
+/** Both names encode to this. */
 const STORED = 'Ann \uFFFD'
 const REFUSED = { code: 'invalid-request', message: /half a character.*UTF-8 cannot hold it/ }
 
-story('writes, locks and limits with half an emoji in their names are refused', async ({ clients: [client] }) => {
+story('rejects writes, locks and limits whose names have a lone surrogate', async ({ clients: [client] }) => {
   const texts = client.with({ codec: codecs.text })
   await client.spaces.create('carts', { kind: 'available' })
   await client.spaces.createWide('users')
@@ -47,11 +47,11 @@ story('writes, locks and limits with half an emoji in their names are refused', 
   ]
   for (const call of calls) await assert.rejects(async () => call(), REFUSED, String(call))
   assert.deepEqual((await client.range({ prefix: '' })).kvs, [])
-  // Whole characters are fine, and so is what others have made of half ones.
+  // Well-formed names are accepted, including U+FFFD.
   for (const name of ['Ann 🎉', STORED, 'é', '']) await client.put(`name/${name}`, 'a')
 })
 
-story('what is stored under such a name is read and deleted as before', async ({ clients: [client] }) => {
+story('existing data under such a name can be read and deleted', async ({ clients: [client] }) => {
   const texts = client.with({ codec: codecs.text })
   await client.put(STORED, 'first')
   assert.equal((await texts.get(ANN))?.value, 'first')

@@ -1,4 +1,4 @@
-/** Checks the table of asking.ts with servers that answer as the test says. */
+/** Tests the retry policy table in `asking.ts` against scripted servers. */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
@@ -110,8 +110,8 @@ async function asked(
 
 const servers = (seen: readonly Seen[]): string => seen.map(({ server }) => server).join('')
 
-describe('what the client asks again', () => {
-  test('who is not reached is passed over, by reads and writes', async () => {
+describe('retry policy', () => {
+  test('reads and writes fail over from an unreachable server', async () => {
     for (const writes of [true, false]) {
       const { result, seen } = await asked(writes, {
         a: { who: ETCD, answers: [down] },
@@ -121,7 +121,7 @@ describe('what the client asks again', () => {
     }
   })
 
-  test('a write is not sent again where that is not wanted, and has no session; one that was not taken is', async () => {
+  test('with resendWrites off, a write has no session and is retried only if it had no effect', async () => {
     const b = { who: SKEIN, answers: [ok] }
     const unknown = await asked(true, { a: { who: SKEIN, answers: [lost] }, b }, 5_000, false)
     assert.deepEqual([unknown.result, servers(unknown.seen)], ['outcome-unknown', 'a'])
@@ -130,7 +130,7 @@ describe('what the client asks again', () => {
     assert.deepEqual([taken.result, servers(taken.seen)], ['yes', 'ab'])
   })
 
-  test('nobody is reached: one round, then the error; nobody leads: an election may be under way, so it goes on for a while', async () => {
+  test('fails after one round if all servers are unreachable, but waits out an election if leaderless', async () => {
     const of = async (answer: typeof down): Promise<readonly [unknown, string]> => {
       const { result, seen } = await asked(true, {
         a: { who: SKEIN, answers: [answer] },
@@ -144,7 +144,7 @@ describe('what the client asks again', () => {
     assert.match(seen, /^ab[ab]{2,}$/)
   })
 
-  test('one has no leader and the others are down: that is said, whoever was asked last', async () => {
+  test('reports no-leader rather than unreachable, whichever server was tried last', async () => {
     const alone = { who: SKEIN, answers: [skeinSays('no-leader')] }
     const gone = { who: SKEIN, answers: [down] }
     for (const cluster of [
@@ -155,7 +155,7 @@ describe('what the client asks again', () => {
       assert.equal((await asked(true, cluster)).result, 'no-leader')
   })
 
-  test('a server whose disk is full refuses for itself; where all are full, that is the answer after one round', async () => {
+  test('fails over from a full disk, and reports disk-full after one round if all are full', async () => {
     const full = { who: SKEIN, answers: [skeinSays('disk-full')] }
     const one = await asked(true, { a: full, b: { who: SKEIN, answers: [ok] } })
     assert.equal(one.result, 'yes')
@@ -163,13 +163,13 @@ describe('what the client asks again', () => {
     assert.deepEqual([all.result, all.seen.length], ['disk-full', 2])
   })
 
-  test('a refusal that will pass is asked again after a pause, until it passes or the deadline', async () => {
+  test('retries a transient rejection with backoff until it clears or the deadline passes', async () => {
     for (const refusal of ['too-many-requests', 'transfer-in-progress', 'not-leader']) {
       const answers = [skeinSays(refusal), skeinSays(refusal), ok]
       const { result, seen, tookMs } = await asked(true, { a: { who: SKEIN, answers } })
       assert.deepEqual([result, servers(seen)], ['yes', 'aaa'])
       assert.ok(tookMs > 3)
-      // Nothing took effect, so all attempts are one request.
+      // Nothing was applied, so all attempts share one session and sequence number.
       assert.equal(new Set(seen.map(({ session, sequence }) => `${session} ${sequence}`)).size, 1)
     }
     const { result, tookMs, seen } = await asked(true, { a: { who: SKEIN, answers: [skeinSays('too-many-requests')] } })
@@ -178,13 +178,13 @@ describe('what the client asks again', () => {
     assert.ok(seen.length < 40, `${seen.length} attempts`)
   })
 
-  test('a lost read is asked elsewhere', async () => {
+  test('a lost read is retried on another server', async () => {
     const { result, seen } = await asked(false, { a: { who: ETCD, answers: [lost] }, b: { who: SKEIN, answers: [ok] } })
     assert.deepEqual([result, servers(seen)], ['yes', 'ab'])
     assert.equal(seen[1]?.session, undefined)
   })
 
-  test('a server that resets calls because it has too many of them is given time', async () => {
+  test('backs off from a server that resets calls with ENHANCE_YOUR_CALM', async () => {
     const calm: Ended = { ...lost, status: { code: GRPC_STATUS.resourceExhausted, message: 'ENHANCE_YOUR_CALM' } }
     const read = await asked(false, { a: { who: ETCD, answers: [calm, calm, ok] } })
     assert.deepEqual([read.result, servers(read.seen)], ['yes', 'aaa'])
@@ -193,12 +193,12 @@ describe('what the client asks again', () => {
     assert.equal((await asked(true, { a: { who: ETCD, answers: [calm, ok] } })).result, 'outcome-unknown')
   })
 
-  test('etcd changes its leader: a read is asked again', async () => {
+  test('a read is retried after an etcd leader change', async () => {
     const changed = { who: ETCD, answers: [etcdSays(GRPC_STATUS.unavailable, 'leader changed'), ok] }
     assert.equal((await asked(false, { a: changed })).result, 'yes')
   })
 
-  test('what etcd refuses with a status of trouble on the way', async () => {
+  test('etcd’s definite rejections with status unavailable fail over', async () => {
     const a = { who: ETCD, answers: [etcdSays(GRPC_STATUS.unavailable, 'rpc not supported for learner')] }
     for (const writes of [true, false]) {
       const { result, seen } = await asked(writes, { a, b: { who: ETCD, answers: [ok] } })
@@ -208,7 +208,7 @@ describe('what the client asks again', () => {
     assert.equal((await asked(true, { a: unhealthy })).result, 'unhealthy-cluster')
   })
 
-  test('a write lost at etcd is never asked again', async () => {
+  test('a write lost at etcd is never retried', async () => {
     for (const answer of [
       lost,
       etcdSays(GRPC_STATUS.unavailable, 'request timed out'),
@@ -226,7 +226,7 @@ describe('what the client asks again', () => {
     }
   })
 
-  test('a write that etcd refuses for want of space may have been applied all the same', async () => {
+  test('a write that etcd rejects for quota has an unknown outcome', async () => {
     const full = etcdSays(GRPC_STATUS.resourceExhausted, 'mvcc: database space exceeded')
     const write = await asked(true, { a: { who: ETCD, answers: [full] }, b: { who: ETCD, answers: [ok] } })
     assert.deepEqual([write.result, servers(write.seen)], ['outcome-unknown', 'a'])
@@ -250,7 +250,7 @@ describe('what the client asks again', () => {
     assert.equal((await asked(false, { a: { who: ETCD, answers: [answer] } })).result, 'request-too-large')
   })
 
-  test('a write lost at Skein is asked again under its session and number', async () => {
+  test('a write lost at Skein is retried with the same session and sequence number', async () => {
     for (const answer of [lost, skeinSays('timed-out'), skeinSays('outcome-unknown')]) {
       const { result, seen } = await asked(true, {
         a: { who: SKEIN, answers: [answer] },
@@ -262,7 +262,7 @@ describe('what the client asks again', () => {
     }
   })
 
-  test('and only within the cluster that had it first', async () => {
+  test('a lost write is retried only within the same cluster', async () => {
     const { result, seen } = await asked(true, {
       a: { who: SKEIN, answers: [lost] },
       b: { who: ETCD, answers: [ok] },
@@ -272,7 +272,7 @@ describe('what the client asks again', () => {
     assert.deepEqual([result, servers(seen)], ['yes', 'ad'])
   })
 
-  test('a refusal after a lost attempt says nothing about that one', async () => {
+  test('a rejection after a lost attempt leaves the outcome unknown', async () => {
     const { result, message } = await asked(true, {
       a: { who: SKEIN, answers: [lost] },
       b: { who: SKEIN, answers: [skeinSays('invalid-request')] },
@@ -281,7 +281,7 @@ describe('what the client asks again', () => {
     assert.match(message, /gone; asked again: .*invalid-request/)
   })
 
-  test('while a lost write is open, it goes on until the deadline though nobody is there', async () => {
+  test('a lost write is retried until the deadline, even with all servers down', async () => {
     const { result, tookMs } = await asked(true, { a: { who: SKEIN, answers: [lost, down] } }, 3_000)
     assert.equal(result, 'outcome-unknown')
     assert.ok(tookMs >= 3_000)
@@ -289,27 +289,27 @@ describe('what the client asks again', () => {
     assert.equal(later.result, 'yes')
   })
 
-  test('who does not answer within a second is not waited for, if that is safe', async () => {
+  test('tries another server after a second without a response, if that is safe', async () => {
     const b = { who: SKEIN, answers: [ok] }
     for (const writes of [true, false]) {
       const { result, seen, tookMs } = await asked(writes, { a: { who: SKEIN, answers: [ok], tookMs: 4_000 }, b })
       assert.deepEqual([result, servers(seen)], ['yes', 'ab'])
       assert.ok(tookMs < 1_100, `${tookMs} ms`)
-      // The servers recognise the write that is under way at both.
+      // The servers deduplicate the write that is in flight at both.
       assert.deepEqual({ ...seen[1], server: 'a' }, seen[0])
     }
-    // etcd would carry out the write twice, but can be asked twice for a read.
+    // etcd would apply a write twice, but reads can be duplicated.
     const etcd = { a: { who: ETCD, answers: [ok], tookMs: 4_000 }, b: { who: ETCD, answers: [ok] } }
     assert.deepEqual(servers((await asked(true, etcd)).seen), 'a')
     assert.deepEqual(servers((await asked(false, etcd)).seen), 'ab')
   })
 
-  test('a write that is refused while it is under way elsewhere has the last word from there', async () => {
+  test('a rejected write waits for the outcome of an attempt still in flight', async () => {
     const refusal = skeinSays('invalid-request')
     const b = { who: SKEIN, answers: [refusal] }
     const done = await asked(true, { a: { who: SKEIN, answers: [ok], tookMs: 1_300 }, b })
     assert.deepEqual([done.result, servers(done.seen)], ['yes', 'ab'])
-    // Both refuse it, so it certainly had no effect.
+    // Both reject it, so it certainly had no effect.
     const refused = await asked(true, { a: { who: SKEIN, answers: [refusal], tookMs: 1_300 }, b })
     assert.equal(refused.result, 'invalid-request')
     const open = await asked(true, { a: { who: SKEIN, answers: [ok], tookMs: 4_000 }, b })
@@ -318,7 +318,7 @@ describe('what the client asks again', () => {
     assert.ok(open.tookMs < 2_000, `${open.tookMs} ms`)
   })
 
-  test('a session that the cluster has forgotten is replaced, where nothing was lost', async () => {
+  test('a stale session is replaced if no attempt was lost', async () => {
     const { result, seen } = await asked(true, { a: { who: SKEIN, answers: [skeinSays('session-stale'), ok] } })
     assert.deepEqual([result, servers(seen)], ['yes', 'aa'])
     assert.notEqual(seen[0]?.session, seen[1]?.session)
@@ -328,7 +328,7 @@ describe('what the client asks again', () => {
     assert.deepEqual([always.result, servers(always.seen)], ['session-stale', 'aaaa'])
   })
 
-  test('an answer is final', async () => {
+  test('a definitive error is not retried', async () => {
     for (const code of ['invalid-request', 'compacted', 'request-too-large', 'space-unknown', 'disk-full']) {
       const { result, seen } = await asked(true, { a: { who: SKEIN, answers: [skeinSays(code), ok] } })
       assert.deepEqual([result, servers(seen)], [code, 'a'])
@@ -336,7 +336,7 @@ describe('what the client asks again', () => {
   })
 })
 
-test('calls that gave up in a storm leave no debt: the next one is asked again at once', async () => {
+test('calls abandoned in a retry storm leave no debt in the retry budget', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { world } = simulation.process('client')
   let refusals = Number.POSITIVE_INFINITY
@@ -378,7 +378,7 @@ test('calls that gave up in a storm leave no debt: the next one is asked again a
   })
 })
 
-test('after a moment in which all calls were late, a lost one is asked again at once', async () => {
+test('after a stall that delayed all calls, a lost one is retried at once', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { world } = simulation.process('client')
   const stallMs = 2_000
@@ -416,7 +416,7 @@ test('after a moment in which all calls were late, a lost one is asked again at 
   })
 })
 
-test('who waits for a token waits no longer than the call may take, nor after its signal', async () => {
+test('waiting for a token respects the call’s deadline and signal', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { world } = simulation.process('client')
   await simulation.runAsync(async () => {

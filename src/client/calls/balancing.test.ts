@@ -1,6 +1,4 @@
-/**
- * Balancing in a simulated cluster: what calls cost while a server is slow, paused or cut off, and after it is back.
- */
+/** Tests load balancing in a simulated cluster with a slow, paused or partitioned server. */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { SkeinError } from '../../platform/base/index.ts'
@@ -18,11 +16,10 @@ describe('balancing', () => {
     test(`a paused server costs nobody their timeout, and after a moment nothing at all (seed ${seed})`, async () => {
       await tell(seed, { timeoutMs: 2_000 }, async (client, cluster, simulation) => {
         const paused = followerOf(cluster)
-        // This is like SIGSTOP: the server takes what is sent, and answers nothing.
+        // Like SIGSTOP: the server receives but never responds.
         simulation.partition(paused, 'client', { oneWay: true })
         const both = async (i: number): Promise<unknown> => Promise.all([client.get('warm1'), client.put(`p${i}`, 'x')])
-        // The first caller that meets the server finds out that it is paused. A probe finds out when it is back, so
-        // nobody else has to.
+        // Only the first caller pays for detecting the pause; a probe detects the recovery.
         let slow = 0
         for (let i = 0; i < 440; i++) {
           const tookMs = await longest(simulation, 1, async () => both(i))
@@ -35,7 +32,7 @@ describe('balancing', () => {
     })
   }
 
-  test('a server that is paused before there is a connection is passed over as well', async () => {
+  test('fails over from a server that is paused before connecting', async () => {
     const simulation = createSimulation({ seed: 5, yieldMacrotask })
     const cluster = createSimCluster(simulation, 3)
     await simulation.runAsync(async () => {
@@ -52,14 +49,14 @@ describe('balancing', () => {
     })
   })
 
-  test('a server that is back is asked again', async () => {
+  test('a recovered server is used again', async () => {
     await tell(4, {}, async (client, cluster, simulation) => {
       const paused = followerOf(cluster)
       simulation.partition(paused, 'client', { mode: 'reset' })
       await longest(simulation, 40, async () => client.get('warm1'))
       simulation.heal(paused, 'client')
       await simulation.sleep(20_000)
-      // The other servers are gone, so the one that was away must answer.
+      // The other servers are down, so the recovered one must respond.
       await longest(simulation, 5, async () => client.get('warm1'))
       await simulation.sleep(3_000)
       for (const { name } of cluster.servers)
@@ -68,7 +65,7 @@ describe('balancing', () => {
     })
   })
 
-  test('a paused server: a write to who cannot recognise it again waits, and is never sent twice', async () => {
+  test('a write without a session waits for a paused server, and is never sent twice', async () => {
     await tell(6, { timeoutMs: 1_500, resendWrites: false }, async (client, cluster, simulation) => {
       const paused = followerOf(cluster)
       simulation.partition(paused, 'client', { oneWay: true })
@@ -120,7 +117,7 @@ const picks = ({ balancer }: { balancer: Balancer }, count: number): number[] =>
 }
 
 describe('balancer', () => {
-  test('the quicker of two; the slowest of three is not asked, until what is known of it has faded', () => {
+  test('picks the faster of two, and avoids the slowest of three until its latency decays', () => {
     const made = balancerOf(3)
     for (const [place, latencyMs] of [1, 50, 5].entries()) answer(made, place, latencyMs)
     const [quick, slow, middle] = picks(made, 300) as [number, number, number]
@@ -131,14 +128,14 @@ describe('balancer', () => {
     assert.ok((picks(made, 300)[1] ?? 0) > 0)
   })
 
-  test('what is in flight counts', () => {
+  test('in-flight calls raise a server’s cost', () => {
     const made = balancerOf(2)
     for (const place of [0, 1]) answer(made, place, 10)
     for (let i = 0; i < 5; i++) made.balancer.began(0)
     assert.deepEqual(picks(made, 10), [0, 10])
   })
 
-  test('who fails is left out and probed, for longer each time, and is asked only where all are out', () => {
+  test('a failing server is ejected and probed with backoff, and used only if all are ejected', () => {
     const made = balancerOf(2)
     made.balancer.failed(0)
     assert.deepEqual([picks(made, 10), made.probes], [[0, 10], []])
@@ -161,7 +158,7 @@ describe('balancer', () => {
     assert.deepEqual([made.balancer.healthy[0], picks(made, 10)], [true, [10, 0]])
   })
 
-  test('what fails together is one failure', () => {
+  test('concurrent failures count as one', () => {
     const made = balancerOf(2)
     for (let i = 0; i < 50; i++) made.balancer.failed(0)
     made.wellNow.add(0)
@@ -172,7 +169,7 @@ describe('balancer', () => {
   })
 })
 
-test('budget: it fills by time and by success, and whoever leaves the queue delays nobody', () => {
+test('budget: refills by time and success, and a cancelled waiter delays no one', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('client')
   const budget = createBudget(world, { capacity: 2, perSecond: 10, perSuccess: 0.5 })
@@ -192,7 +189,7 @@ test('budget: it fills by time and by success, and whoever leaves the queue dela
   assert.equal(budget.takeIfThere(), false)
 })
 
-test('hedging: after the 95th percentile, once it is known, and one in ten', () => {
+test('hedging: waits for the p95 once known, and hedges one read in ten', () => {
   const simulation = createSimulation({ seed: 1 })
   const budget = createBudget(simulation.process('client').world, { capacity: 2, perSecond: 0, perSuccess: 0.1 })
   const hedging = createHedging(true, budget)

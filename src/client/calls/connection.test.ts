@@ -8,7 +8,7 @@ import type { Connection, World } from '../../platform/world/index.ts'
 import { connectClient } from '../client.ts'
 import { createServerConnection } from './connection.ts'
 
-test('streams and calls that waited for the connection all begin, whatever their order', async () => {
+test('all calls and streams queued for a connection start, in any order', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const cluster = createSimCluster(simulation, 1)
   const { world } = simulation.process('client')

@@ -1,4 +1,4 @@
-/** Calls for a space go to a server with a copy, and to its leader, wherever that moves. */
+/** Tests that calls for a space are routed to its replicas and leader as these move. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { SimCluster, Simulation } from '../../lab/index.ts'
@@ -24,7 +24,7 @@ type Told = {
   readonly info: () => Promise<SpaceInfo>
 }
 
-/** Starts six servers, and makes a space with three copies. */
+/** Starts six servers, and creates a space with three replicas. */
 async function tell(kind: 'strong' | 'available', story: (told: Told) => Promise<void>): Promise<void> {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const cluster = createSimCluster(simulation, 6)
@@ -74,7 +74,7 @@ async function times(count: number, call: (i: number) => Promise<unknown>): Prom
   for (let i = 0; i < count; i++) await call(i)
 }
 
-test('writes go to the leader of the space, and reads to servers with a copy', async () => {
+test('writes go to the space’s leader, and reads to its replicas', async () => {
   await tell('strong', async ({ client, simulation, asked, info }) => {
     const orders = client.space('orders')
     await times(2, async () => orders.put('a', '0'))
@@ -91,7 +91,7 @@ test('writes go to the leader of the space, and reads to servers with a copy', a
   })
 })
 
-test('writes to `default` go to its leader, also after another one leads, and reads to all servers', async () => {
+test('writes to `default` follow its leader, and reads go to all servers', async () => {
   await tell('strong', async ({ client, cluster, simulation, asked }) => {
     const write = async (): Promise<unknown> => times(60, async (i) => client.put('a', `${i}`))
     await write()
@@ -112,7 +112,7 @@ test('writes to `default` go to its leader, also after another one leads, and re
   })
 })
 
-test('a client that may not repeat writes spreads them over the servers', async () => {
+test('a client without write retries spreads its writes over the servers', async () => {
   await tell('strong', async ({ cluster, simulation }) => {
     const addresses = new Set<string>()
     const tracing = {
@@ -127,7 +127,7 @@ test('a client that may not repeat writes spreads them over the servers', async 
   })
 })
 
-test('calls go on without an error while the copies move and the leader is lost, and follow both', async () => {
+test('calls follow replica moves and a leader failover without errors', async () => {
   await tell('strong', async ({ client, cluster, simulation, asked, info }) => {
     const orders = client.space('orders')
     const before = await info()
@@ -161,7 +161,7 @@ test('calls go on without an error while the copies move and the leader is lost,
   })
 })
 
-test('calls for an available space stay at one server that has a copy', async () => {
+test('calls for an available space stick to one replica', async () => {
   await tell('available', async ({ client, simulation, asked, info }) => {
     const cart = client.space('orders', { kind: 'available' }).set('ann')
     await times(2, async () => cart.add('book'))
@@ -175,7 +175,7 @@ test('calls for an available space stay at one server that has a copy', async ()
   })
 })
 
-test('a watch goes through a server with a copy, so that it needs no other', async () => {
+test('a watch connects to a replica, so that it depends on no other server', async () => {
   await tell('strong', async ({ cluster, simulation, info }) => {
     const watchers = Array.from({ length: 8 }, (_, i) =>
       connectClient(simulation.process(`watcher-${i}`).world, { endpoints: cluster.endpoints }),
@@ -202,10 +202,7 @@ test('a watch goes through a server with a copy, so that it needs no other', asy
   })
 })
 
-/**
- * Asks servers that describe themselves like this where to begin with reads and writes of a space. `etcd` does not know
- * the question, and must not be asked.
- */
+/** The servers picked first for reads and writes, given their `Describe` responses. An `etcd` must not be polled. */
 function chosen(
   servers: readonly (Partial<DescribeResponse> | 'etcd')[],
   space = 'orders',
@@ -239,13 +236,13 @@ function chosen(
   return new Set(Array.from({ length: 50 }, (_, i) => beginning.first(i % 2 === 0)))
 }
 
-test('servers of a version that does not say where copies are may all be asked', () => {
+test('there is no preference among servers too old to report replicas', () => {
   assert.deepEqual(chosen([{}, {}, {}]), new Set([undefined]))
   assert.deepEqual(chosen([{}, { isHere: true }, {}]), new Set([1]))
   assert.deepEqual(chosen([{ isHere: false }, { isHere: true }, { isHere: true, leads: true }]), new Set([2, 1]))
 })
 
-test('any server may be asked about `default`, unless one says that it leads', () => {
+test('there is no preference for `default` unless a server reports that it leads', () => {
   assert.deepEqual(chosen([{}, {}, {}], 'default'), new Set([undefined]))
   assert.deepEqual(chosen(['etcd', 'etcd', 'etcd'], 'default'), new Set([undefined]))
   assert.deepEqual(chosen([{ isHere: true }, {}, {}], 'default'), new Set([undefined]))

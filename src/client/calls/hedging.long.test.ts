@@ -1,4 +1,4 @@
-/** How much hedged reads gain, counted over many seeds. */
+/** Measures the gain from hedged reads over many seeds. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { followerOf, longest, tell } from './balancing.testkit.ts'
@@ -8,7 +8,7 @@ test('hedged reads seldom wait for a slow server', async () => {
   const slowReads = async (seed: number, hedgeReads: boolean): Promise<number> => {
     let count = 0
     await tell(seed, { hedgeReads }, async (client, cluster, simulation) => {
-      // These reads fill the window of the percentile. Before that, more reads may be hedged than the budget replaces.
+      // Fill the percentile's window first; until then hedges can outpace the budget.
       await longest(simulation, 300, async () => client.get('warm1'))
       const slow = followerOf(cluster)
       // For every tenth read the link is slow.
@@ -26,7 +26,6 @@ test('hedged reads seldom wait for a slow server', async () => {
     without += await slowReads(seed, false)
     hedged += await slowReads(seed, true)
   }
-  // Without hedging, the balancer finds out by a slow read. With it, a read can still be slow if earlier ones have used
-  // up the budget for hedging.
+  // Without hedging, the balancer learns only from a slow read. With it, reads are slow only if the budget is spent.
   assert.ok(without >= 5 && hedged <= without / 5, `${without} reads were slow, ${hedged} with hedging`)
 })

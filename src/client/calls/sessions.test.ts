@@ -19,8 +19,8 @@ function takeAll(sessions: Sessions, count: number): Slot[] {
   })
 }
 
-describe('sessions of a client', () => {
-  test('open writes of one session are never as far apart as the cluster remembers', () => {
+describe('client sessions', () => {
+  test('a session’s in-flight writes stay within the cluster’s result window', () => {
     const sessions = open()
     const slots = takeAll(sessions, 5 * RESULTS_PER_SESSION)
     const bySession = new Map<string, number[]>()
@@ -31,7 +31,7 @@ describe('sessions of a client', () => {
       assert.ok(Math.max(...sequences) - Math.min(...sequences) < RESULTS_PER_SESSION)
   })
 
-  test('one write that stays open holds its session back, and others take over', () => {
+  test('a stuck write blocks its session, and other sessions take over', () => {
     const sessions = open()
     const [stuck] = takeAll(sessions, 1) as [Slot]
     for (let i = 0; i < 100; i++) {
@@ -41,7 +41,7 @@ describe('sessions of a client', () => {
     }
   })
 
-  test('one write after another stays in one session', () => {
+  test('sequential writes use one session', () => {
     const sessions = open()
     const used = new Set<string>()
     for (let i = 1; i <= 100; i++) {
@@ -54,7 +54,7 @@ describe('sessions of a client', () => {
     assert.match([...used][0] as string, /^after-7-[0-9a-f]{16}-[0-9a-f]{24}$/)
   })
 
-  test('more open writes than all sessions hold go without one', () => {
+  test('writes beyond the capacity of all sessions get none', () => {
     const sessions = open()
     takeAll(sessions, 64 * RESULTS_PER_SESSION)
     assert.equal(sessions.take(SERVER), undefined)

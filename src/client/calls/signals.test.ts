@@ -4,7 +4,7 @@ import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
 import { createSignals } from './signals.ts'
 
-test('many hear a signal by one listener; who has called off hears nothing, and the last one leaves nothing behind', () => {
+test('callbacks share one listener, which is removed with the last unsubscribe', () => {
   const signals = createSignals()
   const { signal, abort } = bound()
   const told: number[] = []
@@ -18,7 +18,7 @@ test('many hear a signal by one listener; who has called off hears nothing, and 
   signals.on(signal, twice)
   offFirst()
   offFirst()
-  // The first callback takes the second one back.
+  // The first callback unsubscribes the second.
   signals.on(signal, () => offLast())
   const offLast = signals.on(signal, () => void told.push(2))
   abort()

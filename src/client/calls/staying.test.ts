@@ -1,4 +1,4 @@
-/** Which server a client of an available space asks first. */
+/** Tests sticky routing for available spaces. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Balancer } from './balancer.ts'
@@ -8,7 +8,7 @@ import { createStaying } from './staying.ts'
 
 type Known = { healthy: boolean[]; holders: number[]; others: number[] }
 
-/** A client of these servers. `known` can be changed while it lives. */
+/** A routing policy over these servers. Tests may mutate `known`. */
 function clientOf(known: Known, draw = 0): FirstServer {
   const balancer: Partial<Balancer> = {
     pick: () => 0,
@@ -24,7 +24,7 @@ function clientOf(known: Known, draw = 0): FirstServer {
   )
 }
 
-test('a client stays at its server until that one fails, and then at the one that has answered', () => {
+test('sticks to a server until it fails, then to the one that responded', () => {
   const known: Known = { healthy: [true, true, true], holders: [], others: [] }
   const client = clientOf(known, 0.5)
   assert.equal(client.first(true), 1)
@@ -33,13 +33,13 @@ test('a client stays at its server until that one fails, and then at the one tha
   assert.equal(client.first(false), 1)
   known.healthy = [true, false, true]
   assert.equal(client.first(false), 2)
-  // The call went on elsewhere.
+  // The call failed over.
   client.answered?.(0)
   known.healthy = [true, true, true]
   assert.equal(client.first(true), 0)
 })
 
-test('it leaves a server that has no copy, if another one has', () => {
+test('leaves a server without a replica if another has one', () => {
   const known: Known = { healthy: [true, true, true], holders: [], others: [0] }
   const client = clientOf(known)
   assert.equal(client.first(true), 0)
@@ -49,7 +49,7 @@ test('it leaves a server that has no copy, if another one has', () => {
   assert.equal(client.first(true), 0)
 })
 
-test('clients spread over all servers that have a copy, and ask any if none is in use', () => {
+test('clients spread over all replicas, and use any server if none is healthy', () => {
   const known: Known = { healthy: [true, true, true, true], holders: [1, 2, 3], others: [0] }
   const drawn = [0, 0.4, 0.9].map((draw) => clientOf(known, draw).first(true))
   assert.deepEqual(drawn, [1, 2, 3])

@@ -5,7 +5,7 @@ import type { ServerConnection } from './connection.ts'
 import type { StreamServers } from './failover-stream.ts'
 import { createStreamRooms } from './stream-rooms.ts'
 
-test('a hundred streams share a connection, which ends when its last one is released', () => {
+test('a hundred streams share a connection, which closes when the last is released', () => {
   const open = new Set<ServerConnection>()
   const rooms = createStreamRooms({} as StreamServers, () => {
     const connection: Partial<ServerConnection> = { close: () => void open.delete(connection as ServerConnection) }
@@ -19,7 +19,7 @@ test('a hundred streams share a connection, which ends when its last one is rele
   for (const { release } of taken.slice(100, 120)) release()
   assert.ok(open.has(rooms.take().servers.connections[0] as ServerConnection))
   for (const { release } of taken.slice(120)) release()
-  // One stays for the next stream.
+  // One connection is kept for the next stream.
   assert.equal(open.size, 1)
   rooms.close()
   assert.equal(open.size, 0)

@@ -1,4 +1,4 @@
-/** Reads by the servers' clocks go to the leader, which answers them without asking anybody. */
+/** Tests that lease reads go to the leader, which answers without a quorum round trip. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { documentText, EMPTY } from '../../platform/base/index.ts'
@@ -7,9 +7,9 @@ import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Client } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
 
-/** Clients learn within this time who leads, and a leader gets the promises that it has asked for. */
+/** Time for clients to discover the leader, and for it to obtain its lease. */
 const SETTLED_MS = 500
-/** So long after its last word with the others a leader still answers by its clock. */
+/** How long a leader still serves lease reads after losing contact with its followers. */
 const LEASE_MS = 500
 
 for (const space of ['default', 'orders'])

@@ -1,4 +1,4 @@
-/** Refusals say what is wrong and what can be done about it. */
+/** Tests that errors have a specific message and hint. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FAILURES, SkeinError } from '../../platform/base/index.ts'
@@ -41,7 +41,7 @@ const CASES: readonly [what: string, call: (client: Client) => Promise<unknown>,
   ],
 ]
 
-test('a refusal says what is wrong and what to do', async () => {
+test('a rejection says what is wrong and what to do', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 1)
   const { world } = simulation.process('client')
@@ -58,14 +58,14 @@ test('a refusal says what is wrong and what to do', async () => {
   })
 })
 
-test('a read whose answer is too large is told to ask for less, whatever server says so', () => {
+test('an oversized read response gets the hint to use scan, from any server', () => {
   const status = { code: GRPC_STATUS.invalidArgument, message: 'etcdserver: request is too large' }
   const ended = { status, outcome: 'answered', message: undefined } as const
   assert.match(judge('db:1', ended, false).error.hint, /`scan` reads page by page/)
   assert.equal(judge('db:1', ended, true).error.hint, FAILURES['request-too-large'].hint)
 })
 
-test('an error names the server that refused a call, and not Skein as well', () => {
+test('an error names the server, without the "skein:" prefix', () => {
   const status = { code: GRPC_STATUS.notFound, message: 'skein: there is no space "order"' }
   const ended = { status, outcome: 'answered', message: undefined } as const
   assert.equal(judge('db:1', ended, false).error.message, 'db:1: there is no space "order"')

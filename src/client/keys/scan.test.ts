@@ -7,7 +7,7 @@ import { createScan } from './scan.ts'
 
 const MOST_BYTES = 64 * 1024 * 1024
 
-/** A store with values of these sizes. It notes the limits that it was asked for. */
+/** A fake store with values of these sizes, which records the requested limits. */
 function storeOf(sizes: readonly number[]): { range: RangeCall; limits: number[]; largest: () => number } {
   const kvs = sizes.map((size, i): KeyValue => {
     const rest = { createRevision: 1, modRevision: 1, version: 1, lease: 0n }
@@ -31,7 +31,7 @@ function storeOf(sizes: readonly number[]): { range: RangeCall; limits: number[]
 
 const KEYS = { key: utf8('0'), rangeEnd: utf8('9') }
 
-test('scan: values that suddenly grow are read in smaller pages, and none is left out', async () => {
+test('scan: shrinks its pages when values grow, and skips no key', async () => {
   const store = storeOf(Array.from({ length: 3_000 }, (_, i) => (i < 1_500 ? 10 : 1_000_000)))
   const keys: string[] = []
   for await (const page of createScan(store.range, KEYS, {}, (kv) => text(kv.key)).pages()) keys.push(...page)
@@ -43,13 +43,13 @@ test('scan: values that suddenly grow are read in smaller pages, and none is lef
   assert.equal(store.limits.at(-1), 1)
 })
 
-test('scan: a value that no answer can hold is an error', async () => {
+test('scan: fails on a value that exceeds the response limit', async () => {
   const store = storeOf([1, MOST_BYTES + 1, 1])
   const read = createScan(store.range, KEYS, { pageSize: 1 }, (kv) => kv.value.length).all()
   await assert.rejects(read, { code: 'request-too-large' })
 })
 
-test('scan: a page has one entry at least, though 0 asks a server for all', async () => {
+test('scan: pageSize 0 reads one entry per page, not an unlimited page', async () => {
   const store = storeOf([1, 1])
   await createScan(store.range, KEYS, { pageSize: 0 }, (kv) => kv.value.length).all()
   assert.deepEqual(store.limits, [1, 1])

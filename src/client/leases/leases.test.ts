@@ -1,4 +1,4 @@
-/** The client's leases in a simulated cluster: they survive failures, and end on time if they must. */
+/** Tests leases in a simulated cluster: keep-alive through failures, and timely expiry. */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
@@ -29,8 +29,8 @@ async function staged<T>(seed: number, story: (stage: Stage) => Promise<T>): Pro
 
 const isGone = async (client: Client, key: string): Promise<boolean> => (await client.get(key)) === undefined
 
-describe('leases of the client', () => {
-  test('granted, attached, asked for, listed, revoked', () =>
+describe('client leases', () => {
+  test('grant, attach, time to live, list and revoke', () =>
     staged(1, async ({ client }) => {
       const lease = await client.grantLease(60)
       assert.deepEqual([lease.ttlSeconds, lease.signal.aborted], [60, false])
@@ -53,7 +53,7 @@ describe('leases of the client', () => {
       await lease.revoke()
     }))
 
-  test('others see the name of the client that a lease was granted to, until it ends', () =>
+  test('a lease shows its client’s name until it is gone', () =>
     staged(1, async ({ client, cluster, simulation }) => {
       const { world } = simulation.process('shop')
       const shop = connectClient(world, { endpoints: cluster.endpoints, name: 'shop-7 (pid 41)' })
@@ -73,7 +73,7 @@ describe('leases of the client', () => {
       shop.close()
     }))
 
-  test('a signal ends the waiting for a lease to be kept alive, and calls of one server that have not begun', () =>
+  test('a signal cancels a pending renewal and unsent single-server calls', () =>
     staged(1, async ({ client, cluster, simulation }) => {
       const lease = await client.grantLease(60, { keepAlive: false })
       const other = connectClient(simulation.process('other').world, { endpoints: cluster.endpoints.slice(0, 1) })
@@ -90,7 +90,7 @@ describe('leases of the client', () => {
       other.close()
     }))
 
-  test('a renewal takes one question and its answer, whatever the clock shows', () =>
+  test('a renewal takes one round trip at any clock value', () =>
     staged(1, async ({ client, cluster, simulation }) => {
       const lease = await client.grantLease(60, { keepAlive: false })
       const other = connectClient(simulation.process('other').world, { endpoints: cluster.endpoints.slice(0, 1) })
@@ -106,14 +106,14 @@ describe('leases of the client', () => {
       other.close()
     }))
 
-  test('sliding sessions: a lease that nobody keeps alive lasts as long as it is renewed, by whoever knows it', () =>
+  test('sliding sessions: any client can extend a lease that has no keep-alive', () =>
     staged(2, async ({ simulation, cluster, client }) => {
       const other = connectClient(simulation.process('other').world, { endpoints: cluster.endpoints })
       const session = await client.grantLease(5, { keepAlive: false })
       await client.put('session', 'x', { lease: session })
       for (let i = 0; i < 6; i++) {
         await simulation.sleep(3_000)
-        // The requests of one user may come at once.
+        // One user's requests may be concurrent.
         const renewed = await Promise.all([
           session.renew(),
           client.renewLease(session.id),
@@ -130,7 +130,7 @@ describe('leases of the client', () => {
       other.close()
     }))
 
-  test('a lease that is kept alive can be renewed as well; who finds that it is gone tells its holder', () =>
+  test('a kept-alive lease can also be renewed, and a renewal that finds it gone aborts its signal', () =>
     staged(2, async ({ simulation, cluster, client }) => {
       const other = connectClient(simulation.process('other').world, { endpoints: cluster.endpoints })
       const lease = await client.grantLease(60)
@@ -141,7 +141,7 @@ describe('leases of the client', () => {
       other.close()
     }))
 
-  test('a renewal that is given up, or comes too late, ends alone', () =>
+  test('a cancelled or timed-out renewal does not affect others', () =>
     staged(2, async ({ simulation, cluster, client }) => {
       const { id } = await client.grantLease(60, { keepAlive: false })
       const given = new AbortController()
@@ -155,7 +155,7 @@ describe('leases of the client', () => {
       await assert.rejects(client.renewLease(id, { timeoutMs: 500 }), { code: 'timed-out' })
     }))
 
-  test('what is refused', () =>
+  test('rejects invalid lease calls', () =>
     staged(2, async ({ client }) => {
       const refused = (made: Promise<unknown>, code: string): Promise<void> =>
         assert.rejects(made, (error: unknown) => error instanceof SkeinError && error.code === code)
@@ -187,7 +187,7 @@ describe('leases of the client', () => {
       }))
   }
 
-  test('a lease that nobody keeps runs out, not before its time; the signal says so first', () =>
+  test('a lease without keep-alive expires no earlier than its TTL, and its signal aborts first', () =>
     staged(3, async ({ simulation, client }) => {
       const lease = await client.grantLease(5, { keepAlive: false })
       const beganMs = simulation.nowMs
@@ -199,7 +199,7 @@ describe('leases of the client', () => {
       assert.ok(lease.signal.reason instanceof SkeinError)
     }))
 
-  test('a lease that is let go runs out; an adopted one goes on', () =>
+  test('a lease expires after letGo; an adopted one is kept alive', () =>
     staged(4, async ({ simulation, cluster, client }) => {
       const [left, kept] = await Promise.all([client.grantLease(5), client.grantLease(5, { keepAlive: false })])
       await simulation.sleep(20_000)
@@ -218,7 +218,7 @@ describe('leases of the client', () => {
       assert.ok(!adopted.signal.aborted && adopted.remainingMs() > 2_000)
     }))
 
-  test('it is counted from when it was asked for, however late the answer comes', () =>
+  test('validity counts from the request, however late the response', () =>
     staged(5, async ({ simulation, cluster, client }) => {
       for (const { name } of cluster.servers) simulation.link(name, 'client').impair({ addedMs: 400 })
       const askedMs = simulation.nowMs
@@ -228,7 +228,7 @@ describe('leases of the client', () => {
       assert.ok(lease.remainingMs() <= 10_000 - tookMs + 1, `${lease.remainingMs()} ms are left after ${tookMs}`)
     }))
 
-  test('one that is adopted twice at once is held once: the first holder would never hear of its end', () =>
+  test('concurrent adoptions of one lease yield only one holder', () =>
     staged(4, async ({ simulation, cluster, client }) => {
       const other = connectClient(simulation.process('other').world, { endpoints: cluster.endpoints })
       const { id } = await other.grantLease(5, { keepAlive: false })
@@ -241,7 +241,7 @@ describe('leases of the client', () => {
       other.close()
     }))
 
-  test('cut off from all servers, the holder knows before anybody else can hold what it held', () =>
+  test('a partitioned holder learns of the loss before another client can take over', () =>
     staged(5, async ({ simulation, cluster, client }) => {
       const lease = await client.grantLease(5)
       await client.put('held', 'x', { lease })
@@ -264,7 +264,7 @@ describe('leases of the client', () => {
         const lease = await loyal.grantLease(3)
         await simulation.sleep(2_500)
         for (const { name } of cluster.servers) if (name !== leader.name) simulation.partition(leader.name, name)
-        // A message that was on its way may still arrive.
+        // An in-flight message may still arrive.
         await simulation.sleep(50)
         const untilMs = simulation.nowMs + lease.remainingMs()
         while (!lease.signal.aborted) {
@@ -276,7 +276,7 @@ describe('leases of the client', () => {
       }))
   }
 
-  test('a lease with thousands of keys ends in one revision, and nobody sees a part of it', () =>
+  test('a lease with thousands of keys expires atomically, in one revision', () =>
     staged(7, async ({ simulation, cluster, client }) => {
       const lease = await client.grantLease(4, { keepAlive: false })
       const put = { ...PUT_DEFAULTS, lease: lease.id, value: utf8('x') }
@@ -293,7 +293,7 @@ describe('leases of the client', () => {
       const readers = cluster.endpoints.map((endpoint) =>
         connectClient(simulation.process(`at ${endpoint}`).world, { endpoints: [endpoint] }),
       )
-      // The lease lasts for one more second. From now on the clients read all the time until the keys are gone.
+      // One second of the TTL is left. Read continuously until the keys are gone.
       await simulation.sleep(3_000)
       const endMs = simulation.nowMs + 5_000
       const seen = new Map<Client, number>()
@@ -314,7 +314,7 @@ describe('leases of the client', () => {
       for (const reader of readers) reader.close()
     }))
 
-  test('many leases share one stream and are told apart', () =>
+  test('many leases share one keep-alive stream and stay independent', () =>
     staged(6, async ({ simulation, client }) => {
       const leases = await Promise.all(Array.from({ length: 50 }, (_, i) => client.grantLease(4 + (i % 5))))
       await simulation.sleep(15_000)

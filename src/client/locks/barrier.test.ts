@@ -1,11 +1,11 @@
-/** Double barriers whose clients die, or come back at once. */
+/** Tests double barriers whose parties crash or re-enter at once. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { connectClient } from '../index.ts'
 
-test('a double barrier whose parties all died between its ends holds the next ones', async () => {
+test('a double barrier still blocks the next round after all its parties crashed inside', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 1)
   await simulation.runAsync(async () => {
@@ -23,7 +23,7 @@ test('a double barrier whose parties all died between its ends holds the next on
   })
 })
 
-test('parties that come again at once do not hold up those who still leave', async () => {
+test('parties that re-enter at once do not block those still leaving', async () => {
   const simulation = createSimulation({ seed: 2, yieldMacrotask })
   const { endpoints, servers } = createSimCluster(simulation, 1)
   await simulation.runAsync(
@@ -31,7 +31,7 @@ test('parties that come again at once do not hold up those who still leave', asy
       await simulation.sleep(3_000)
       const rounds = async (name: string): Promise<void> => {
         const client = connectClient(simulation.process(name).world, { endpoints })
-        // This client is far away, so it sees later than the others what they do.
+        // This client has high latency, so it lags behind the others.
         if (name === 'eve') {
           const link = simulation.link(servers[0]?.name ?? '', name)
           link.profile = { ...link.profile, minMs: 200, typicalMs: 200, tailMs: 200 }

@@ -30,7 +30,7 @@ async function reconnect(scene: Scene, meanwhile?: () => Promise<unknown>): Prom
 
 const readsIn = (calls: readonly string[]): number => calls.filter((method) => method.endsWith('Txn')).length
 
-story('a waiter whose revision was compacted reads the queue once, and goes on waiting', async (scene) => {
+story('a waiter whose revision was compacted reads the queue once, and keeps waiting', async (scene) => {
   const [ann, bob] = scene.clients
   const held = await ann.lock('lock', LONG)
   const waiter = await wait(scene, bob)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { story } from '../simulated.testkit.ts'
 
-story('what a leader proclaims is seen by others, and ends with its lease', async (scene) => {
+story('a proclaimed value is visible to others, and expires with the leader’s lease', async (scene) => {
   const [ann, bob] = scene.clients
   const lease = await ann.grantLease(60)
   const leadership = await ann.election('chair').campaign('ann', { lease })

@@ -1,4 +1,4 @@
-/** Tests the list of locks, leaders and waiting clients that `skein lock list` and the console show. */
+/** Tests the listing of lock holders and waiters behind `skein lock list` and the console. */
 import assert from 'node:assert/strict'
 import { text } from '../../platform/base/index.ts'
 import { type LockLine, lockLines } from '../index.ts'
@@ -7,7 +7,7 @@ import { story } from '../simulated.testkit.ts'
 const told = ({ name, holders, waiting }: LockLine): string =>
   `${text(name)}: ${holders.length} hold, ${waiting.length} wait`
 
-story('locks are found by their leases, and by the beginning of their names', async ({ clients, simulation }) => {
+story('lists locks by lease and by name prefix', async ({ clients, simulation }) => {
   const [ann, bob] = clients
   const alone = await ann.lock('alone')
   const shared = [await ann.readLock('of/many'), await bob.readLock('of/many')]

@@ -1,7 +1,4 @@
-/**
- * Locks on a lease that the caller gave, in a simulated cluster: a failure must not leave a key behind that holds up
- * others.
- */
+/** Tests that failed lock calls leave no key behind to block others, especially on a caller's lease. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, SkeinError } from '../../platform/base/index.ts'
@@ -16,7 +13,7 @@ import { createSpareLeases } from '../leases/spare-leases.ts'
 import { createSignals } from '../calls/signals.ts'
 import type { CallOptions } from '../types.ts'
 
-test('a lock that is given up while its place is being made leaves none on the lease of the caller', async () => {
+test('cancelling a lock during key creation leaves no key on the caller’s lease', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const cluster = createSimCluster(simulation, 1)
   await simulation.runAsync(async () => {
@@ -24,10 +21,7 @@ test('a lock that is given up while its place is being made leaves none on the l
     const endpoints = cluster.servers.map(({ address }) => address)
     const client = connectClient(simulation.process('client').world, { endpoints, resendWrites: false })
     const lease = await client.grantLease(3_600)
-    /**
-     * Returns how many keys there are if the lock is given up so many milliseconds after it was asked for. Undefined if
-     * it was had by then.
-     */
+    /** The number of keys left if the lock call is cancelled after `ms`; undefined if it had already succeeded. */
     const placesAfter = async (name: string, ms: number): Promise<number | undefined> => {
       const controller = new AbortController()
       const lock = client.lock(name, { lease, signal: controller.signal })
@@ -49,7 +43,7 @@ test('a lock that is given up while its place is being made leaves none on the l
       const places = await placesAfter(`given up after ${ms} ms`, ms)
       const others = await placesAfter('held', ms)
       if (places === undefined || others === undefined) break
-      // The key that another call has with the same lease stays.
+      // Another call's key on the same lease stays.
       assert.deepEqual([places, others], [0, 1])
     }
     assert.ok(tried >= 4, `${tried} attempts were given up`)
@@ -57,7 +51,7 @@ test('a lock that is given up while its place is being made leaves none on the l
   })
 })
 
-test('a lock that is released while no server is there is free for others when they are back', async () => {
+test('a lock released during an outage is free once the servers are back', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { servers, endpoints } = createSimCluster(simulation, 3)
   await simulation.runAsync(async () => {
@@ -83,7 +77,7 @@ test('a lock that is released while no server is there is free for others when t
   })
 })
 
-test('who is elected and cannot say its value does not lead', async () => {
+test('a candidate that cannot publish its value does not become leader', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 1)
   await simulation.runAsync(async () => {
@@ -109,7 +103,7 @@ test('who is elected and cannot say its value does not lead', async () => {
   })
 })
 
-test('the time for a lock runs from the call, however long the granting of its lease takes', async () => {
+test('a lock’s timeout includes the time to grant its lease', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { servers, endpoints } = createSimCluster(simulation, 3)
   await simulation.runAsync(async () => {
@@ -127,13 +121,13 @@ test('the time for a lock runs from the call, however long the granting of its l
       (error: unknown) => error instanceof SkeinError && error.code === 'timed-out',
     )
     const tookMs = simulation.nowMs - beganMs
-    // The error comes when the lease has been given back.
+    // The call rejects only after its lease is revoked.
     assert.ok(tookMs >= 1_000 && tookMs < 1_100, `${tookMs} ms`)
     client.close()
   })
 })
 
-test('a lock that is given up before its lease is granted leaves no lease behind', async () => {
+test('cancelling a lock before its lease is granted leaks no lease', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 3)
   await simulation.runAsync(async () => {
@@ -148,14 +142,14 @@ test('a lock that is given up before its lease is granted leaves no lease behind
           assert.match(error.message, /^waiting for the lock lock took longer/)
         },
       )
-    // The lease of a released lock is kept for the next one for ten seconds.
+    // A released lock's lease stays pooled for ten seconds.
     await simulation.sleep(11_000)
     assert.deepEqual(await client.leases(), [])
     client.close()
   })
 })
 
-test('locks that are given up during an election leave no place on the lease of the caller, however late they were made', async () => {
+test('locks cancelled during an election leave no key on the caller’s lease, even if created late', async () => {
   for (const seed of [1, 2, 3, 4, 5]) {
     const simulation = createSimulation({ seed, yieldMacrotask })
     const cluster = createSimCluster(simulation, 3)
@@ -168,8 +162,7 @@ test('locks that are given up during an election leave no place on the lease of 
         const leader = cluster.leader()
         const others = cluster.servers.filter((server) => server !== leader)
         for (const { name } of others) simulation.partition(leader?.name ?? '', name)
-        // Some are given up at the moment when there is a leader again, so that the creation and the deletion of the
-        // key meet.
+        // Some are cancelled just as a leader is elected, so that the key's creation and deletion race.
         const locks = Array.from({ length: 30 }, async (_, i) =>
           client.lock(`lock${i}`, { lease, timeoutMs: 900 + i * 30 }).then(
             async (lock) => lock.release(),
@@ -187,7 +180,7 @@ test('locks that are given up during an election leave no place on the lease of 
   }
 })
 
-test('the next lock uses the lease of a released one, unless the application has seen that lease', async () => {
+test('a released lock’s lease is reused, unless the application has read its id', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 3)
   await simulation.runAsync(async () => {
@@ -215,12 +208,12 @@ test('the next lock uses the lease of a released one, unless the application has
     assert.equal(await other.tryLock('one'), undefined)
     assert.equal(await other.tryLock('two'), undefined)
 
-    // What was put with the lease of a lock ends with that lock.
+    // Keys attached to a lock's lease are deleted on its release.
     await client.put('worker', 'x', { lease: third.lease })
     await third.release()
     assert.equal(await client.get('worker'), undefined)
 
-    // The cluster may end a lease that is kept, and the client hears of it later.
+    // A pooled lease may be revoked before the client notices.
     await fourth.release()
     await other.revokeLease(BigInt(`0x${idOf(fourth)}`))
     const fifth = await client.lock('two', { timeoutMs: 2_000 })

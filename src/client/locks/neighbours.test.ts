@@ -1,4 +1,4 @@
-/** Locks, elections and barriers whose names are the beginnings of other keys: only who stands in their line counts. */
+/** Tests that locks, elections and barriers ignore unrelated keys under their name. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
@@ -23,10 +23,7 @@ async function tell(story: (client: Client, other: Client) => Promise<void>): Pr
 
 const SOON = { timeoutMs: 2_000 } as const
 
-/**
- * Writes keys of every kind below `name/`: of other locks, of a queue, and data. There are more than are read at
- * a time.
- */
+/** Writes more than a page of unrelated keys under `name/`: other locks, a queue, and data. */
 async function surround(client: Client, name: string): Promise<void> {
   const lease = await client.grantLease(600)
   await client.lock(`${name}/17`)
@@ -39,7 +36,7 @@ async function surround(client: Client, name: string): Promise<void> {
   await client.writeMany(keys.map((key) => client.with({ codec: codecs.text, prefix: '' }).op.put(key, 'x')))
 }
 
-test('a lock is free while only other things have keys below its name, and is exclusive among them', async () => {
+test('a lock ignores unrelated keys under its name, and stays exclusive', async () => {
   await tell(async (client, other) => {
     await surround(client, 'orders')
     const held = await client.lock('orders', SOON)
@@ -57,7 +54,7 @@ test('a lock is free while only other things have keys below its name, and is ex
   })
 })
 
-test('an election knows its candidates from other keys below its name', async () => {
+test('an election ignores unrelated keys under its name', async () => {
   await tell(async (client, other) => {
     await surround(client, 'workers')
     const election = other.election('workers')
@@ -81,7 +78,7 @@ test('a double barrier counts only its own parties', async () => {
   })
 })
 
-test('who may not write the key of a lock or an election is told so, with the key', async () => {
+test('a permission error for a lock or election names the key', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 1)
   await simulation.runAsync(async () => {

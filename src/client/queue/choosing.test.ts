@@ -1,4 +1,4 @@
-/** Clients that choose their jobs by themselves, as with etcd, and before the upgrade of a cluster is finished. */
+/** Tests client-side job dispatch, as used on etcd and before an upgrade is finished. */
 import assert from 'node:assert/strict'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { Client } from '../index.ts'
@@ -17,7 +17,7 @@ choosing('each job is begun once, however many workers take jobs at the same tim
     begun.push(value)
     await simulation.sleep(Number(value) % 7 === 0 ? 1_500 : 20)
   }
-  // While delayed jobs become free, reading the list takes longer, and workers take jobs of the old one meanwhile.
+  // Promoting delayed jobs slows the list's refresh, so workers claim from the old list meanwhile.
   const push = async (i: number): Promise<unknown> =>
     queueOf(clients[0]).push(`${i}`, i % 3 === 0 ? { delayMs: i * 10 } : {})
   await Promise.all(Array.from({ length: 150 }, async (_, i) => push(i)))

@@ -1,4 +1,4 @@
-/** What workers cost the servers and their own process: calls, leases, timers and listeners. */
+/** Tests the resources that workers use: calls, leases, timers and listeners. */
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
@@ -76,29 +76,25 @@ bothWays('a busy worker needs about one call for each job, and many that wait ge
   await eve.close()
 })
 
-story(
-  'short jobs that write much are ended together as far as that fits, and those that cannot be are not tried again and again',
-  async (scene) => {
-    const eve = watched(scene)
-    await eve.queue.tryTake()
-    const notes = eve.client.with({ codec: codecs.text, prefix: 'notes/' })
-    const errors: unknown[] = []
-    const callsFor = async (count: number, writes: (id: string) => readonly Operation<unknown>[]): Promise<number> => {
-      await pushMany(scene, count)
-      const worker = eve.queue.work(async ({ id }) => writes(id), { onError: (error) => errors.push(error) })
-      const calls = await eve.callsIn(async () => untilEmpty(scene))
-      await worker.stop()
-      return calls
-    }
-    const many = (count: number) => (id: string) =>
-      Array.from({ length: count }, (_, i) => notes.op.delete(`${id}${i}`))
-    const [much, most] = [await callsFor(80, many(12)), await callsFor(2, many(120))]
-    // A transaction cannot write one key twice.
-    const same = await callsFor(80, () => [notes.op.put('last', '')])
-    assert.ok(much <= 45 && most <= 8 && same <= 86 && errors.length === 0, `${much}, ${most} and ${same} calls`)
-    await eve.close()
-  },
-)
+story('completions are batched as far as they fit, and a failed batch is not retried repeatedly', async (scene) => {
+  const eve = watched(scene)
+  await eve.queue.tryTake()
+  const notes = eve.client.with({ codec: codecs.text, prefix: 'notes/' })
+  const errors: unknown[] = []
+  const callsFor = async (count: number, writes: (id: string) => readonly Operation<unknown>[]): Promise<number> => {
+    await pushMany(scene, count)
+    const worker = eve.queue.work(async ({ id }) => writes(id), { onError: (error) => errors.push(error) })
+    const calls = await eve.callsIn(async () => untilEmpty(scene))
+    await worker.stop()
+    return calls
+  }
+  const many = (count: number) => (id: string) => Array.from({ length: count }, (_, i) => notes.op.delete(`${id}${i}`))
+  const [much, most] = [await callsFor(80, many(12)), await callsFor(2, many(120))]
+  // A transaction cannot write one key twice.
+  const same = await callsFor(80, () => [notes.op.put('last', '')])
+  assert.ok(much <= 45 && most <= 8 && same <= 86 && errors.length === 0, `${much}, ${most} and ${same} calls`)
+  await eve.close()
+})
 
 bothWays('large jobs that do not fit into one answer are all found by those who ask at once', async (scene) => {
   const queue = queueOf(scene.clients[0])
@@ -131,7 +127,7 @@ bothWays('a worker that is refused asks seldom, and goes on within seconds once 
   for (const one of [root, eve]) await one.close()
 })
 
-story('a look at a queue reads no values of jobs, and lets the servers count nothing', async (scene) => {
+story('reading a queue fetches no job values and requests no counts', async (scene) => {
   const [client] = scene.clients
   await pushMany(scene, 20)
   const asked: Operation<unknown>[] = []
@@ -146,7 +142,7 @@ story('a look at a queue reads no values of jobs, and lets the servers count not
   )
 })
 
-story('one push is one call, also among those of another client, and all keep their order', async (scene) => {
+story('a push takes one call, and keeps its order among another client’s pushes', async (scene) => {
   const eve = watched(scene)
   const ids = [await eve.queue.push('a')]
   const push = async (between: () => Promise<unknown>): Promise<number> =>
@@ -157,7 +153,7 @@ story('one push is one call, also among those of another client, and all keep th
       }
     })
   const alone = await push(async () => undefined)
-  // After another client has pushed, the end of the queue is read first, instead of trying in vain.
+  // After a conflict with another producer, the client reads the revision first.
   const among = await push(async () => ids.push(await queueOf(scene.clients[1]).push('b')))
   await scene.simulation.sleep(1_100)
   assert.deepEqual([alone, among, await push(async () => undefined)], [10, 21, 11])
@@ -165,7 +161,7 @@ story('one push is one call, also among those of another client, and all keep th
   await eve.close()
 })
 
-story('after an answer was lost, a worker stops looking for what it may have got', async (scene) => {
+story('a worker eventually stops looking for claims from a lost response', async (scene) => {
   const { simulation, cluster } = scene
   const eve = watched(scene)
   await eve.queue.tryTake()

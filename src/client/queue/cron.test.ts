@@ -1,4 +1,4 @@
-/** Cron expressions, against the calendar of the runtime. */
+/** Tests cron expressions against the runtime's calendar. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -24,7 +24,7 @@ test('the next tick of an expression', () => {
   assert.equal(from('5/20 1 * JAN *', '2026-12-20T00:00:00Z'), '2027-01-01T01:05:00')
 })
 
-test('an expression that cannot be read says what is wrong with it', () => {
+test('a malformed expression is rejected with the reason', () => {
   for (const wrong of [
     '',
     '* * * *',
@@ -41,7 +41,7 @@ test('an expression that cannot be read says what is wrong with it', () => {
     )
 })
 
-test('no moment between two ticks fits, by the calendar of the runtime', () => {
+test('no time between two ticks matches the expression', () => {
   const field = (first: number, last: number): fc.Arbitrary<string> =>
     fc.oneof(fc.constant('*'), fc.integer({ min: first, max: last }).map(String))
   const time = fc.integer({ min: 0, max: Date.UTC(2200, 0, 1) })

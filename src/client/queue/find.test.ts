@@ -1,4 +1,4 @@
-/** Follows a job from its push until it is done or dead, and checks what a search for its id says each time. */
+/** Tests `findJob` through a job's life cycle. */
 import assert from 'node:assert/strict'
 import { codecs, findJob, waitingJobs } from '../index.ts'
 import { story } from '../simulated.testkit.ts'

@@ -1,4 +1,4 @@
-/** Workers that have several short jobs in hand at once. */
+/** Tests workers that prefetch batches of short jobs. */
 import assert from 'node:assert/strict'
 import type { Client } from '../index.ts'
 import type { PushOptions } from '../index.ts'
@@ -6,7 +6,7 @@ import { codecs, connectClient } from '../index.ts'
 import type { Scene } from '../simulated.testkit.ts'
 import { story } from '../simulated.testkit.ts'
 
-/** A client, and how often it has asked the servers to hand out jobs. */
+/** A client, and its number of `take` requests. */
 function counting(
   { simulation, cluster }: Scene,
   name: string,
@@ -19,12 +19,12 @@ function counting(
   return { client, asked: () => asked }
 }
 
-/** Adds jobs to a queue whose servers choose the jobs. */
+/** Pushes jobs to a queue with server-side dispatch. */
 async function push({ simulation, clients: [client] }: Scene, count: number, attempts?: number): Promise<void> {
   await client.maintenance.finishUpgrade()
   await simulation.sleep(1_000)
   const queue = client.queue('q', codecs.json<number>())
-  // The first question makes the index.
+  // The first `take` builds the queue's index.
   await queue.tryTake()
   for (let i = 0; i < count; i++) await queue.push(i, attempts === undefined ? {} : { attempts })
 }
@@ -37,7 +37,7 @@ async function untilEmpty({ simulation, clients: [client] }: Scene): Promise<voi
   }
 }
 
-story('short jobs are taken and ended several at once, and begin in their order', async (scene) => {
+story('short jobs are claimed and completed in batches, and start in order', async (scene) => {
   await push(scene, 100)
   const { client, asked } = counting(scene, 'worker')
   const begun: number[] = []
@@ -47,13 +47,13 @@ story('short jobs are taken and ended several at once, and begin in their order'
     begun,
     Array.from({ length: 100 }, (_, i) => i),
   )
-  // The last twenty are taken one by one, because other workers may be free for them.
+  // The last twenty are claimed singly, since other workers may be free.
   assert.ok(asked() > 20 && asked() < 40, `${asked()} calls`)
   await worker.stop()
   client.close()
 })
 
-story('a job with few attempts is never kept for later, because a lost worker would cost it one', async (scene) => {
+story('a job with few attempts is never prefetched, since a crash would cost it one', async (scene) => {
   await push(scene, 40, 1)
   const { client, asked } = counting(scene, 'worker')
   const worker = client.queue('q', codecs.json<number>()).work(async () => undefined)
@@ -63,7 +63,7 @@ story('a job with few attempts is never kept for later, because a lost worker wo
   client.close()
 })
 
-story('jobs behind a long one go to other workers, and lose no attempt', async (scene) => {
+story('jobs prefetched behind a long one are requeued without losing an attempt', async (scene) => {
   const { simulation, clients } = scene
   await push(scene, 60)
   const begun = new Map<number, number>()
@@ -84,10 +84,7 @@ story('jobs behind a long one go to other workers, and lose no attempt', async (
   for (const worker of workers) await worker.stop()
 })
 
-/**
- * Lets ten idle workers do short jobs, and then gives them ten others at once. Returns after how many milliseconds each
- * of these began.
- */
+/** Warms up ten workers with short jobs, then pushes ten more at once. Returns each one's start delay in ms. */
 async function beginIdle(
   scene: Scene,
   options: PushOptions,
@@ -115,14 +112,14 @@ async function beginIdle(
   return names.map((_, i) => (begunMs.get(100 + i) ?? Infinity) - pushedMs)
 }
 
-/** Lets a process compute for a time, so that it neither hears nor sends anything. */
+/** Simulates a blocked event loop: the process neither receives nor sends. */
 async function compute({ simulation }: Scene, name: string, ms: number): Promise<void> {
   const process = simulation.process(name)
   simulation.at(simulation.nowMs + ms, process.pause())
   await new Promise<void>((resolve) => void process.world.clock.setTimer(1, resolve))
 }
 
-story('idle workers begin all jobs at once although the first one keeps its process busy', async (scene) => {
+story('idle workers start all jobs at once, even if the first job blocks its process', async (scene) => {
   const tookMs = await beginIdle(scene, {}, async (value, name) => {
     if (value === 0) await compute(scene, name, 4_000)
   })
@@ -135,7 +132,7 @@ for (const options of [{}, { attempts: 5 }])
     assert.ok(Math.max(...tookMs) < 50, tookMs.join(' '))
   })
 
-story('jobs behind one that keeps its process busy go to other workers as soon as it is done', async (scene) => {
+story('jobs prefetched behind a blocking job are requeued as soon as it returns', async (scene) => {
   const { simulation, cluster } = scene
   await push(scene, 60)
   const begunMs = new Map<number, number>()
@@ -144,7 +141,7 @@ story('jobs behind one that keeps its process busy go to other workers as soon a
     const client = connectClient(simulation.process(name).world, { endpoints: cluster.endpoints })
     return client.queue('q', codecs.json<number>()).work(async ({ value }) => {
       begunMs.set(value, simulation.nowMs)
-      // The first worker has taken these five together.
+      // The first worker has claimed these five as a batch.
       if (value > 20 && value <= 25) await compute(scene, name, 1_000)
     })
   }
@@ -158,7 +155,7 @@ story('jobs behind one that keeps its process busy go to other workers as soon a
   for (const worker of workers) await worker.stop()
 })
 
-story('a job that was tried before is done alone, because it may have ended its worker', async (scene) => {
+story('a retried job runs alone, since it may have crashed its worker', async (scene) => {
   const { simulation, clients } = scene
   await push(scene, 0)
   const queue = clients[0].queue('q', codecs.json<number>())
@@ -171,7 +168,7 @@ story('a job that was tried before is done alone, because it may have ended its 
   await queue.push(100, { priority: 8, backoffMs: 10 })
   await simulation.sleep(5)
   await queue.pause()
-  // The answer with this job says that many others wait.
+  // The response with this job reports many more waiting.
   await queue.push(0, { priority: 9 })
   for (let i = 1; i < 40; i++) await queue.push(i)
   await simulation.sleep(1_000)
@@ -181,7 +178,7 @@ story('a job that was tried before is done alone, because it may have ended its 
   await worker.stop()
 })
 
-story('jobs that write the same key are all done, one after the other', async (scene) => {
+story('jobs that write the same key all complete, one at a time', async (scene) => {
   await push(scene, 60)
   const [client] = scene.clients
   const last = client.with({ codec: codecs.text })
@@ -195,7 +192,7 @@ story('jobs that write the same key are all done, one after the other', async (s
   await worker.stop()
 })
 
-story('a worker that is stopped gives back what it has not begun', async (scene) => {
+story('a stopped worker requeues its unstarted jobs', async (scene) => {
   const [client, other] = scene.clients
   await push(scene, 60)
   let done = 0

@@ -1,4 +1,4 @@
-/** Queues in a simulated cluster: order, time, attempts, and workers of both versions side by side. */
+/** Tests queues in a simulated cluster: ordering, delays, attempts, and compatibility with 0.1.0 workers. */
 import assert from 'node:assert/strict'
 import type { Client, DeadJob, JobQueue } from '../index.ts'
 import { codecs } from '../index.ts'
@@ -6,7 +6,7 @@ import { oldPush, oldTake } from './old-worker.testkit.ts'
 import type { Scene } from '../simulated.testkit.ts'
 import { story } from '../simulated.testkit.ts'
 
-/** The values of all jobs that are free now, in the order in which one worker gets them. */
+/** Takes all free jobs with one worker, and returns their values in order. */
 async function drain(client: Client, name: string): Promise<string[]> {
   const queue = client.queue(name, codecs.text)
   const values: string[] = []
@@ -23,7 +23,7 @@ async function deadOf(queue: JobQueue<string>): Promise<DeadJob<string>[]> {
   return dead
 }
 
-story('workers on one lease that ask at the same time get different jobs', async ({ clients: [client] }) => {
+story('concurrent workers on one lease get different jobs', async ({ clients: [client] }) => {
   const queue = client.queue('queue', codecs.text)
   for (const value of ['a', 'b', 'c']) await queue.push(value)
   const lease = await client.grantLease(60)
@@ -43,10 +43,10 @@ async function isGivenToOne({ simulation, clients: [ann, bob] }: Scene): Promise
   await waiting
   await job.complete()
 }
-story('a job that one worker has is given to no other one if servers choose', isGivenToOne)
-story('a job that one worker has is given to no other one if clients choose', isGivenToOne, { beginsAsOlder: true })
+story('a claimed job goes to no other worker (server-side dispatch)', isGivenToOne)
+story('a claimed job goes to no other worker (client-side dispatch)', isGivenToOne, { beginsAsOlder: true })
 
-story('jobs are done in the order of their pushes, also under ids of the caller', async ({ clients: [ann, bob] }) => {
+story('jobs run in FIFO order, also with custom ids', async ({ clients: [ann, bob] }) => {
   const pushed: string[] = []
   for (let i = 0; i < 30; i++) {
     const value = `${i}`
@@ -78,12 +78,12 @@ async function isUrgentFound({ simulation, clients: [ann, bob] }: Scene): Promis
   await worker.stop()
   assert.ok(done.length < 150, `after ${done.length - 100} others`)
 }
-story('a busy worker finds what comes before all that it has seen if servers choose', isUrgentFound)
-story('a busy worker finds what comes before all that it has seen if clients choose', isUrgentFound, {
+story('a busy worker finds a new higher-priority job (server-side dispatch)', isUrgentFound)
+story('a busy worker finds a new higher-priority job (client-side dispatch)', isUrgentFound, {
   beginsAsOlder: true,
 })
 
-story('a job with a delay is not begun before, and wakes the one who waits', async ({ simulation, clients }) => {
+story('a delayed job does not start early, and wakes a waiting worker when due', async ({ simulation, clients }) => {
   const [ann, bob] = clients
   const queue = ann.queue('q', codecs.text)
   await queue.push('late', { delayMs: 60_000 })
@@ -103,7 +103,7 @@ story('a job with a delay is not begun before, and wakes the one who waits', asy
   assert.ok(firstMs > 29_000 && firstMs < 31_000 && secondMs > 59_000 && secondMs < 61_000, `${firstMs} ${secondMs}`)
 })
 
-story('a job that fails is tried again after a pause, then is dead, and can be revived', async (scene) => {
+story('a failing job is retried with backoff, then dead-lettered, and can be requeued', async (scene) => {
   const { simulation, clients } = scene
   const [client] = clients
   const queue = client.queue('q', codecs.text)
@@ -133,7 +133,7 @@ story('a job that fails is tried again after a pause, then is dead, and can be r
   await worker.stop()
 })
 
-story('a dead job can be tried again with another value', async ({ clients: [client] }) => {
+story('a dead job can be retried with a new value', async ({ clients: [client] }) => {
   const queue = client.queue('q', codecs.text)
   const id = await queue.push('bad', { attempts: 1 })
   await (await queue.take()).fail(new Error('no such address'))
@@ -144,7 +144,7 @@ story('a dead job can be tried again with another value', async ({ clients: [cli
   await assert.rejects(queue.dead.retry(id, { value: 'more' }), { code: 'not-found' })
 })
 
-story('an attempt counts also if its worker is lost', async ({ clients: [ann, bob] }) => {
+story('an attempt counts even if its worker crashes', async ({ clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)
   const id = await queue.push('poison', { attempts: 2 })
   for (const attempt of [1, 2]) {
@@ -160,7 +160,7 @@ story('an attempt counts also if its worker is lost', async ({ clients: [ann, bo
   )
 })
 
-story('a worker that has lost its job is told, and cannot complete it', async ({ clients: [ann, bob] }) => {
+story('a worker that lost its claim is notified, and cannot complete the job', async ({ clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)
   const results = ann.with({ codec: codecs.text, prefix: 'results/' })
   await queue.push('one')
@@ -175,7 +175,7 @@ story('a worker that has lost its job is told, and cannot complete it', async ({
   assert.equal((await results.get('by'))?.version, 1)
 })
 
-story('workers finish what they have in hand when they are stopped', async ({ simulation, clients }) => {
+story('stopped workers finish their active jobs', async ({ simulation, clients }) => {
   const [client] = clients
   const queue = client.queue('q', codecs.text)
   for (let i = 0; i < 50; i++) await queue.push(`${i}`)
@@ -197,7 +197,7 @@ story('workers finish what they have in hand when they are stopped', async ({ si
   assert.deepEqual([waiting + done, active, (await results.scan().all()).length], [50, 0, done])
 })
 
-story('a repeated job is added once for each tick, however many clients ask', async ({ simulation, clients }) => {
+story('a repeated job is pushed once per tick, however many clients schedule it', async ({ simulation, clients }) => {
   const ticks = clients.map((client) => client.queue('q', codecs.text).repeat('report', '*/10 * * * * *', 'make it'))
   await simulation.sleep(60_000)
   for (const tick of ticks) tick.stop()
@@ -205,7 +205,7 @@ story('a repeated job is added once for each tick, however many clients ask', as
   assert.equal((await drain(clients[0], 'q')).length, 6)
 })
 
-story('a job can be added by a transaction, and is there only if it ran', async ({ clients: [client] }) => {
+story('a job pushed in a transaction exists only if the transaction succeeds', async ({ clients: [client] }) => {
   const queue = client.queue('q', codecs.text)
   const users = client.with({ codec: codecs.text, prefix: 'user/' })
   const signUp = (name: string) =>
@@ -219,12 +219,12 @@ story('a job can be added by a transaction, and is there only if it ran', async 
   assert.deepEqual(await drain(client, 'q'), ['welcome ann'])
 })
 
-story('progress and holders are seen by those who list the jobs', async ({ clients: [ann, bob] }) => {
+story('job listings show progress and workers', async ({ clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)
   const id = await queue.push('long')
   const job = await queue.take()
   await job.progress({ percent: 40 })
-  // What JSON cannot write would keep everybody from reading the list.
+  // Progress that is not valid JSON would break the listing for everyone.
   for (const odd of [() => 40, Symbol('40'), 40n, Promise.resolve(40), { percent: Promise.resolve(40) }])
     await assert.rejects(job.progress(odd), { code: 'codec-failed' })
   const [active] = await bob.queue('q', codecs.text).active()
@@ -232,7 +232,7 @@ story('progress and holders are seen by those who list the jobs', async ({ clien
   await job.complete()
 })
 
-story('workers of version 0.1.0 share a queue with those of today', async ({ simulation, clients: [ann, bob] }) => {
+story('0.1.0 workers share a queue with current ones', async ({ simulation, clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)
   const all: string[] = []
   for (let i = 0; i < 40; i++) {
@@ -241,7 +241,7 @@ story('workers of version 0.1.0 share a queue with those of today', async ({ sim
     const own = i % 4 === 0 ? `own-${i}` : undefined
     if (i % 2 === 0) await oldPush(bob, 'q', value, own)
     else await queue.push(value, own === undefined ? {} : { id: own })
-    // An id is taken whichever version has pushed it.
+    // Ids are deduplicated across client versions.
     if (own !== undefined) await queue.push('twice', { id: own })
   }
   const done: string[] = []
@@ -262,7 +262,7 @@ story('workers of version 0.1.0 share a queue with those of today', async ({ sim
   assert.ok(byOld > 0 && byOld < 40, `the old worker did ${byOld}`)
 })
 
-story('a job that always ends its worker is dead after ten attempts', async ({ clients: [ann, bob] }) => {
+story('a poison job is dead-lettered after ten attempts', async ({ clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)
   const id = await queue.push('poison')
   const attempts: number[] = []
@@ -278,7 +278,7 @@ story('a job that always ends its worker is dead after ten attempts', async ({ c
   assert.deepEqual(dead, [[id, 10]])
 })
 
-story('a job may be given back any number of times, and leaves nothing behind', async ({ clients: [ann, bob] }) => {
+story('a job can be requeued any number of times, and leaves no keys behind', async ({ clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)
   await queue.push('later', { attempts: 2 })
   await queue.push('usual')

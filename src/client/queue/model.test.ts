@@ -1,6 +1,6 @@
 /**
- * Random uses of a queue by two clients, compared with a model that is a plain list of jobs: which job comes next and
- * at which attempt, what becomes of it, and what people are told who look after the queue.
+ * Model-based test: two clients use a queue at random, and job order, attempts, outcomes and listings are compared with
+ * a plain list.
  */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
@@ -20,14 +20,11 @@ type Step =
   | { readonly type: 'pause' | 'resume' }
   | { readonly type: 'wait'; readonly ms: number }
 
-/**
- * Before each step the next time at which something happens is this far away, so that no answer depends on how long a
- * call takes.
- */
+/** The minimum distance to the next timed event before each step, so that results do not depend on call latency. */
 const CLEAR_MS = 300
-/** A time that both compute may differ by as much as a call takes. */
+/** The tolerance between the model's and the queue's times, about one call's latency. */
 const NEAR_MS = 100
-/** A client that chooses by itself goes by a list that is at most this old. */
+/** The maximum age of the free-job list in client-side dispatch. */
 const LIST_MS = 1_100
 const PUT_OFF_MS = 3_000
 const USUAL = { attempts: 10, backoffMs: 1_000, backoffFactor: 2 }
@@ -73,20 +70,20 @@ type Kept = {
   /** Jobs of the same priority begin in the order in which they became free. */
   place: number
   tries: number
-  /** When a delayed job may begin, or when the time limit of an active one ends. */
+  /** When a delayed job is due, or an active one times out. */
   atMs: number
   error: string | undefined
   holder: { readonly by: By; readonly job: Job<string> } | undefined
 }
 type Dead = Pick<Kept, 'id' | 'value' | 'options' | 'pushedMs' | 'tries'> & { readonly error: string }
 
-/** Counts what has happened in all runs together, because runs in which no job is taken or refused would test nothing. */
+/** Coverage counts across all runs, to check that the runs were not trivial. */
 type Seen = { taken: number; dead: number; refused: number }
 
 class Play {
   readonly jobs = new Map<string, Kept>()
   readonly dead = new Map<string, Dead>()
-  /** Jobs that their workers have lost. */
+  /** Jobs whose claims were lost. */
   lost: Job<string>[] = []
   isPaused = false
   #place = 0
@@ -111,7 +108,7 @@ class Play {
     return this.#scene.simulation.process('ann').world.clock.wallMs()
   }
 
-  /** Lets time pass, and ends the attempts that take too long. */
+  /** Advances time, and fails the attempts that time out. */
   async pass(ms: number): Promise<void> {
     await this.#scene.simulation.sleep(ms)
     const isNear = (atMs: number): boolean => Math.abs(atMs - this.#nowMs) < CLEAR_MS
@@ -176,12 +173,12 @@ class Play {
     this.jobs.set(pushed.id, { ...kept, error: undefined, holder: undefined })
   }
 
-  /** Moves the delayed jobs whose time has come, and returns the free ones in the order in which they begin. */
+  /** Promotes due jobs, and returns the free ones in start order. */
   #free(): readonly Kept[] {
     const due = [...this.jobs.values()].filter(({ state, atMs }) => state === 'delayed' && atMs < this.#nowMs)
     let lastMs = 0
     for (const kept of due.sort((a, b) => a.atMs - b.atMs)) {
-      // Clients that move jobs make all of them free at the same revision.
+      // Client-side promotion frees all due jobs at one revision.
       if (this.#isServed && kept.atMs - lastMs > NEAR_MS) this.#place++
       lastMs = kept.atMs
       Object.assign(kept, { state: 'waiting', place: this.#place })
@@ -219,7 +216,7 @@ class Play {
     }
   }
 
-  /** The lease of a client ends, with all jobs that it has. */
+  /** Expires a client's lease, and with it all its claims. */
   async #lose(of: By): Promise<void> {
     const held = [...this.jobs.values()].filter(({ holder }) => holder?.by === of)
     const active = await this.queue(0).active()
@@ -256,7 +253,7 @@ class Play {
     const held = [...this.jobs.values()].filter(({ state }) => state === 'active')
     const late = this.lost.pop()
     if (late !== undefined) {
-      // Whoever has lost a job cannot end it, whoever has it now.
+      // A worker that lost its claim can neither complete nor fail the job.
       const ending = type === 'fail' ? late.fail(new Error('late')) : late.complete()
       assert.equal(await codeOf(ending), 'lease-lost')
       this.#seen.refused++
@@ -305,7 +302,7 @@ class Play {
     this.jobs.set(id, { ...kept, atMs: 0, error: undefined, holder: undefined })
   }
 
-  /** Compares what people are told. */
+  /** Compares the queue's listings and counts with the model. */
   async check(drawn: number): Promise<void> {
     const all = [...this.jobs.values()]
     const count = (wanted: Kept['state']): number => all.filter(({ state }) => state === wanted).length
@@ -320,7 +317,7 @@ class Play {
   async #checkTimes(all: readonly Kept[]): Promise<void> {
     const isNear = (one = 0, other = 0): boolean => Math.abs(one - other) < NEAR_MS
     const byId = (a: Kept, b: Kept): number => (a.id < b.id ? -1 : 1)
-    // Only the ids that the client makes for jobs without a priority tell a time.
+    // Only generated ids without a priority have a timestamp.
     const telling = all.filter(
       ({ state, options: { id, priority = 0 } }) => state === 'waiting' && (id ?? priority) === 0,
     )
@@ -370,7 +367,7 @@ for (const isServed of [true, false])
       const run = async (steps: readonly Step[]): Promise<void> => {
         const play = new Play(scene, isServed, `q${runs++}`, seen)
         await play.queue(0).configure({ keepDone: '1h' })
-        // The first question makes the index, by which servers choose from then on.
+        // The first `take` builds the index for server-side dispatch.
         await play.queue(0).tryTake()
         await play.pass(CLEAR_MS)
         for (const [i, one] of steps.entries()) {

@@ -1,7 +1,4 @@
-/**
- * Workers whose servers do not answer for a while. Each story is told with servers that choose the jobs, and with
- * clients that do.
- */
+/** Tests workers during server outages, with both server-side and client-side dispatch. */
 import assert from 'node:assert/strict'
 import { messageOf } from '../../platform/base/index.ts'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
@@ -13,10 +10,10 @@ bothWays('a job is begun although the answer was lost by which a worker got it',
   const { simulation, cluster, clients } = scene
   const [ann, bob] = clients
   const queue = queueOf(ann)
-  // The first question makes the index, by which servers choose from then on.
+  // The first `take` builds the index for server-side dispatch.
   await queue.tryTake()
   for (const value of ['first', 'a']) await queueOf(bob).push(value)
-  // After this the client has a lease and knows what is free, so it asks for nothing but the job itself.
+  // Warm up the lease and the free-job list, so that the next request is the claim itself.
   await queue.take()
   for (const { name } of cluster.servers) simulation.partition(name, 'ann', { oneWay: true })
   assert.notEqual(await codeOf(queue.take({ timeoutMs: 8_000 })), 'ok')
@@ -81,14 +78,14 @@ bothWays('a worker that has lost its job is told once, and goes on', async ({ si
 })
 
 story(
-  'a client that has chosen its jobs itself leaves that to the servers after their upgrade',
+  'a client switches to server-side dispatch after the cluster’s upgrade',
   async ({ simulation, cluster, clients }) => {
     let asked = 0
     const client = connectClient(simulation.process('eve').world, {
       endpoints: cluster.endpoints,
       onCall: ({ method }) => void (method === 'v1.Store/Do' && asked++),
     })
-    // A client that has a job goes on as it has begun.
+    // A client with an active job keeps its current dispatch mode.
     await queueOf(clients[0]).push('long')
     await queueOf(client).take()
     await clients[0].maintenance.finishUpgrade()

@@ -1,4 +1,4 @@
-/** What the documents of queues promise about pauses, wrong clocks and refusals. */
+/** Tests the documented guarantees of queues on pausing, clock skew and errors. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SkeinError } from '../../platform/base/index.ts'
@@ -36,7 +36,7 @@ bothWays(
     await takenAfter(async () => other.resume())
     await takenAfter(async () => given.giveBack())
     await takenAfter(async () => lease.revoke())
-    // What other workers say and complete is no reason to ask for a job.
+    // Other workers' progress and completions must not trigger a `take`.
     const waiting = codeOf(eve.queue.take({ timeoutMs: 4_000 }))
     await simulation.sleep(1_000)
     const calls = await eve.callsIn(async () => [
@@ -49,7 +49,7 @@ bothWays(
   },
 )
 
-story('a delay counts by the servers’ time, also as the first call of a client whose clock is wrong', async (scene) => {
+story('a delay uses cluster time, even in the first call of a client with a skewed clock', async (scene) => {
   const { world } = scene.simulation.process('eve')
   const clock: typeof world.clock = {
     monotonicMs: () => world.clock.monotonicMs(),
@@ -63,7 +63,7 @@ story('a delay counts by the servers’ time, also as the first call of a client
   eve.close()
 })
 
-story('a missed tick is made up for within an hour, and not later', async ({ simulation, clients: [client] }) => {
+story('a missed tick is caught up within an hour, and not later', async ({ simulation, clients: [client] }) => {
   const { ticks } = recordsOf(client, 'q')
   const nowMs = Math.round(simulation.process('ann').world.clock.wallMs())
   for (const [name, agoMs] of [
@@ -107,24 +107,21 @@ bothWays('the signal of a job that is given back is aborted at once, also while 
   assert.deepEqual([await giving, (await queueOf(clients[1]).take({ timeoutMs: 2_000 })).attempt], ['ok', 1])
 })
 
-story(
-  'a worker is refused or stopped from the beginning, if its options say so',
-  async ({ simulation, clients: [client] }) => {
-    const queue = queueOf(client)
-    await queue.push('a')
-    const work = async (_job: Job<string>): Promise<void> => assert.fail('nothing begins')
-    assert.throws(() => queue.work(work, { concurrency: 10_001 }), /at most 10000/)
-    await queue.work(work, { signal: AbortSignal.abort() }).stopped
-    await queue.work(work, { concurrency: 0 }).stopped
-    const stopping = new AbortController()
-    const idle = client.queue('idle', codecs.text).work(work, { signal: stopping.signal })
-    await simulation.sleep(500)
-    stopping.abort()
-    await idle.stopped
-    assert.notEqual(await codeOf(queue.take({ signal: stopping.signal })), 'ok')
-    assert.deepEqual(await queue.counts(), { waiting: 1, active: 0, delayed: 0, dead: 0 })
-  },
-)
+story('invalid options reject a worker, and others can start it stopped', async ({ simulation, clients: [client] }) => {
+  const queue = queueOf(client)
+  await queue.push('a')
+  const work = async (_job: Job<string>): Promise<void> => assert.fail('nothing begins')
+  assert.throws(() => queue.work(work, { concurrency: 10_001 }), /at most 10000/)
+  await queue.work(work, { signal: AbortSignal.abort() }).stopped
+  await queue.work(work, { concurrency: 0 }).stopped
+  const stopping = new AbortController()
+  const idle = client.queue('idle', codecs.text).work(work, { signal: stopping.signal })
+  await simulation.sleep(500)
+  stopping.abort()
+  await idle.stopped
+  assert.notEqual(await codeOf(queue.take({ signal: stopping.signal })), 'ok')
+  assert.deepEqual(await queue.counts(), { waiting: 1, active: 0, delayed: 0, dead: 0 })
+})
 
 story('queues are found with few calls among many other keys', async (scene) => {
   const eve = watched(scene)
@@ -140,7 +137,7 @@ story('queues are found with few calls among many other keys', async (scene) => 
   await eve.close()
 })
 
-/** Reads the free jobs as a client does that chooses by itself, and returns from which id on it has read. */
+/** Reads the free jobs as in client-side dispatch, and returns the ids from which the reads started. */
 function reading({ simulation, clients: [client] }: Scene): () => Promise<readonly string[]> {
   const froms: string[] = []
   const txn = () => ({
@@ -155,7 +152,7 @@ function reading({ simulation, clients: [client] }: Scene): () => Promise<readon
   return async () => (await readFreeJobs(session as never), froms.splice(0))
 }
 
-story('a client that chooses reads behind the finished jobs, and the whole queue once a second', async (scene) => {
+story('client-side dispatch skips completed jobs, and reads the whole queue once a second', async (scene) => {
   const queue = queueOf(scene.clients[1])
   const read = reading(scene)
   const [first, second] = [await queue.push('a'), await queue.push('b')]
@@ -167,7 +164,7 @@ story('a client that chooses reads behind the finished jobs, and the whole queue
   assert.deepEqual([await read(), await read()], [[''], [urgent]])
 })
 
-test('clients that choose divide the jobs among themselves evenly, and each job belongs to one', () => {
+test('rendezvous hashing assigns each job to exactly one client, evenly', () => {
   const leases = [1n, 2n, 3n]
   const owners = leases.map((own) =>
     isOwnPart(
@@ -203,7 +200,7 @@ bothWays(
   },
 )
 
-test('each field of a cron expression takes its first and last number, and none beyond them', () => {
+test('each cron field accepts its minimum and maximum, and nothing beyond', () => {
   const bounds = [
     [0, 59],
     [0, 59],

@@ -1,4 +1,4 @@
-/** Many jobs that a client is given at the same time. */
+/** Tests concurrent pushes, push options and cancellation. */
 import assert from 'node:assert/strict'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { PushOptions } from '../index.ts'
@@ -7,7 +7,7 @@ import { story } from '../simulated.testkit.ts'
 
 const numbers = (length: number): readonly number[] => Array.from({ length }, (_, i) => i)
 
-story('while no server answers, no push waits for all that came before it', async (scene) => {
+story('during an outage, pushes do not time out one after another', async (scene) => {
   const { simulation, cluster, clients } = scene
   const queue = clients[0].queue('q', codecs.json<number>())
   await queue.push(0)
@@ -19,7 +19,7 @@ story('while no server answers, no push waits for all that came before it', asyn
     return simulation.nowMs - beganMs
   }
   const waitedMs = await Promise.all(numbers(1_000).map(push))
-  // Each call has 5 s. A push waits for the one that is under way, and then goes with all others.
+  // Each call times out after 5 s. A push waits for the in-flight batch, then goes in the next.
   assert.ok(Math.max(...waitedMs) < 11_000, `${Math.max(...waitedMs)} ms`)
   for (const { name } of cluster.servers) simulation.heal('ann', name)
 })
@@ -53,7 +53,7 @@ story('a push says whether the job is new, also in a transaction', async ({ clie
   assert.equal(await queue.push('c', { id: 'own' }), 'own')
 })
 
-story('after a lost answer a push tells what its first attempt did, even if the job is done', async (scene) => {
+story('a push retried after a lost response reports its first outcome, even if the job is complete', async (scene) => {
   const { simulation, cluster, clients } = scene
   const [ann, bob] = clients
   const done: string[] = []
@@ -71,7 +71,7 @@ story('after a lost answer a push tells what its first attempt did, even if the 
   await worker.stop()
 })
 
-story('a job can be taken back until a worker has it', async ({ simulation, clients: [ann, bob] }) => {
+story('a job can be cancelled until it is claimed', async ({ simulation, clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)
   const others = bob.queue('q', codecs.text)
   const options = [{}, { id: 'own' }, { priority: 1 }, { attempts: 3 }, { delayMs: 60_000 }, { at: new Date(9e12) }]
@@ -96,7 +96,7 @@ story('a job can be taken back until a worker has it', async ({ simulation, clie
   assert.deepEqual(await ann.with({ codec: codecs.bytes, prefix: 'q/' }).scan({ keysOnly: true }).all(), [])
 })
 
-story('options are refused right beyond their limits, and taken up to them', async ({ clients: [client] }) => {
+story('push options are accepted up to their limits and rejected beyond', async ({ clients: [client] }) => {
   const queue = client.queue('q', codecs.text)
   const week = 604_800_000
   const century = 3_155_760_000_000

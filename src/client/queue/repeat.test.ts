@@ -1,4 +1,4 @@
-/** Repeated jobs: each tick becomes one job, whatever happens to instances, servers and clocks. */
+/** Tests that each tick of a repeated job yields one job, despite restarts, outages and clock skew. */
 import assert from 'node:assert/strict'
 import type { Client, ClientOptions, RepeatOptions, Repetition, Schedule } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
@@ -19,13 +19,13 @@ async function minutesAdded(client: Client): Promise<number[]> {
   return jobs.map(({ key }) => new Date(Number(key)).getUTCMinutes())
 }
 
-/** Waits until the clocks show this time of an hour. The simulation begins with an hour. */
+/** Sleeps until this minute of the hour. The simulation starts on the hour. */
 async function untilMinute({ simulation }: Scene, minute: number): Promise<void> {
   const nowMs = simulation.process('ann').world.clock.wallMs()
   await simulation.sleep((minute * MINUTE_MS - (nowMs % HOUR_MS) + HOUR_MS) % HOUR_MS)
 }
 
-/** A further client, whose warnings are noted. */
+/** Connects another client, and records its warnings. */
 function join({ simulation, cluster }: Scene, name: string, options: Partial<ClientOptions> = {}) {
   const warnings: string[] = []
   const warn = (code: string, message: string): void => void warnings.push(`${code}: ${message}`)
@@ -33,7 +33,7 @@ function join({ simulation, cluster }: Scene, name: string, options: Partial<Cli
   return { client: connectClient(world, { endpoints: cluster.endpoints, ...options }), warnings }
 }
 
-story('it goes on after history was compacted and the server restarted', async (scene) => {
+story('continues after a compaction and a server restart', async (scene) => {
   const { cluster, simulation, clients } = scene
   const [client] = clients
   const errors: unknown[] = []
@@ -48,7 +48,7 @@ story('it goes on after history was compacted and the server restarted', async (
   assert.deepEqual([await minutesAdded(client), errors], [[10, 20, 30], []])
 })
 
-story('a tick during a restart of the application is made up for, and only the last one', async (scene) => {
+story('catches up on only the last tick missed during an application restart', async (scene) => {
   const [ann, bob] = scene.clients
   const before = repeat(ann, '*/5 * * * *')
   await untilMinute(scene, 6)
@@ -64,7 +64,7 @@ story('a tick during a restart of the application is made up for, and only the l
   assert.deepEqual(await minutesAdded(ann), [5, 20, 25, 40])
 })
 
-story('a first tick that came while all instances were restarted is made up for', async (scene) => {
+story('catches up on a first tick missed while all instances restarted', async (scene) => {
   const [ann, bob] = scene.clients
   for (const client of scene.clients) {
     const before = repeat(client, '10 * * * *')
@@ -82,7 +82,7 @@ story('a first tick that came while all instances were restarted is made up for'
   assert.equal((after?.nextMs ?? 0) - (after?.lastMs ?? 0), HOUR_MS)
 })
 
-story('a schedule that says only how long to wait gives one job in each interval, whoever asks', async (scene) => {
+story('a relative schedule yields one job per interval across instances', async (scene) => {
   const { simulation, clients } = scene
   const [ann] = clients
   const { clock } = simulation.process('ann').world
@@ -98,7 +98,7 @@ story('a schedule that says only how long to wait gives one job in each interval
   }
   const beganMs = clock.wallMs() - 60_000
   await simulation.sleep(10 * 90_000)
-  // All instances are replaced, one after the other.
+  // A rolling restart of all instances.
   for (const repetition of repetitions) {
     repeat(ann, later)
     await simulation.sleep(20_000)
@@ -124,7 +124,7 @@ story('the ticks of an interval are its multiples, and a new schedule is announc
   assert.deepEqual(await minutesAdded(bob), [10, 20, 45])
 })
 
-story('a tick that no server could take is added when one answers again', async (scene) => {
+story('a tick during an outage is pushed once a server is back', async (scene) => {
   const { cluster, clients } = scene
   repeat(clients[0], '10 * * * *')
   await untilMinute(scene, 9)
@@ -135,9 +135,9 @@ story('a tick that no server could take is added when one answers again', async 
   assert.deepEqual(await minutesAdded(clients[0]), [10])
 })
 
-story('a tick that was noted for a later time keeps none away', async (scene) => {
+story('a stored tick in the future does not block the schedule', async (scene) => {
   const [ann, bob] = scene.clients
-  // Clients of earlier versions follow their own clock, and this one was a day ahead.
+  // Older clients use their own clock, and this one was a day ahead.
   const tomorrow = scene.simulation.process('ann').world.clock.wallMs() + DAY_MS
   await bob.put('reports/ticks/report', String(Math.round(tomorrow)).padStart(15, '0'))
   for (const client of [ann, bob]) repeat(client, '*/10 * * * *')
@@ -145,20 +145,19 @@ story('a tick that was noted for a later time keeps none away', async (scene) =>
   assert.deepEqual(await minutesAdded(ann), [10, 20, 30])
 })
 
-story('a wrong clock of an instance adds no tick too early, too late or twice', async (scene) => {
+story('an instance’s clock skew causes no early, late or duplicate tick', async (scene) => {
   const { simulation, clients } = scene
   for (const client of clients) repeat(client, '*/5 * * * *')
   for (const byMs of [DAY_MS, -2 * DAY_MS, DAY_MS]) {
     simulation.process('bob').clock.jumpWall(byMs)
     await simulation.sleep(10 * MINUTE_MS)
   }
-  // Jobs that are done leave only the note, by which a second one would not be noticed.
   assert.deepEqual(await minutesAdded(clients[0]), [5, 10, 15, 20, 25, 30])
   const noted = await clients[0].get('reports/ticks/report')
   assert.equal(noted?.version, 1 + 6)
 })
 
-story('an instance that waits goes by the clocks as they are now', async (scene) => {
+story('a waiting instance follows a step of the wall clock', async (scene) => {
   const { cluster, simulation, clients } = scene
   const all = [simulation.process('ann'), cluster.servers[0]?.process]
   for (const process of all) process?.clock.jumpWall(DAY_MS)
@@ -169,7 +168,7 @@ story('an instance that waits goes by the clocks as they are now', async (scene)
   assert.deepEqual(await minutesAdded(clients[0]), [10])
 })
 
-story('who may not read is told, and without a function for that the process is warned once', async (scene) => {
+story('a permission error goes to onError, or else causes one warning', async (scene) => {
   const { simulation, clients } = scene
   const { users } = clients[0]
   await users.add('root', 'password')
@@ -193,7 +192,7 @@ story('who may not read is told, and without a function for that the process is 
   client.close()
 })
 
-story('a job that dies is a warning if nobody hears why its attempts fail', async (scene) => {
+story('a dead-lettered job causes a warning if there is no onError', async (scene) => {
   const { client, warnings } = join(scene, 'eve')
   const id = await queueOf(client).push('bad', { attempts: 1 })
   const worker = queueOf(client).work(async () => {

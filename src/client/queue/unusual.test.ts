@@ -1,4 +1,4 @@
-/** Queues whose keys others have written, and jobs, times and settings at their limits. */
+/** Queue edge cases: foreign keys, and jobs, times and settings at their limits. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, messageOf, SkeinError, utf8 } from '../../platform/base/index.ts'
@@ -17,7 +17,7 @@ async function all<T>(each: AsyncIterable<T>): Promise<T[]> {
   return found
 }
 
-test('times to keep jobs have units and limits, and what is no settings means none', () => {
+test('parses retention times within their limits, and ignores malformed settings', () => {
   assert.deepEqual(['1s', '2m', '3h', '3650d'].map(secondsOf), [1, 120, 10_800, 315_360_000])
   for (const time of ['0s', '3651d', '1w', '1.5h', '-1s', 's', 60]) assert.equal(secondsOf(time), undefined)
   for (const written of ['', 'null', '[1]', '"a"', '{', '{"paused":1,"keepDone":"soon"}'])
@@ -25,7 +25,7 @@ test('times to keep jobs have units and limits, and what is no settings means no
 })
 
 story(
-  'settings keep what later versions have written, and never replace a value of the application',
+  'updating settings keeps unknown fields, and never overwrites application data',
   async ({ clients: [client] }) => {
     const queue = queueOf(client)
     const keys = client.with({ codec: codecs.text, prefix: 'q/' })
@@ -67,7 +67,7 @@ bothWays(
 )
 
 story(
-  'a job that a client with a wrong clock has made free waits for its time, and loses no attempt',
+  'a job promoted early by a skewed clock is re-delayed without losing an attempt',
   async ({ simulation, clients: [ann, bob] }) => {
     const { jobs, about } = recordsOf(bob, 'q')
     const atMs = Math.round(simulation.process('ann').world.clock.wallMs()) + 10_000
@@ -196,20 +196,17 @@ bothWays(
   },
 )
 
-story(
-  'a job waits at most a day after a failure, and the beginning of a long error is kept',
-  async ({ simulation, clients: [client] }) => {
-    const queue = queueOf(client)
-    await queue.push('a', { id: 'a', backoffMs: 1e12 })
-    await (await queue.take()).fail(new Error('x'.repeat(5_000)))
-    const found = await findJob(client, 'q', 'a')
-    assert.ok(found.state === 'delayed' && found.error?.length === 1_000)
-    assert.ok(Math.abs((found.atMs ?? 0) - simulation.process('ann').world.clock.wallMs() - 86_400_000) < 1_000)
-  },
-)
+story('backoff is capped at a day, and long errors are truncated', async ({ simulation, clients: [client] }) => {
+  const queue = queueOf(client)
+  await queue.push('a', { id: 'a', backoffMs: 1e12 })
+  await (await queue.take()).fail(new Error('x'.repeat(5_000)))
+  const found = await findJob(client, 'q', 'a')
+  assert.ok(found.state === 'delayed' && found.error?.length === 1_000)
+  assert.ok(Math.abs((found.atMs ?? 0) - simulation.process('ann').world.clock.wallMs() - 86_400_000) < 1_000)
+})
 
 story(
-  'lists of dead jobs, waiting jobs and queues are whole, however many keys stand between',
+  'listings of dead jobs, waiting jobs and queues are complete despite unrelated keys',
   async ({ clients: [client] }) => {
     const { dead, why } = recordsOf(client, 'q')
     const others = client.with({ codec: codecs.text, prefix: 'p/' })
@@ -244,38 +241,35 @@ story(
   },
 )
 
-story(
-  'of missed ticks those of the last minute are all added, and a schedule that ends is asked no more',
-  async (scene) => {
-    const { simulation } = scene
-    const eve = watched(scene)
-    const nowMs = (): number => simulation.process('eve').world.clock.wallMs()
-    await simulation.sleep(25_000 - (nowMs() % 20_000))
-    const first = eve.queue.repeat('often', { everyMs: 20_000 }, 'a')
-    await simulation.sleep(1_000)
-    first.stop()
-    await simulation.sleep(200_000)
-    const lastMs = nowMs() - (nowMs() % 20_000)
-    let asked = 0
-    const schedule = (afterMs: number): number | undefined => {
-      asked++
-      return afterMs >= lastMs ? undefined : afterMs - (afterMs % 20_000) + 20_000
-    }
-    const errors: unknown[] = []
-    eve.queue.repeat('often', schedule, 'a', { onError: (error) => errors.push(error) })
-    await simulation.sleep(1_000)
-    const ids = (await waitingJobs(eve.client, 'q', { limit: 20 })).map(({ id }) => lastMs - Number(id.slice(6)))
-    assert.deepEqual(
-      [ids, await eve.queue.repeated()],
-      [[40_000, 20_000, 0], [{ name: 'often', lastMs, nextMs: undefined }]],
-    )
-    asked = 0
-    assert.deepEqual([await eve.callsIn(async () => simulation.sleep(120_000)), asked, errors], [0, 0, []])
-    await eve.close()
-  },
-)
+story('all missed ticks of the last minute are pushed, and a finished schedule is not called again', async (scene) => {
+  const { simulation } = scene
+  const eve = watched(scene)
+  const nowMs = (): number => simulation.process('eve').world.clock.wallMs()
+  await simulation.sleep(25_000 - (nowMs() % 20_000))
+  const first = eve.queue.repeat('often', { everyMs: 20_000 }, 'a')
+  await simulation.sleep(1_000)
+  first.stop()
+  await simulation.sleep(200_000)
+  const lastMs = nowMs() - (nowMs() % 20_000)
+  let asked = 0
+  const schedule = (afterMs: number): number | undefined => {
+    asked++
+    return afterMs >= lastMs ? undefined : afterMs - (afterMs % 20_000) + 20_000
+  }
+  const errors: unknown[] = []
+  eve.queue.repeat('often', schedule, 'a', { onError: (error) => errors.push(error) })
+  await simulation.sleep(1_000)
+  const ids = (await waitingJobs(eve.client, 'q', { limit: 20 })).map(({ id }) => lastMs - Number(id.slice(6)))
+  assert.deepEqual(
+    [ids, await eve.queue.repeated()],
+    [[40_000, 20_000, 0], [{ name: 'often', lastMs, nextMs: undefined }]],
+  )
+  asked = 0
+  assert.deepEqual([await eve.callsIn(async () => simulation.sleep(120_000)), asked, errors], [0, 0, []])
+  await eve.close()
+})
 
-test('a client whose waiting the servers refuse chooses by itself, and any other error reaches its workers', async () => {
+test('falls back to client-side dispatch if servers reject the wait, and passes other errors to workers', async () => {
   for (const [code, outcome] of [
     ['unimplemented', 'ok'],
     ['permission-denied', 'ok'],

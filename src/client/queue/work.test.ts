@@ -1,15 +1,15 @@
-/** How workers end jobs: only what a job did decides whether it has failed. */
+/** Tests how workers settle jobs: only the handler's own outcome can fail one. */
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../platform/base/index.ts'
 import { codecs, connectClient, type Job, type JobQueue, type WorkOptions } from '../index.ts'
 import { type Scene, story } from '../simulated.testkit.ts'
 
-/** Fails if anything is left of a queue's jobs, as it would be of one that has failed. */
+/** Asserts that the queue has no jobs left, failed ones included. */
 async function assertAllDone(queue: JobQueue<string>): Promise<void> {
   assert.deepEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 0, dead: 0 })
 }
 
-story('a job is done whatever its function returns, and operations in that are written', async (scene) => {
+story('a job completes whatever its handler returns, and returned operations are committed', async (scene) => {
   const [client] = scene.clients
   const sent = client.with({ codec: codecs.text, prefix: 'sent/' })
   const unreadable = new Proxy(
@@ -56,7 +56,7 @@ story('a job is done whatever its function returns, and operations in that are w
   assert.deepEqual((await sent.scan().all()).map(({ key }) => key).toSorted(), ['one', 'three', 'two'])
 })
 
-story('a finished job is not begun again because its worker may not write for a while', async (scene) => {
+story('a finished job is not rerun when its worker temporarily loses write permission', async (scene) => {
   const { simulation, cluster, clients } = scene
   const { users } = clients[0]
   for (const name of ['root', 'eve']) await users.add(name, 'password')
@@ -79,7 +79,7 @@ story('a finished job is not begun again because its worker may not write for a 
   const worker = eve.queue('mails', codecs.text).work(work, { onError: () => undefined })
   const queue = root.queue('mails', codecs.text)
   await queue.push('to ann', { backoffMs: 10 })
-  // This is shorter than the time for which the worker's lease lasts without it.
+  // Shorter than the TTL of the worker's lease.
   await simulation.sleep(5_000)
   await root.users.roles.allow('workers', 'readwrite', { prefix: 'mails/' })
   await simulation.sleep(10_000)
@@ -89,7 +89,7 @@ story('a finished job is not begun again because its worker may not write for a 
   for (const client of [root, eve]) client.close()
 })
 
-story('a transaction refuses what is no operation, before anything is written', async ({ clients: [client] }) => {
+story('a transaction rejects non-operations before writing anything', async ({ clients: [client] }) => {
   const queue = client.queue('mails', codecs.text)
   await queue.push('to ann')
   const job = await queue.take()
@@ -102,7 +102,7 @@ story('a transaction refuses what is no operation, before anything is written', 
   await assertAllDone(queue)
 })
 
-/** Does jobs until it is stopped, and notes which attempts began. */
+/** Runs a worker until it is stopped, and records the attempts that started. */
 function busy(scene: Scene, at: 0 | 1, onError?: WorkOptions['onError']) {
   const begun: string[] = []
   const reasons: unknown[] = []
@@ -136,7 +136,7 @@ for (const isServed of [true, false])
       const tookMs = simulation.nowMs - beganMs
       assert.ok(tookMs >= 3_000 && tookMs < 3_500, `${tookMs} ms`)
       assert.deepEqual(first.begun.toSorted(), ['once 1', 'plain 1', 'short 1', 'twice 1'])
-      // What may be tried once must not be begun twice.
+      // A single-attempt job must not start twice.
       assert.deepEqual(errors, ['its worker was stopped before the job was done'])
       assert.deepEqual(await queue.counts(), { waiting: 2, active: 0, delayed: 0, dead: 1 })
 
@@ -144,7 +144,7 @@ for (const isServed of [true, false])
       await simulation.sleep(2_000)
       assert.deepEqual(second.begun.toSorted(), ['plain 1', 'twice 1'])
       await second.worker.stop({ withinMs: 0 })
-      // The second interruption of a job that may be tried twice counts.
+      // For a job with two attempts, the second interruption counts as a failure.
       assert.deepEqual(await queue.counts(), { waiting: 1, active: 0, delayed: 1, dead: 1 })
       const third = busy(scene, 1)
       await simulation.sleep(70_000)
@@ -156,7 +156,7 @@ for (const isServed of [true, false])
     { beginsAsOlder: !isServed },
   )
 
-story('a worker that is stopped does not wait for servers that do not answer', async (scene) => {
+story('stopping a worker does not wait for unresponsive servers', async (scene) => {
   const { simulation, cluster, clients } = scene
   const queue = clients[1].queue('q', codecs.text)
   await queue.push('long')
@@ -173,7 +173,7 @@ story('a worker that is stopped does not wait for servers that do not answer', a
   const beganMs = simulation.nowMs
   await Promise.all([worker.stop({ withinMs: 1_000 }), other.stop({ withinMs: 1_000 })])
   assert.ok(simulation.nowMs - beganMs <= 6_100, `${simulation.nowMs - beganMs} ms`)
-  // The application has to stop its work in any case.
+  // The handler must be aborted regardless.
   assert.deepEqual(
     signals.map(({ aborted }) => aborted),
     [true],
@@ -182,11 +182,11 @@ story('a worker that is stopped does not wait for servers that do not answer', a
   await simulation.sleep(20_000)
   assert.deepEqual(await queue.counts(), { waiting: 1, active: 0, delayed: 0, dead: 0 })
   await assert.rejects(worker.stop({ withinMs: -1 }), /withinMs is 0 or more/)
-  // Programs give the function to others, which call it with whatever they have to tell.
+  // `stop` is often passed as a callback, so it gets arbitrary arguments.
   for (const told of ['SIGTERM', null, new Error('closed'), { withinMs: null }]) await worker.stop(told as never)
 })
 
-story('a queue whose workers are idle is there, and says who they are', async (scene) => {
+story('an empty queue with idle workers is listed, along with those workers', async (scene) => {
   const { simulation, cluster, clients } = scene
   const [ann] = clients
   const shop = connectClient(simulation.process('shop').world, { endpoints: cluster.endpoints, name: 'shop-1' })
@@ -205,7 +205,7 @@ story('a queue whose workers are idle is there, and says who they are', async (s
   await simulation.sleep(10_000)
   assert.equal((await mails.idle()).length, 1)
 
-  // It is there again after its lease has ended because it reached no server.
+  // The worker re-registers after its lease expired during a partition.
   for (const { name } of cluster.servers) simulation.partition('shop', name)
   await simulation.sleep(30_000)
   assert.deepEqual(await ann.queues(), [])

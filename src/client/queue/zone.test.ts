@@ -1,4 +1,4 @@
-/** Cron expressions in time zones, against a walk over every minute that asks the runtime what the clocks show. */
+/** Tests cron in time zones against a brute-force walk over every minute. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SkeinError } from '../../platform/base/index.ts'
@@ -12,10 +12,7 @@ const MINUTE_MS = 60_000
 const DAY_MS = 86_400_000
 
 type Fields = readonly [minute: number, hour: number, weekday: string]
-/**
- * A minute: what the clocks show then, whether they have shown it before, and which times they have skipped
- * just before.
- */
+/** One minute: its local time, whether DST repeats it, and the local times skipped just before it. */
 type Minute = {
   readonly atMs: number
   readonly shown: Fields
@@ -24,7 +21,7 @@ type Minute = {
 }
 type Wanted = { readonly minute?: number; readonly hour?: number; readonly weekday?: string }
 
-/** Asks the runtime for every minute what the clocks show. */
+/** Lists the local time of every minute in the range, from the runtime. */
 function minutesIn(timeZone: string, fromMs: number, toMs: number): readonly Minute[] {
   const format = new Intl.DateTimeFormat('en-GB', { timeZone, dateStyle: 'full', timeStyle: 'short' })
   const weekdays = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ')
@@ -47,7 +44,7 @@ function minutesIn(timeZone: string, fromMs: number, toMs: number): readonly Min
   return minutes
 }
 
-/** Applies the rules for skipped and repeated times as the documents say them. */
+/** Reference implementation of the documented DST rules. */
 function isTick({ minute, hour, weekday }: Wanted, { shown, isRepeated, skipped }: Minute): boolean {
   const fits = ([m, h, day]: Fields): boolean => (minute ?? m) === m && (hour ?? h) === h && (weekday ?? day) === day
   if (hour === undefined) return fits(shown)
@@ -61,9 +58,7 @@ function ticksOf(schedule: Schedule, fromMs: number, toMs: number): number[] {
   return ticks
 }
 
-/**
- * Days around which clocks are changed: by an hour, by half an hour, at midnight, twice in spring, and by a whole day.
- */
+/** Days with offset changes: by an hour, by half an hour, at midnight, twice in spring, and by a whole day. */
 const CHANGES = [
   ['Europe/Berlin', '2026-03-29'],
   ['Europe/Berlin', '2026-10-25'],
@@ -103,7 +98,7 @@ for (const [place, day] of CHANGES)
       const show = (ticks: readonly number[]): readonly string[] => ticks.map((at) => new Date(at).toISOString())
       const expected = minutes.filter((one) => one.atMs > fromMs && isTick(wanted, one)).map(({ atMs }) => atMs)
       assert.deepEqual(show(ticksOf({ cron, zone: place }, fromMs, toMs)), show(expected), cron)
-      // An instance may begin to ask at any moment, also while the clocks show an hour for the second time.
+      // An instance may start at any time, including during a repeated hour.
       const tickAfter = tickOf({ cron, zone: place })
       for (let askedMs = fromMs; askedMs < (expected.at(-1) ?? 0); askedMs += 47 * MINUTE_MS)
         assert.equal(
@@ -114,7 +109,7 @@ for (const [place, day] of CHANGES)
     }
   })
 
-test('ticks that are months apart are found whichever moment is asked about', () => {
+test('finds ticks that are months apart, from any start time', () => {
   const at = (cron: string, place: string, after: string): string =>
     new Date(tickOf({ cron, zone: place })(Date.parse(after)) ?? 0).toISOString()
   assert.equal(at('0 9 * * 1-5', 'Europe/Berlin', '2026-03-27T08:00:00Z'), '2026-03-30T07:00:00.000Z')
@@ -124,7 +119,7 @@ test('ticks that are months apart are found whichever moment is asked about', ()
   assert.equal(at('*/10 * * * * *', 'Europe/Berlin', '2026-10-25T00:59:55Z'), '2026-10-25T01:00:00.000Z')
 })
 
-test('a schedule that cannot be read is refused with the reason', () => {
+test('a malformed schedule is rejected with the reason', () => {
   const wrong: readonly [unknown, RegExp][] = [
     [{ cron: '0 9 * * *', zone: 'Europa/Berlin' }, /no time zone "Europa\/Berlin".*"Europe\/Berlin"/],
     [{ cron: '0 9 * * *', zone: '' }, /no time zone ""/],

@@ -1,4 +1,4 @@
-/** Which time counts if clocks disagree. */
+/** Tests cluster time when clocks disagree. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../platform/base/index.ts'
@@ -9,7 +9,7 @@ import type { ServerConnection } from '../calls/connection.ts'
 const OWN_MS = Date.UTC(2026, 11, 20)
 const HOUR_MS = 3_600_000
 
-/** The servers' clocks, as differences from the own one. One that does not say its time is undefined. */
+/** Takes the servers' offsets from the client's clock (undefined: not reported), and returns the chosen offset. */
 async function chosen(...differences: readonly (number | undefined)[]): Promise<number> {
   const clock = { monotonicMs: () => 5_000, wallMs: () => OWN_MS, setTimer: () => ({ cancel: () => undefined }) }
   const connections = differences.map((byMs): Pick<ServerConnection, 'call'> => ({
@@ -25,7 +25,7 @@ async function chosen(...differences: readonly (number | undefined)[]): Promise<
   return time.wallMs() - OWN_MS
 }
 
-test('the time of most servers counts, and else the own', async () => {
+test('uses the majority’s time, or else the client’s own', async () => {
   assert.equal(await chosen(HOUR_MS, HOUR_MS + 5, HOUR_MS - 5), HOUR_MS)
   assert.equal(await chosen(-HOUR_MS, -HOUR_MS, 0), -HOUR_MS)
   assert.equal(await chosen(HOUR_MS), HOUR_MS)
@@ -34,7 +34,7 @@ test('the time of most servers counts, and else the own', async () => {
   assert.equal(await chosen(HOUR_MS, 0, 3), 3)
   assert.equal(await chosen(HOUR_MS, -HOUR_MS, 0), 0)
   assert.equal(await chosen(HOUR_MS, 2 * HOUR_MS, 3 * HOUR_MS), 0)
-  // Servers of earlier versions, and etcd, do not say their time.
+  // Older servers and etcd do not report their time.
   assert.equal(await chosen(undefined, undefined, undefined), 0)
   assert.equal(await chosen(HOUR_MS, undefined, undefined), 0)
 })

@@ -1,4 +1,4 @@
-/** Counters, rate limits, times to live, values that follow the store, and many keys at once. */
+/** Tests counters, rate limits, TTLs, `follow` and bulk operations. */
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, RateLimit } from '../index.ts'
@@ -30,7 +30,7 @@ story(
   },
 )
 
-story('a counter with a time to live ends, and begins anew', async ({ simulation, clients: [ann, bob] }) => {
+story('a counter with a TTL expires and restarts from zero', async ({ simulation, clients: [ann, bob] }) => {
   const add = async (client: Client) => client.counter('c').add(1, { ttlSeconds: 60 })
   await add(ann)
   await simulation.sleep(40_000)
@@ -40,7 +40,7 @@ story('a counter with a time to live ends, and begins anew', async ({ simulation
   assert.equal(await add(ann), 1)
 })
 
-/** At which seconds a subject that asks ten times a second is let through. */
+/** The calls allowed in each second, for a subject that calls ten times a second. */
 async function allowedAt(
   { simulation, clients }: Parameters<Parameters<typeof story>[1]>[0],
   rate: RateLimit,
@@ -60,7 +60,7 @@ async function allowedAt(
   return counts
 }
 
-story('a fixed window lets calls through at its beginning', async (scene) => {
+story('a fixed window allows calls at its start', async (scene) => {
   const counts = await allowedAt(scene, { limit: 10, windowMs: 10_000, kind: 'fixed' }, 25)
   assert.equal(
     counts.slice(0, 9).reduce((a, b) => a + b),
@@ -72,7 +72,7 @@ story('a fixed window lets calls through at its beginning', async (scene) => {
   )
 })
 
-story('a sliding window lets through no more than its limit in any window', async (scene) => {
+story('a sliding window never exceeds its limit', async (scene) => {
   const counts = await allowedAt(scene, { limit: 10, windowMs: 10_000 }, 40)
   for (let from = 0; from + 10 <= counts.length; from++) {
     const inWindow = counts.slice(from, from + 10).reduce((a, b) => a + b)
@@ -81,7 +81,7 @@ story('a sliding window lets through no more than its limit in any window', asyn
   assert.ok(counts.reduce((a, b) => a + b) >= 30, counts.join(' '))
 })
 
-story('a bucket lets through what it holds, and then as much as flows in', async (scene) => {
+story('a token bucket allows a burst, then the refill rate', async (scene) => {
   const counts = await allowedAt(scene, { limit: 10, windowMs: 10_000, kind: 'bucket' }, 20)
   assert.ok((counts[0] ?? 0) + (counts[1] ?? 0) >= 10, counts.join(' '))
   const later = counts.slice(5).reduce((a, b) => a + b)
@@ -106,8 +106,8 @@ story(
   },
 )
 
-story('who is forgiven is let through at once', async ({ clients: [client] }) => {
-  // The second of these two has to leave the key that both would have.
+story('reset allows a subject again at once', async ({ clients: [client] }) => {
+  // These two collide, so the second uses its fallback key.
   for (const [name, subject] of [
     ['a', 'b/c'],
     ['a/b', 'c'],
@@ -120,7 +120,7 @@ story('who is forgiven is let through at once', async ({ clients: [client] }) =>
   }
 })
 
-story('a refusal tells when to come again, and that is right', async ({ simulation, clients: [client] }) => {
+story('a denied call reports an accurate retryAfterMs', async ({ simulation, clients: [client] }) => {
   for (const kind of ['fixed', 'sliding', 'bucket'] as const) {
     const limiter = client.rateLimiter(`again ${kind}`, { limit: 4, windowMs: 10_000, kind })
     for (let i = 0; i < 20; i++) {
@@ -148,7 +148,7 @@ story('instances whose clocks differ by hours share one limit', async ({ simulat
   }
 })
 
-story('a key with a time to live ends, and later if it was touched', async ({ simulation, clients: [ann, bob] }) => {
+story('a key with a TTL expires, and touch extends it', async ({ simulation, clients: [ann, bob] }) => {
   const sessions = ann.with({ codec: codecs.text, prefix: 'session/' })
   const put = async (name: string) => sessions.put(name, name, { ttlSeconds: 60 })
   // All but the first share its lease.
@@ -166,7 +166,7 @@ story('a key with a time to live ends, and later if it was touched', async ({ si
   assert.equal((await sessions.scan().all()).length, 0)
 })
 
-story('instances that touch a key in turns write it only when its time has become shorter', async (scene) => {
+story('instances that alternately touch a key write only when its TTL has run down', async (scene) => {
   const { simulation, clients } = scene
   const [ann, bob] = clients
   const versionOf = async () => (await ann.get('session/a'))?.version ?? 0
@@ -185,7 +185,7 @@ story('instances that touch a key in turns write it only when its time has becom
   await simulation.sleep(590_000)
   assert.ok((await versionOf()) > 0)
 
-  // Bob's process holds this lease, and the key must not end with it.
+  // Bob's process owns this lease, and the key must outlive it.
   const held = await bob.grantLease(60)
   await bob.put('session/b', 'x', { lease: held })
   assert.equal(await ann.touch('session/b', 600), true)
@@ -193,7 +193,7 @@ story('instances that touch a key in turns write it only when its time has becom
   assert.ok(await ann.get('session/b'))
 })
 
-story('a value is followed from now on, each change once', async (scene) => {
+story('follow reports the current value, then each change once', async (scene) => {
   const { simulation, clients } = scene
   const [ann, bob] = clients
   const settings = ann.with({ codec: codecs.json<number>(), prefix: 'settings/' })
@@ -220,7 +220,7 @@ story('a value is followed from now on, each change once', async (scene) => {
   following.close()
   all.close()
   await reading
-  // The value that cannot be read left the one before it in place.
+  // The undecodable value left the previous one in place.
   assert.deepEqual(seen, [...Array.from({ length: 20 }, (_, n) => n), 19, undefined])
   assert.deepEqual(
     errors.map((error) => error instanceof SkeinError && error.code),
@@ -228,25 +228,28 @@ story('a value is followed from now on, each change once', async (scene) => {
   )
 })
 
-story('any number of keys is written and read, and a failure tells how far it came', async ({ clients: [client] }) => {
-  const view = client.with({ codec: codecs.text, prefix: 'many/' })
-  const names = Array.from({ length: 350 }, (_, i) => String(i))
-  const { done } = await client.writeMany(names.map((name) => view.op.put(name, name)))
-  assert.equal(done, 350)
-  const found = await view.getMany(['no', ...names])
-  assert.deepEqual(
-    found.map((entry) => entry?.value),
-    [undefined, ...names],
-  )
-  const twice = [...names, '349'].map((name) => view.op.delete(name))
-  const tooLarge = view.op.put('large', 'x'.repeat(2_000_000))
-  const error: unknown = await client.writeMany([...twice, tooLarge]).catch((why: unknown) => why)
-  assert.ok(error instanceof SkeinError)
-  assert.deepEqual([error.code, error.details['done'], error.details['maybe']], ['request-too-large', 351, 351])
-  assert.equal((await view.scan().all()).length, 0)
-})
+story(
+  'bulk writes and reads handle any number of keys, and a failure reports its progress',
+  async ({ clients: [client] }) => {
+    const view = client.with({ codec: codecs.text, prefix: 'many/' })
+    const names = Array.from({ length: 350 }, (_, i) => String(i))
+    const { done } = await client.writeMany(names.map((name) => view.op.put(name, name)))
+    assert.equal(done, 350)
+    const found = await view.getMany(['no', ...names])
+    assert.deepEqual(
+      found.map((entry) => entry?.value),
+      [undefined, ...names],
+    )
+    const twice = [...names, '349'].map((name) => view.op.delete(name))
+    const tooLarge = view.op.put('large', 'x'.repeat(2_000_000))
+    const error: unknown = await client.writeMany([...twice, tooLarge]).catch((why: unknown) => why)
+    assert.ok(error instanceof SkeinError)
+    assert.deepEqual([error.code, error.details['done'], error.details['maybe']], ['request-too-large', 351, 351])
+    assert.equal((await view.scan().all()).length, 0)
+  },
+)
 
-story('a free lock is taken by one transaction, and released by another one', async ({ clients }) => {
+story('an uncontended lock takes one transaction to acquire and one to release', async ({ clients }) => {
   const [ann, bob] = clients
   const calls: string[] = []
   const { txn, range } = ann

@@ -1,4 +1,4 @@
-/** Calls that do in one turn of the servers what would take two: the end of a lock, a limit, and the use of a session. */
+/** Tests the calls that save a round trip: `releaseWith`, `takeWith` and session reads. */
 import assert from 'node:assert/strict'
 import { promisify } from 'node:util'
 import type { Client } from '../index.ts'
@@ -9,7 +9,7 @@ const textsOf = (client: Client) => client.with({ codec: codecs.text, prefix: 't
 const keysOf = async (client: Client) => (await textsOf(client).scan().all()).map(({ key }) => key)
 const limitOf = (client: Client, limit: number) => client.rateLimiter('limit', { limit, windowMs: 3_600_000 })
 
-story('a lock with a write and its release takes two calls, and the next in line sees the write', async (scene) => {
+story('lock and releaseWith take two calls, and the next waiter sees the write', async (scene) => {
   const [ann, bob] = scene.clients
   await (await ann.lock('door')).release()
   const calls = await scene.callsOf(async () => {
@@ -27,7 +27,7 @@ story('a lock with a write and its release takes two calls, and the next in line
   assert.equal(await next, '2')
 })
 
-story('nothing is written with the release of a lock that is lost or released', async ({ clients: [ann, bob] }) => {
+story('releaseWith writes nothing if the lock is lost or already released', async ({ clients: [ann, bob] }) => {
   const write = [textsOf(ann).op.put('a', '1')]
   const lost = await ann.lock('door')
   await bob.revokeLease(lost.lease)
@@ -45,7 +45,7 @@ story('nothing is written with the release of a lock that is lost or released', 
   assert.deepEqual(await keysOf(ann), [])
 })
 
-story('a lock is released also if its last operations are refused', async ({ clients: [ann, bob] }) => {
+story('releaseWith releases the lock even if its operations are rejected', async ({ clients: [ann, bob] }) => {
   const put = textsOf(ann).op.put('a', '1')
   const lease = await ann.grantLease(600)
   for (const options of [{}, { lease }])
@@ -59,7 +59,7 @@ story('a lock is released also if its last operations are refused', async ({ cli
   assert.deepEqual(await keysOf(ann), [])
 })
 
-story('a release with operations ends the lease of the lock, and not one of the caller', async ({ clients: [ann] }) => {
+story('releaseWith revokes the lock’s own lease, but not the caller’s', async ({ clients: [ann] }) => {
   const lease = await ann.grantLease(600)
   for (const [key, options] of [
     ['own', {}],
@@ -72,7 +72,7 @@ story('a release with operations ends the lease of the lock, and not one of the 
   assert.equal((await ann.range({ prefix: 'door', countOnly: true })).count, 0)
 })
 
-story('a limit and the operations of its call take one call, and a refusal does nothing', async (scene) => {
+story('takeWith takes one call, and writes nothing if denied', async (scene) => {
   const [ann] = scene.clients
   const [limit, mails] = [limitOf(ann, 3), ann.queue('mails', codecs.text)]
   await limit.take('eve')
@@ -87,35 +87,32 @@ story('a limit and the operations of its call take one call, and a refusal does 
   await assert.rejects(limit.takeWith('adam', 2 as never), { code: 'invalid-request' })
 })
 
-story(
-  'of many calls at once from two clients, exactly the allowed ones have their effect and results',
-  async (scene) => {
-    const ask = async (i: number) => {
-      const client = scene.clients[i % 2] as Client
-      const { op } = textsOf(client)
-      const key = String(i).padStart(4, '0')
-      if (i % 7 === 0) return (await limitOf(client, 700).take('eve')).allowed ? [''] : []
-      const taken = await limitOf(client, 700).takeWith('eve', [
-        op.put(key, key),
-        op.delete(i % 3 === 0 ? `old-${key}` : `none-${key}`),
-      ])
-      if (taken.allowed) assert.equal(taken.results[1].deleted, i % 3 === 0 ? 1 : 0)
-      return taken.allowed ? [key] : []
-    }
-    let allowed: string[] = []
-    const old = Array.from({ length: 334 }, (_, i) => `old-${String(i * 3).padStart(4, '0')}`)
-    await scene.clients[0].writeMany(old.map((key) => textsOf(scene.clients[0]).op.put(key, '')))
-    const calls = await scene.callsOf(async () => {
-      allowed = (await Promise.all(Array.from({ length: 1_000 }, async (_, i) => ask(i)))).flat()
-    })
-    assert.equal(allowed.length, 700)
-    const made = (await keysOf(scene.clients[0])).filter((key) => !key.startsWith('old-'))
-    assert.deepEqual(made, allowed.filter(Boolean))
-    assert.ok(calls.length < 100, `it took ${calls.length} calls`)
-  },
-)
+story('of concurrent takeWith calls from two clients, exactly the allowed ones apply', async (scene) => {
+  const ask = async (i: number) => {
+    const client = scene.clients[i % 2] as Client
+    const { op } = textsOf(client)
+    const key = String(i).padStart(4, '0')
+    if (i % 7 === 0) return (await limitOf(client, 700).take('eve')).allowed ? [''] : []
+    const taken = await limitOf(client, 700).takeWith('eve', [
+      op.put(key, key),
+      op.delete(i % 3 === 0 ? `old-${key}` : `none-${key}`),
+    ])
+    if (taken.allowed) assert.equal(taken.results[1].deleted, i % 3 === 0 ? 1 : 0)
+    return taken.allowed ? [key] : []
+  }
+  let allowed: string[] = []
+  const old = Array.from({ length: 334 }, (_, i) => `old-${String(i * 3).padStart(4, '0')}`)
+  await scene.clients[0].writeMany(old.map((key) => textsOf(scene.clients[0]).op.put(key, '')))
+  const calls = await scene.callsOf(async () => {
+    allowed = (await Promise.all(Array.from({ length: 1_000 }, async (_, i) => ask(i)))).flat()
+  })
+  assert.equal(allowed.length, 700)
+  const made = (await keysOf(scene.clients[0])).filter((key) => !key.startsWith('old-'))
+  assert.deepEqual(made, allowed.filter(Boolean))
+  assert.ok(calls.length < 100, `it took ${calls.length} calls`)
+})
 
-story('operations that the servers refuse are not counted, and fail no other call', async ({ clients: [ann] }) => {
+story('rejected operations are not counted, and fail no other call', async ({ clients: [ann] }) => {
   const { op } = textsOf(ann)
   const limit = limitOf(ann, 100)
   const ends = await Promise.allSettled([
@@ -132,7 +129,7 @@ story('operations that the servers refuse are not counted, and fail no other cal
   assert.deepEqual([await keysOf(ann), (await textsOf(ann).get('same'))?.value], [['same'], 'last'])
 })
 
-story('a condition among the operations of a limit sees what calls of the same moment have done', async (scene) => {
+story('a compare in takeWith sees the writes of concurrent calls', async (scene) => {
   const [ann] = scene.clients
   const texts = textsOf(ann)
   const redeem = texts.txn().if(texts.when('code').exists()).do(texts.op.delete('code')).nested()
@@ -153,7 +150,7 @@ story('a condition among the operations of a limit sees what calls of the same m
   assert.equal((await keysOf(ann)).length, 1)
 })
 
-story('calls of a limit that read, or write the same key, take one transaction each and no more', async (scene) => {
+story('takeWith calls that read, or write the same key, take one transaction each', async (scene) => {
   const [ann] = scene.clients
   const { op } = textsOf(ann)
   const limit = limitOf(ann, 1_000)
@@ -170,11 +167,11 @@ story('calls of a limit that read, or write the same key, take one transaction e
   }
 })
 
-story('the next lock on the same lease waits for a release whose operations are under way', async (scene) => {
+story('relocking on the same lease waits for an in-flight releaseWith', async (scene) => {
   const [ann, bob] = scene.clients
   const lease = await ann.grantLease(600)
   const first = await ann.lock('door', { lease })
-  // A read is answered sooner than this write, so the next lock would find the old key and take it for its own.
+  // A read is faster than this write, so the next lock could mistake the old key for its own.
   const write = textsOf(ann).op.put('a', '')
   const releasing = first.releaseWith([write])
   const calls = await scene.callsOf(async () => ann.lock('door', { lease }))
@@ -183,7 +180,7 @@ story('the next lock on the same lease waits for a release whose operations are 
   assert.equal(await bob.tryLock('door'), undefined)
 })
 
-/** What `express-session` does with a store. */
+/** Uses a session store as `express-session` does. */
 function sessionsOf(client: Client) {
   class Base {
     createSession(_: unknown, data: object) {
@@ -222,7 +219,7 @@ story('a request that only reads its session takes one call, and keeps the sessi
   assert.deepEqual(scene.warnings, [])
 })
 
-story('the entry of another key is not taken for the one that is touched', async ({ clients: [ann] }) => {
+story('touch ignores a `known` entry of another key', async ({ clients: [ann] }) => {
   await textsOf(ann).put('a', '', { ttlSeconds: 60 })
   const known = await textsOf(ann).get('a')
   assert.equal(await textsOf(ann).touch('b', 60, { known }), false)

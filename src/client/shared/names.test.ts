@@ -1,6 +1,4 @@
-/**
- * Names that would share a key, and options of a wrong type, are refused at once, and what only looks alike goes on.
- */
+/** Tests that colliding names and mistyped options are rejected, and merely similar names are not. */
 import assert from 'node:assert/strict'
 import type { Client, Codec } from '../index.ts'
 import { codecs } from '../index.ts'
@@ -18,18 +16,18 @@ async function refusesBoth(call: () => unknown, ...both: readonly string[]): Pro
   )
 }
 
-story('a limit and a counter with the same key: the second is refused', async ({ clients: [ann, bob] }) => {
+story('a limit and a counter with the same key: the second is rejected', async ({ clients: [ann, bob] }) => {
   await ann.rateLimiter('logins', HOUR).take('ann')
   await refusesBoth(() => bob.counter('logins/ann').add(), 'counter logins/ann', 'rate limit logins for ann')
   await refusesBoth(() => bob.counter('logins/ann').get(), 'counter logins/ann', 'rate limit logins for ann')
   assert.equal(await bob.counter('logins/total').add(), 1)
   await refusesBoth(() => ann.rateLimiter('logins', HOUR).take('total'), 'counter logins/total', 'logins for total')
-  // A refusal is not remembered for longer than its cause.
+  // The rejection is not cached once the collision is gone.
   await bob.delete('logins/total')
   assert.equal((await ann.rateLimiter('logins', HOUR).take('total')).allowed, true)
 })
 
-story('limits of different names never touch each other, whatever their subjects are', async (it) => {
+story('differently named limits never interfere, whatever their subjects', async (it) => {
   const { simulation, clients } = it
   const [ann, bob] = clients
   const left = async (client: Client, name: string, subject: string): Promise<number> =>
@@ -63,7 +61,7 @@ story('limits of different names never touch each other, whatever their subjects
   }
 })
 
-story('a limit that had to leave its key goes on counting there, also when the other one has ended', async (it) => {
+story('a limit keeps using its fallback key after the colliding one expires', async (it) => {
   const { simulation, clients } = it
   const [ann, bob] = clients
   const MINUTE = { limit: 100, windowMs: 60_000 }
@@ -72,14 +70,14 @@ story('a limit that had to leave its key goes on counting there, also when the o
   await left(ann, 'api', 'v1/ann')
   let least = 100
   for (let minute = 0; minute < 6; minute++) {
-    // Both clients count together all the time, wherever the calls are.
+    // Both clients share one count, whichever key holds it.
     const [one, other] = [await left(ann, 'api/v1', 'ann'), await left(bob, 'api/v1', 'ann')]
     assert.equal(other, one - 1, `minute ${minute}`)
     least = Math.min(least, other)
     await simulation.sleep(50_000)
   }
   assert.ok(least < 98)
-  // Once nobody has called for long, the first key is used again, by which clients of earlier versions know the limit.
+  // After a long idle time the primary key, which older clients know, is used again.
   await simulation.sleep(600_000)
   assert.equal(await left(bob, 'api/v1', 'ann'), 99)
   assert.deepEqual(
@@ -88,19 +86,22 @@ story('a limit that had to leave its key goes on counting there, also when the o
   )
 })
 
-story('a limit counts together with clients of 0.3.0, which know one key alone', async ({ clients: [ann, bob] }) => {
-  type Noted = { readonly used: number; readonly times: readonly number[]; readonly of?: string }
-  const notes = ann.with({ codec: codecs.json<Noted>() })
-  assert.equal((await ann.rateLimiter('api/v1', HOUR).take('ann')).remaining, 2)
-  // An earlier client notes one more call.
-  await notes.update('api/v1/ann', (noted) => {
-    assert.equal(noted?.of, 'api/v1')
-    return { ...noted, used: 2, times: [...noted.times, ...noted.times] }
-  })
-  assert.equal((await bob.rateLimiter('api/v1', HOUR).take('ann')).remaining, 0)
-})
+story(
+  'a limit shares its count with 0.3.0 clients, which know only the primary key',
+  async ({ clients: [ann, bob] }) => {
+    type Noted = { readonly used: number; readonly times: readonly number[]; readonly of?: string }
+    const notes = ann.with({ codec: codecs.json<Noted>() })
+    assert.equal((await ann.rateLimiter('api/v1', HOUR).take('ann')).remaining, 2)
+    // An older client records one more call.
+    await notes.update('api/v1/ann', (noted) => {
+      assert.equal(noted?.of, 'api/v1')
+      return { ...noted, used: 2, times: [...noted.times, ...noted.times] }
+    })
+    assert.equal((await bob.rateLimiter('api/v1', HOUR).take('ann')).remaining, 0)
+  },
+)
 
-story('whatever would stand among the jobs of a queue is refused', async ({ clients: [ann, bob] }) => {
+story('rejects names that fall inside a queue’s jobs', async ({ clients: [ann, bob] }) => {
   const mails = ann.queue('mails', codecs.text)
   await refusesBoth(() => ann.queue('mails/jobs', codecs.text), 'queue mails/jobs', 'queue mails')
   await refusesBoth(() => ann.counter('mails/jobs/total').add(), 'counter mails/jobs/total', 'queue mails')
@@ -114,7 +115,7 @@ story('whatever would stand among the jobs of a queue is refused', async ({ clie
   assert.equal(await mails.size(), 0)
 })
 
-story('a worker does not take the jobs and locks of other clients for its own', async ({ clients: [ann, bob] }) => {
+story('a worker does not claim other queues’ jobs or lock keys', async ({ clients: [ann, bob] }) => {
   const lock = await bob.tryLock('mails/jobs')
   const mails = ann.queue('mails', codecs.text)
   assert.equal(await mails.tryTake(), undefined)
@@ -123,7 +124,7 @@ story('a worker does not take the jobs and locks of other clients for its own', 
   await refusesBoth(() => mails.tryTake(), 'queue mails', 'queue mails/jobs')
 })
 
-story('options of a wrong type are refused, and what is left out is not', async ({ clients: [client] }) => {
+story('rejects mistyped options, and accepts absent ones', async ({ clients: [client] }) => {
   const number = '5' as unknown as number
   const queue = client.queue('q', codecs.text)
   const calls: readonly ((client: Client) => unknown)[] = [

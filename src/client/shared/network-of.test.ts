@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { networkOf } from './network-of.ts'
 
-test('all addresses of one IPv6 connection are one caller, however they are written', () => {
+test('all addresses in an IPv6 /64 are one caller, in any notation', () => {
   const same = ['2001:db8:1:2::1', '2001:DB8:1:2:ffff:1:2:3', '2001:0db8:0001:0002:0:0:0:9', '[2001:db8:1:2::7]:443']
   assert.deepEqual(
     new Set([...same, '2001:db8:1:2::1%eth0', '2001:db8:1:2::1.2.3.4'].map(networkOf)),
@@ -19,7 +19,7 @@ test('all addresses of one IPv6 connection are one caller, however they are writ
   ])
 })
 
-test('an IPv4 address is one caller, also inside an IPv6 one and with a port', () => {
+test('an IPv4 address is one caller, also when embedded in IPv6 or with a port', () => {
   const same = [
     '192.0.2.7',
     '192.0.2.7:51234',
@@ -32,7 +32,7 @@ test('an IPv4 address is one caller, also inside an IPv6 one and with a port', (
   assert.equal(networkOf('::ffff:192.0.2.8'), '192.0.2.8')
 })
 
-test('what is no address stays as it is', () => {
+test('returns other strings unchanged', () => {
   for (const name of [
     '',
     'unknown',

@@ -1,4 +1,4 @@
-/** The rules of rate limits, against what their documentation says, for any limit and any callers. */
+/** Property tests of the rate limiting algorithms against their documentation. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -10,7 +10,7 @@ const KINDS = ['fixed', 'sliding', 'bucket'] as const
 const WINDOW_MS = 60_000
 const START_MS = Date.UTC(2026, 11, 20, 7, 14, 3)
 
-/** One subject whose calls follow a rule. */
+/** Simulates one subject calling under a rate limit. */
 function callerOf(rate: RateLimit, first?: Use) {
   const rule = ruleOf(rate)
   let use = first
@@ -21,7 +21,7 @@ function callerOf(rate: RateLimit, first?: Use) {
   }
 }
 
-test('who asks all the time gets the limit in each window, whatever it is', () => {
+test('a saturating caller gets the limit in each window', () => {
   for (const kind of KINDS)
     for (const limit of [1, 2, 3, 5, 10, 16, 17, 40, 100]) {
       const take = callerOf({ limit, windowMs: WINDOW_MS, kind })
@@ -51,7 +51,7 @@ test('no sliding window has more calls than its limit, however large that is', (
   )
 })
 
-test('a call is allowed as soon as a refusal has said, and not before', () => {
+test('a call is allowed after retryAfterMs, and not before', () => {
   fc.assert(
     fc.property(fc.constantFrom(...KINDS), fc.integer({ min: 4, max: 40 }), asked, (kind, limit, calls) => {
       const rule = ruleOf({ limit, windowMs: WINDOW_MS, kind })
@@ -72,7 +72,7 @@ test('a call is allowed as soon as a refusal has said, and not before', () => {
   )
 })
 
-test('calls that an instance with a wrong clock noted for a later time count as none', () => {
+test('ignores usage that a skewed clock recorded in the future', () => {
   for (const kind of KINDS)
     for (const limit of [2, 30]) {
       const ahead = ruleOf({ limit, windowMs: WINDOW_MS, kind })(undefined, START_MS + 86_400_000, limit).next
@@ -83,7 +83,7 @@ test('calls that an instance with a wrong clock noted for a later time count as 
     }
 })
 
-test('what clients of earlier versions have noted counts', () => {
+test('counts usage recorded by older clients', () => {
   const windowAtMs = Math.floor(START_MS / WINDOW_MS) * WINDOW_MS
   const take = callerOf({ limit: 3, windowMs: WINDOW_MS }, { atMs: windowAtMs, used: 2, before: 0 })
   assert.deepEqual([take(START_MS).allowed, take(START_MS).allowed], [true, false])

@@ -1,4 +1,4 @@
-/** The shared stream of watches, with servers that the test plays. */
+/** Tests the multiplexed watch stream against fake servers. */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
@@ -27,7 +27,7 @@ type Play = {
   readonly streams: Served[]
   readonly watch: (key: string, startRevision?: number) => Watch
   readonly settle: (ms?: number) => Promise<void>
-  /** The last answer to the client, and the revision that a majority confirms. */
+  /** The client's last seen response header, and the revision that a linearizable read returns. */
   readonly cluster: KnownCluster
   confirmed: number | undefined
 }
@@ -74,8 +74,7 @@ async function play(
     close() {},
   }))
   const mux = createWatchStreams({
-    // This is how a user's credentials work: a new token may help if the old one is unknown, or if the server does not
-    // say what is wrong.
+    // Like real credentials: refresh the token if it is unknown or the error is ambiguous.
     world,
     connections,
     renew: (why, isVague) => isVague === true || why.message.includes('invalid auth token'),
@@ -135,8 +134,8 @@ const cancels = ({ asked }: Served): number[] =>
   asked.flatMap((request) => (request.type === 'cancel' ? [request.cancel.watchId] : []))
 const next = async (watch: Watch) => watch[Symbol.asyncIterator]().next()
 
-describe('streams that watches share', () => {
-  test('many watches are on one stream, and the last one to be closed ends it', async () => {
+describe('multiplexed watch streams', () => {
+  test('watches share one stream, which closes with the last of them', async () => {
     await play(obliging(), async ({ streams, watch, settle }) => {
       const watches = Array.from({ length: 20 }, (_, i) => watch(`k${i}`))
       await Promise.all(watches.map(async ({ started }) => started))
@@ -153,7 +152,7 @@ describe('streams that watches share', () => {
     })
   })
 
-  test('a stream that is lost: all go on at the other server, each from its own next revision', async () => {
+  test('after a failover, each watch resumes from its own next revision', async () => {
     await play(obliging(), async ({ streams, watch, settle }) => {
       const [one, other] = [watch('k'), watch('m', 5)]
       await Promise.all([one.started, other.started])
@@ -163,13 +162,13 @@ describe('streams that watches share', () => {
       streams[0]?.end()
       await settle()
       assert.deepEqual([streams.length, streams[1]?.server, creates(streams[1] as Served)], [2, 'b', [21, 5]])
-      // The events that had come in part come again, once.
+      // A partly received batch is delivered once, in full.
       streams[1]?.answer({ watchId: 102, events: [put('m', 30), put('n', 30)] })
       assert.deepEqual((await next(other)).value?.events.length, 2)
     })
   })
 
-  test('another cluster in the place of the first: a watch ends and says so; one that asks for everything goes on', async () => {
+  test('a changed cluster id fails a watch, unless it starts from revision 1', async () => {
     let clusterId = 1n
     const serve = (stream: Served, request: WatchRequest): void => {
       if (request.type !== 'create') return
@@ -193,7 +192,7 @@ describe('streams that watches share', () => {
     })
   })
 
-  test('a cluster of the same name that has fewer revisions was begun anew; a server that has fewer may lag behind', async () => {
+  test('distinguishes a recreated cluster with the same id from a lagging server', async () => {
     const serve = (stream: Served, request: WatchRequest): void => {
       const revision = stream.server === 'a' ? 10 : 4
       if (request.type === 'create')
@@ -217,7 +216,7 @@ describe('streams that watches share', () => {
       })
   })
 
-  test('a watch of the next change tells nothing that its client had heard of, unless the cluster was made anew', async () => {
+  test('a watch without a start revision skips what the client has seen, unless the cluster was recreated', async () => {
     let header = { ...HEADER, revision: 4 }
     const serve = (stream: Served, request: WatchRequest): void => {
       const watchId = 100 + stream.asked.length
@@ -227,7 +226,7 @@ describe('streams that watches share', () => {
     await play(serve, async (played) => {
       const { streams, watch, cluster, settle } = played
       cluster.hear({ header: HEADER })
-      // A server that lags behind answers last, and begins the watch.
+      // A lagging server responds last, and creates the watch.
       cluster.hear({ header })
       played.confirmed = 10
       const lagging = watch('k')
@@ -236,7 +235,7 @@ describe('streams that watches share', () => {
       assert.equal((await next(lagging)).value?.revision, 11)
       await settle()
 
-      // The cluster was made anew with the same names. Everything since the watch was asked for is told.
+      // The cluster was recreated with the same id. Everything since the watch was requested is delivered.
       played.confirmed = 6
       const anew = watch('n')
       await anew.started
@@ -260,7 +259,7 @@ describe('streams that watches share', () => {
     })
   })
 
-  test('an older etcd says “permission denied” of a token that it does not know: a new one is tried once', async () => {
+  test('refreshes the token once when an older etcd reports it as “permission denied”', async () => {
     let unknown = 1
     const serve = (stream: Served, request: WatchRequest): void => {
       const denied = { created: true, canceled: true, cancelReason: 'etcdserver: permission denied' }
@@ -280,7 +279,7 @@ describe('streams that watches share', () => {
     })
   })
 
-  test('a watch whose new tokens are always refused ends, and leaves the others alone', async () => {
+  test('a watch whose tokens are always rejected fails without affecting others', async () => {
     const refused = { created: true, canceled: true, watchId: -1, cancelReason: 'etcdserver: invalid auth token' }
     const serve = (stream: Served, request: WatchRequest): void => {
       if (request.type === 'create' && text(request.create.key) === 'refused') stream.answer(refused)
@@ -297,7 +296,7 @@ describe('streams that watches share', () => {
     })
   })
 
-  test('one that is refused, or compacted, leaves the others alone', async () => {
+  test('a rejected or compacted watch does not affect others', async () => {
     const serve = (stream: Served, request: WatchRequest): void => {
       const why = ['', 'no', 'skein: this server has 200000 watches and takes no more']
       const from = request.type === 'create' ? request.create.startRevision : 0
@@ -319,7 +318,7 @@ describe('streams that watches share', () => {
     })
   })
 
-  test('who reads slowly is parked, loses nothing, and goes on when there is room', async () => {
+  test('a slow reader’s watch is paused and resumed without losing events', async () => {
     await play(obliging(), async ({ streams, watch, settle }) => {
       const [slow, quick] = [watch('s'), watch('q')]
       await Promise.all([slow.started, quick.started])
@@ -330,7 +329,7 @@ describe('streams that watches share', () => {
       assert.equal((await next(quick)).value?.revision, 17)
       await settle()
       assert.deepEqual(cancels(stream), [101])
-      // Events that were on their way when the watch was cancelled are kept.
+      // Events in flight during the cancellation are kept.
       for (let i = 0; i < 6; i++) assert.equal((await next(slow)).value?.revision, 11 + i)
       await settle()
       assert.deepEqual(creates(stream), [0, 0, 17])
@@ -350,7 +349,7 @@ describe('streams that watches share', () => {
     })
   })
 
-  test('a server that does not answer is left for the next, again and again', async () => {
+  test('keeps failing over from unresponsive servers', async () => {
     await play(
       (stream, request) => stream.server === 'b' && obliging()(stream, request),
       async ({ streams, watch }) => {
@@ -363,7 +362,7 @@ describe('streams that watches share', () => {
     )
   })
 
-  test('one that is closed while it is being created is cancelled when it stands', async () => {
+  test('a watch closed during creation is cancelled once established', async () => {
     await play(obliging(), async ({ streams, watch, settle }) => {
       const [kept, closed] = [watch('k'), watch('c')]
       await settle(1.5)

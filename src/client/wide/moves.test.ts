@@ -1,4 +1,4 @@
-/** A client of a wide space whose parts are cut while it works, with a server that the test plays. */
+/** Tests a client of a sharded space during shard splits, against a fake server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client, WideSpace } from '../index.ts'
@@ -7,7 +7,7 @@ import { playParts } from './parts.testkit.ts'
 
 const usersOf = (client: Client): WideSpace => client.space('users', { kind: 'wide' })
 
-/** Reads so many changes as `key=value`. */
+/** Reads `count` changes as `key=value`. */
 async function take(watch: ReturnType<WideSpace['watch']>, count: number): Promise<readonly string[]> {
   const seen: string[] = []
   for await (const { events } of watch) {
@@ -17,14 +17,14 @@ async function take(watch: ReturnType<WideSpace['watch']>, count: number): Promi
   return seen
 }
 
-test('a write begins anew at the part that has got its key, and the next one goes there at once', () =>
+test('a write follows a redirect to the child shard, and the next goes there directly', () =>
   playParts(async ({ client, asked, cut, simulation }) => {
     const users = usersOf(client)
     await users.put('a/1', '1')
     cut('m/')
     await users.put('z/1', '1')
     assert.deepEqual(asked, ['users.2 Put a/1', 'users.2 Put z/1', 'users.3 Put z/1'])
-    // Servers do not list the new part yet, and the client asks them again meanwhile.
+    // The client refreshes its map while servers do not list the child shard yet.
     await simulation.sleep(5_000)
     await users.put('a/2', '2')
     await simulation.sleep(5_000)
@@ -35,7 +35,7 @@ test('a write begins anew at the part that has got its key, and the next one goe
     assert.deepEqual(asked, ['users.3 Put z/2', 'users.3 Range z/2', 'users.4 Range z/2'])
   }))
 
-test('a write whose answer was lost is repeated at its own part, and only a refusal there sends it on', () =>
+test('a write with a lost response is retried on the same shard, and moves only if rejected there', () =>
   playParts(async ({ client, asked, fates, cut, parts, simulation }) => {
     const users = usersOf(client)
     await users.put('a/1', '1')
@@ -44,7 +44,7 @@ test('a write whose answer was lost is repeated at its own part, and only a refu
       asked.length = 0
       fates.push({ takesEffect, isLost: true })
       const written = users.put(key, '1')
-      // The first attempt has been answered when the keys move, and the second one has not begun.
+      // Split between the first attempt and its retry.
       while (asked.length === 0) await simulation.sleep(1)
       cut(takesEffect ? 'y/' : 'x/')
       await written
@@ -57,7 +57,7 @@ test('a write whose answer was lost is repeated at its own part, and only a refu
     assert.equal(parts.flatMap(({ written }) => Array.from(written)).length, 3)
   }))
 
-test('while the new part is not open, a write waits for it', () =>
+test('a write waits until the child shard is open', () =>
   playParts(async ({ client, simulation, cut }) => {
     const users = usersOf(client)
     await users.put('a/1', '1')
@@ -70,7 +70,7 @@ test('while the new part is not open, a write waits for it', () =>
     assert.equal(heir.written.size, 1)
   }))
 
-test('a scan has each key once and in order, although parts are cut in front of it and behind it', () =>
+test('a scan returns each key once and in order, despite splits ahead and behind', () =>
   playParts(async ({ client, put, cut }) => {
     const keys = Array.from('abcdefghijklmnopqrstuvwxyz', (letter) => `${letter}/1`)
     for (const key of keys) put(key, '1')
@@ -84,7 +84,7 @@ test('a scan has each key once and in order, although parts are cut in front of 
     assert.deepEqual(seen, keys)
   }))
 
-test('a watch tells each change once and in order, wherever the keys are', () =>
+test('a watch delivers each change once and in order across splits', () =>
   playParts(async ({ client, put, cut }) => {
     const users = usersOf(client)
     const watch = users.watch()
@@ -92,7 +92,7 @@ test('a watch tells each change once and in order, wherever the keys are', () =>
     put('a/1', '1')
     put('z/1', '1')
     const heir = cut('m/')
-    // The giver goes on with its own revisions, and so does the new part.
+    // Parent and child shard continue with independent revisions.
     for (const n of [2, 3]) for (const folder of ['a/', 'z/']) put(`${folder}1`, String(n))
     cut('x/')
     put('n/1', '1')
@@ -104,7 +104,7 @@ test('a watch tells each change once and in order, wherever the keys are', () =>
     assert.deepEqual(inFolder('n/'), ['n/1=1'])
     assert.ok(heir.revision > 12)
 
-    // Nothing comes twice or is missed by a watch that begins with this token, although the keys go on moving.
+    // A watch resumed from this token neither repeats nor misses a change, despite further splits.
     const { token = '' } = watch
     put('a/1', '4')
     cut('b/')
@@ -115,7 +115,7 @@ test('a watch tells each change once and in order, wherever the keys are', () =>
     assert.deepEqual(later.toSorted(), ['a/1=4', 'c/1=1', 'z/1=5'])
   }))
 
-test('a watch waits for a part that its token names and no server lists yet', () =>
+test('a watch waits for a shard that its token names but no server lists yet', () =>
   playParts(async ({ simulation, client, put, cut }) => {
     const first = usersOf(client).watch()
     await first.started
@@ -124,7 +124,7 @@ test('a watch waits for a part that its token names and no server lists yet', ()
     assert.deepEqual(await take(first, 1), ['z/1=1'])
     const after = first.token ?? ''
     put('z/1', '2')
-    // Another program does not know what this one has learned.
+    // Another client has not seen the redirect.
     const other = connectClient(simulation.process('other').world, { endpoints: ['server:1'] })
     const going = take(usersOf(other).watch({ after }), 1)
     await simulation.sleep(2_000)
@@ -133,7 +133,7 @@ test('a watch waits for a part that its token names and no server lists yet', ()
     other.close()
   }))
 
-test('a token from before several cuts is good for all keys, and no token is good for keys that it never covered', () =>
+test('a token survives several splits, but not for keys that it never covered', () =>
   playParts(async ({ client, put, cut, parts }) => {
     const users = usersOf(client)
     const [whole, few] = [users.watch(), users.watch({ prefix: 'a/' })]
@@ -156,7 +156,7 @@ test('a token from before several cuts is good for all keys, and no token is goo
       )
     assert.equal(seen.length, 9)
     assert.equal((await take(users.watch({ prefix: 'a/', after: tokens[1] ?? '' }), 3)).length, 3)
-    // A watch of fewer keys may go on as well, and one of more keys would miss changes.
+    // A narrower watch may resume from the token; a wider one would miss changes.
     assert.equal((await take(users.watch({ prefix: 'v/', after: tokens[0] ?? '' }), 3)).length, 3)
     await assert.rejects(take(users.watch({ after: tokens[1] ?? '' }), 1), { code: 'wrong-cluster' })
   }))

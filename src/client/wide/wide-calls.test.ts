@@ -1,4 +1,4 @@
-/** How a client reaches the parts of a wide space: over few connections, with few questions, and at the leaders. */
+/** Tests routing in a sharded space: shared connections, few map fetches, and writes sent to leaders. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
@@ -8,7 +8,7 @@ import { connectClient } from '../index.ts'
 const SERVERS = 4
 const CUTS = ['d/', 'h/', 'l/', 'p/', 't/']
 
-test('all parts share the connections of the client, and writes go to the leader of their part', async () => {
+test('shards share the client’s connections, and writes go to their shard’s leader', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const cluster = createSimCluster(simulation, SERVERS)
   await simulation.runAsync(
@@ -35,7 +35,7 @@ test('all parts share the connections of the client, and writes go to the leader
       const putAll = async (): Promise<void> => {
         for (const key of keys) await users.put(key, '1')
       }
-      // Within some seconds the client learns who leads each part.
+      // The client learns each shard's leader within a few seconds.
       for (let round = 0; round < 3; round++) {
         await putAll()
         await simulation.sleep(4_000)

@@ -1,4 +1,4 @@
-/** A scan over parts that move and whose history ends, without servers. */
+/** Tests scans across splits and compactions, without servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { compareBytes, EMPTY, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
@@ -31,7 +31,7 @@ const partsAt = (cuts: readonly string[], from: number): readonly Part[] =>
     holders: [],
   }))
 
-/** A space whose parts change when the client doubts its map. `refuse` may refuse a page of a part. */
+/** A fake space whose shards change when the client invalidates its map. `refuse` can reject a page. */
 function spaceOf(
   before: readonly Part[],
   after: readonly Part[],
@@ -67,11 +67,11 @@ function spaceOf(
   }
 }
 
-test('a scan goes on after its last key if its revision is compacted or its keys have moved', async () => {
+test('a scan resumes after its last key on a compaction or split', async () => {
   const [before, after] = [partsAt(['g/', 'p/'], 2), partsAt(['g/', 'k/', 'p/'], 5)]
   let compactions = 3
   const space = spaceOf(before, after, (part, key) => {
-    // The second part has given away what begins at k/.
+    // The second shard has split at k/.
     if (before.includes(part) && part.name === 'users.3' && key > 'k/') return 'part-moved'
     if (key > 'r/' && compactions > 0) {
       compactions--
@@ -85,7 +85,7 @@ test('a scan goes on after its last key if its revision is compacted or its keys
   assert.deepEqual(await createWideScan(space, ALL, { limit: 9 }, ({ key }) => text(key)).all(), KEYS.slice(0, 9))
 })
 
-test('a scan ends with the error if a part refuses again and again', async () => {
+test('a scan fails if a shard keeps rejecting it', async () => {
   const parts = partsAt(['g/'], 2)
   const refusing = spaceOf(parts, parts, (_part, key) => (key > 'c/' ? 'part-moved' : undefined))
   await assert.rejects(createWideScan(refusing, ALL, { pageSize: 1 }, ({ key }) => text(key)).all(), {

@@ -73,7 +73,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/client/calls/asking.test.ts',
-      name: 'a refusal after a lost attempt says nothing about that one',
+      name: 'a rejection after a lost attempt leaves the outcome unknown',
     },
   },
   {
@@ -145,7 +145,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/client/leases/leases.test.ts',
-      name: 'it is counted from when it was asked for, however late the answer comes',
+      name: 'validity counts from the request, however late the response',
     },
   },
   {
@@ -203,7 +203,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/client/queue/job-queue.test.ts',
-      name: 'a worker that has lost its job is told, and cannot complete it',
+      name: 'a worker that lost its claim is notified, and cannot complete the job',
     },
   },
   {
@@ -223,7 +223,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/client/queue/job-queue.test.ts',
-      name: 'a job that one worker has is given to no other one if clients choose',
+      name: 'a claimed job goes to no other worker (client-side dispatch)',
     },
   },
   {

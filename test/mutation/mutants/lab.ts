@@ -202,7 +202,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/client/locks/election.test.ts',
-      name: 'what a leader proclaims is seen by others, and ends with its lease',
+      name: 'a proclaimed value is visible to others, and expires with the leader’s lease',
     },
   },
   {

@@ -332,7 +332,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/client/locks/compaction.test.ts',
-      name: 'a waiter whose revision was compacted reads the queue once, and goes on waiting',
+      name: 'a waiter whose revision was compacted reads the queue once, and keeps waiting',
     },
   },
   {
@@ -347,7 +347,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/client/locks/compaction.test.ts',
-      name: 'a waiter whose revision was compacted reads the queue once, and goes on waiting',
+      name: 'a waiter whose revision was compacted reads the queue once, and keeps waiting',
     },
   },
   {

@@ -27,7 +27,7 @@ export const VALUES_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/client/client.ts', text: 'staysAtServer: true', replacement: 'staysAtServer: false' }],
     test: {
       file: 'src/client/calls/copies.test.ts',
-      name: 'calls for an available space stay at one server that has a copy',
+      name: 'calls for an available space stick to one replica',
     },
   },
   {

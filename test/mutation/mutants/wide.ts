@@ -169,7 +169,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/client/wide/wide-scan.test.ts',
-      name: 'a scan goes on after its last key if its revision is compacted or its keys have moved',
+      name: 'a scan resumes after its last key on a compaction or split',
     },
   },
   {
@@ -199,7 +199,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/client/wide/moves.test.ts',
-      name: 'a watch tells each change once and in order, wherever the keys are',
+      name: 'a watch delivers each change once and in order across splits',
     },
   },
   {
@@ -214,7 +214,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/client/wide/moves.test.ts',
-      name: 'a write whose answer was lost is repeated at its own part, and only a refusal there sends it on',
+      name: 'a write with a lost response is retried on the same shard, and moves only if rejected there',
     },
   },
   {
