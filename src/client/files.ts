@@ -64,8 +64,8 @@ export type FilesCheck = {
   /** More objects are affected than `limit` allowed to list. */
   readonly hasMore: boolean
   /**
-   * Each server's blob status. `late` counts placement groups that it has not fully replicated, `unchecked` those not
-   * checked since it started; `isFull` means its disk is full.
+   * Each server's blob status. `late` counts blobs of which it has no complete replica yet, and `unchecked` those not
+   * checked since it started. `isFull` means that its disk accepts no more.
    */
   readonly servers: readonly FilesServer[]
   /** The replicas of the object metadata (which includes small objects): now, and after losing `without`. */
