@@ -1,4 +1,4 @@
-/** Handles messages from the other replicas of the group, and answers questions about them while this server leads. */
+/** Handles messages from the group's other replicas, and provides the leader's view of their progress. */
 import type { MemberId } from '../../platform/base/index.ts'
 import type { RaftStatus } from '../../raft/index.ts'
 import type { PeerFrame } from '../../protocol/wire/index.ts'
@@ -8,12 +8,12 @@ import { neededForSnapshots, onSnapshotAck, onSnapshotProgress, receiverDown } f
 import type { ReplicaState } from './state.ts'
 import { step } from './state.ts'
 
-/** After a member has passed on a request, its clients are assumed to wait for answers for this long. */
+/** How long a follower is assumed to have waiting clients after it forwards a request. */
 const CLIENTS_WAIT_MS = 1_000
 
 /**
- * A member has passed on a request of its clients, and they wait until that member learns what is committed. So for a
- * while entries and commit notices are sent to it at once, and do not wait for later ones.
+ * A follower has forwarded a request, and its clients wait until it learns of the commit. For a while, send it entries
+ * and commit notices without batching delay.
  */
 export function onClientsWait(replica: ReplicaState, from: MemberId): void {
   const untilMs = replica.world.clock.monotonicMs() + CLIENTS_WAIT_MS
@@ -56,7 +56,7 @@ export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame)
     case 'pastKnown':
     case 'pastEvents':
     case 'stopping':
-      // The server handles these itself, because they do not belong to one group.
+      // These frames belong to no group; the server handles them.
       return undefined
     default:
       return frame satisfies never
@@ -67,7 +67,7 @@ export function onPeerUp(replica: ReplicaState, peer: MemberId, lane: 'control' 
   if (lane !== 'control') return
   senderUp(replica.snapshotReceiver, peer)
   if (peer !== replica.leader) return
-  // Requests that the leader had not read from the last connection are lost, and only this server knows about them.
+  // Resend forwarded requests: any that the leader had not read from the old connection are lost.
   replica.proposals.rewind()
   replica.leases.rewind()
   replica.schedule()
@@ -85,17 +85,14 @@ export function onPeerDown(replica: ReplicaState, peer: MemberId, lane: 'control
 type Peer = RaftStatus['progress'][number]
 
 /**
- * Tells whether a member can be reached. Each check of the quorum clears `recentActive` until the member answers the
- * next heartbeat. The time at which it was last heard bridges that gap.
+ * Whether a follower is reachable. CheckQuorum clears `recentActive` until the next heartbeat response; `heardMs`
+ * covers that gap.
  */
 function isReachable({ world, options }: ReplicaState, { recentActive, heardMs }: Peer): boolean {
   return recentActive || world.clock.monotonicMs() - heardMs < options.raft.electionTimeoutMs
 }
 
-/**
- * Returns the reachable voter with the most entries, so that little is lost if it leads. Members in `excluded` are left
- * out.
- */
+/** The best target for a leader transfer: the reachable voter with the longest log, except those in `excluded`. */
 export function successor(replica: ReplicaState, excluded: ReadonlySet<MemberId>): MemberId | undefined {
   const { progress, config } = replica.raft.status()
   const able = progress.filter(
@@ -109,9 +106,8 @@ export function successor(replica: ReplicaState, excluded: ReadonlySet<MemberId>
 }
 
 /**
- * Returns the index up to which the log may be cut without hindering followers that are catching up. Otherwise a
- * follower that has just received a snapshot could find that the log begins after it, and would need one snapshot after
- * the other for ever.
+ * The index up to which the log may be compacted without hindering followers that are catching up. Otherwise a follower
+ * could finish a snapshot only to need another, for ever.
  */
 export function neededByFollowers(replica: ReplicaState, { progress }: RaftStatus): number {
   if (replica.role !== 'leader') return Number.POSITIVE_INFINITY

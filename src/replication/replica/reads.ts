@@ -1,12 +1,11 @@
 /**
- * Linearizable reads (Raft section 8; dissertation 6.4). All reads of a turn share one ReadIndex request. Once the core
- * confirms an index, they wait until the state has applied it. If the core refuses a request, its reads are asked for
- * again under a new context. If a request gets no answer, it is repeated under the same context: its message may only
- * be slow, and if the leader is far away, its answer may always come after the next repetition.
+ * Linearizable reads via ReadIndex (Raft section 8; dissertation 6.4). All reads of a turn share one request, then wait
+ * until the confirmed index is applied. A rejected request is retried with a new context. An unanswered one keeps its
+ * context: with a distant leader, the response might always arrive after the next retry.
  *
- * Promises: (1) every read is answered exactly once, at the latest at its deadline; (2) a read is never released by a
- * context that is older than the read; (3) at most `maxReads` reads wait, and at most two contexts are outstanding; (4)
- * reads are released in portions, so that thousands of them that become due together make no long turn.
+ * Guarantees: (1) every read is answered exactly once, by its deadline; (2) a read is never released by a context older
+ * than itself; (3) at most `maxReads` reads and two contexts are pending; (4) reads are released in batches, to keep
+ * turns short.
  */
 import type { LogIndex, Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
@@ -14,32 +13,32 @@ import type { Failure } from '../../platform/base/index.ts'
 import type { WaitingRequests } from './proposals/waiting.ts'
 
 type Waiting = { readonly deadlineMs: number; readonly done: (result: Result<void>) => void }
-/** `askedMs` is undefined if the question is to be repeated. */
+/** An in-flight ReadIndex request. `askedMs` is undefined if it is due to be resent. */
 type Asked = { readonly askedMs: number | undefined; readonly reads: Waiting[] }
 
-/** More rounds at once would save no time, because the next one starts as soon as one comes back. */
+/** Maximum concurrent ReadIndex rounds. More would not help: the next starts as soon as one completes. */
 const MAX_CONTEXTS = 2
 
 export interface Reads extends WaitingRequests {
   size(): number
   /** How many reads have failed since the start, for the metrics. */
   failed(): number
-  /** Adds a read. With `index` it is confirmed already, for that index. */
+  /** Adds a read. With `index` (a lease read) it skips the ReadIndex round. */
   add(read: Waiting, index?: LogIndex): Failure | undefined
-  /** Whether reads wait for a context and another round may start, or an answer is late. */
+  /**
+   * Whether a ReadIndex request should be sent: new reads are waiting and a round is free, or a response is overdue.
+   */
   wantsContext(): boolean
-  /** Whether reads wait for a context while no round is under way, so that no answer would start the next turn. */
+  /** Whether reads are waiting with no ReadIndex round in flight, so that no response would trigger the next turn. */
   isStranded(): boolean
-  /** Returns the context to ask for: one whose answer is late, or a new one for all reads that have none yet. */
+  /** Returns the ReadIndex context to send: an overdue one, or a new one covering all waiting reads. */
   ask(nowMs: number): number
-  /** Lets reads of this context be answered once `index` is applied here, because the core has confirmed it. */
+  /** Records the confirmed read index of a context. Its reads complete once `index` is applied. */
   confirmed(context: number, index: LogIndex): void
   refused(context: number): void
   /** Notes that `index` is applied, so that its reads can be answered. */
   applied(index: LogIndex): void
-  /**
-   * Refuses the reads that are confirmed for an index after `last`. A server with a full disk will not get that far.
-   */
+  /** Fails reads whose read index is beyond `last`, which a server with a full disk cannot reach. */
   refuseAfter(last: LogIndex, error: Failure): void
   /** Answers up to `most` reads that are due. Returns whether there are more. */
   release(most: number): boolean
@@ -47,7 +46,7 @@ export interface Reads extends WaitingRequests {
 
 const OK: Result<void> = ok()
 
-/** If a context has no answer after `retryAfterMs`, it is asked for again. The first answer counts. */
+/** A ReadIndex request without a response after `retryAfterMs` is resent; the first response counts. */
 export function createReads(maxReads: number, retryAfterMs: number, space = 'default'): Reads {
   let fresh: Waiting[] = []
   const asked = new Map<number, Asked>()
@@ -56,13 +55,10 @@ export function createReads(maxReads: number, retryAfterMs: number, space = 'def
   let size = 0
   let failed = 0
   let nextContext = 1
-  /** Whether a question may have to be repeated. */
+  /** Whether any ReadIndex request may be overdue. */
   let mayBeLate = false
   let appliedIndex = 0
-  /**
-   * No waiting read has an earlier deadline than this. It may be too early, because the read that set it may have been
-   * answered since. `expire` then corrects it.
-   */
+  /** Lower bound on the deadlines of pending reads; `expire` recomputes it. */
   let nextDeadline = Number.POSITIVE_INFINITY
 
   const answer = (reads: readonly Waiting[], result: Result<void>): void => {

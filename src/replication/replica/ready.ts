@@ -1,6 +1,6 @@
 /**
- * Carries out what the consensus core asks for. Each Ready says what must be durable before what may be sent, and this
- * file keeps that order: messages leave at once, those in `messagesAfterPersist` only after the disk has confirmed.
+ * Processes the Raft core's Ready batches in the required order: `messages` are sent at once, `messagesAfterPersist`
+ * only after the WAL write is durable.
  */
 import type { LogIndex, Term, Writable } from '../../platform/base/index.ts'
 import type { LogWrite } from '../../storage/wal/index.ts'
@@ -23,8 +23,8 @@ export function carryOut(replica: ReplicaState, ready: Ready): void {
   }
   for (const context of ready.readsRefused) reads.refused(context)
   for (const read of ready.reads) reads.confirmed(read.context, read.index)
-  // An answer makes room for the next context, so another turn may be needed. A refusal plans no turn, because the same
-  // question would be refused again at once.
+  // A completed ReadIndex round frees a slot, so another turn may be needed. A rejection schedules none: an immediate
+  // retry would be rejected again.
   if (ready.reads.length > 0 && reads.isStranded()) replica.schedule()
   for (const wanted of ready.entriesWanted) readEntries(replica, wanted)
   if (ready.snapshot === undefined) persist(replica, ready)
@@ -33,9 +33,8 @@ export function carryOut(replica: ReplicaState, ready: Ready): void {
 }
 
 /**
- * Tells the server which level the newest configuration has, so that it ends connections to members that do not know
- * this level. This must come before any message of a Ready is sent: a member that receives an entry of an unknown level
- * could no longer read its own log.
+ * Reports the newest configuration's feature level, so that the server disconnects members that do not support it. Must
+ * run before a Ready's messages are sent: such a member could no longer read its own log.
  */
 export function followLevel(replica: ReplicaState): void {
   const { level = 0 } = replica.raft.standing().config
@@ -45,8 +44,8 @@ export function followLevel(replica: ReplicaState): void {
 }
 
 /**
- * The engine must store the state before the log is cut: if the log began after an index that the engine lacks, the
- * server could not be recovered.
+ * Installs a snapshot in the engine before the log is reset: a log starting after the engine's index would be
+ * unrecoverable.
  */
 function swapInSnapshot(replica: ReplicaState, meta: NonNullable<Ready['snapshot']>, done: () => void): void {
   const { applier, proposals, snapshotReceiver } = replica
@@ -63,8 +62,7 @@ function persist(replica: ReplicaState, ready: Ready): void {
   if (replica.isClosed) return
   const { snapshot, entries, hardState } = ready
   const isEmpty = snapshot === undefined && entries.length === 0 && hardState === undefined
-  // If the report below were made for an empty Ready, it would tell the core that earlier writes are durable, although
-  // they are still under way.
+  // Do not report an empty Ready as persisted: the core would take earlier, in-flight writes for durable.
   if (isEmpty && ready.messagesAfterPersist.length === 0) return
   const write: Writable<LogWrite> = { group: replica.options.group }
   if (snapshot !== undefined) {
@@ -74,7 +72,7 @@ function persist(replica: ReplicaState, ready: Ready): void {
   if (hardState !== undefined) write.hardState = hardState
   const last = entries.at(-1) ?? snapshot
   replica.logWrites.begin()
-  // An empty write completes after the batches of earlier Readies. Messages of this Ready may need those to be durable.
+  // An empty append is a barrier: it completes after earlier Readies' writes, which these messages may depend on.
   replica.environment.log.append(isEmpty ? [] : [write], () => {
     if (replica.isClosed) return
     replica.logWrites.end()

@@ -1,9 +1,8 @@
 /**
- * Records that a replica keeps in the engine, beside the space's keys and in the same interval, so that a snapshot
- * contains them. They are: applied proposals (window.ts), the last results of client sessions (sessions.ts), the term
- * and configuration at the applied index, which a log that begins there needs, the cluster's time (time.ts), members
- * (members.ts), users and roles (auth.ts), the bounds of a part (bounds.ts) and its cuts (cuts.ts), how far the cluster
- * is with following an etcd (follow.ts) and, in the home group, the catalogue of spaces (catalogue.ts).
+ * A replica's metadata records, stored in the space's key interval so that snapshots include them: deduplication
+ * windows (`window.ts`), client sessions (`sessions.ts`), term and configuration at the applied index, cluster time
+ * (`time.ts`), members, users and roles, shard bounds and splits, etcd mirroring progress and, in the home group, the
+ * catalogue.
  */
 import type { SpaceId, Term } from '../../platform/base/index.ts'
 import {
@@ -64,7 +63,7 @@ export function recordKey(space: SpaceId, kind: RecordKind, rest: Uint8Array): U
   return key
 }
 
-/** Returns the key of a record that has a number. */
+/** Key of a record identified by a number. */
 export function numberKey(space: SpaceId, kind: RecordKind, number: number): Uint8Array {
   const key = startOf(space, kind, 8)
   writeU53(key, key.length - 8, number)
@@ -95,10 +94,10 @@ export function kindOfRecord(key: Uint8Array): RecordKind | undefined {
   return key[at - 1] === ANY_SPACE[at - 1] ? KINDS.get(key[at]) : undefined
 }
 
-/** Returns what the key of a record has after its kind. */
+/** The record key's suffix after its kind byte. */
 export const restOfRecord = (key: Uint8Array): Uint8Array => key.subarray(ANY_SPACE.length + 1)
 
-/** Tells whether the record belongs to users and roles, or has the numbers by which access keys name them. */
+/** Whether the record holds users, roles, or the user numbers that access keys refer to. */
 export function isOfUsers(space: SpaceId, key: Uint8Array): boolean {
   const isIn = (first: RecordKind, last: RecordKind): boolean =>
     compareBytes(key, recordKey(space, first, EMPTY)) >= 0 && compareBytes(key, recordEnd(space, last)) < 0
@@ -147,13 +146,13 @@ export function decodePosition(bytes: Uint8Array): Position {
   return { restored: bytes[0] === 1, term: makeTerm(Number(readU64(bytes, 1))), config: config.value }
 }
 
-/** The cluster's level in a record that another version may have written. It is 0 if this version cannot read it. */
+/** The feature level in a position record, possibly written by another version; 0 if unreadable. */
 export function levelInPosition(bytes: Uint8Array): number {
   const config = decodeConfig(bytes.subarray(9))
   return config.ok ? (config.value.level ?? 0) : 0
 }
 
-/** The highest time of the cluster that was applied, or 0 if none was. */
+/** The highest applied cluster time, or 0 if there is none. */
 export function readTime(reader: EngineReader, space: SpaceId): number {
   const bytes = reader.get(recordKey(space, 'time', NOTHING))
   return bytes === undefined ? 0 : readU53(bytes, 0)

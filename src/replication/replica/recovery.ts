@@ -1,10 +1,9 @@
 /**
- * Makes the engine's durable state and the recovered log agree when a replica starts.
+ * Reconciles the engine's durable state with the recovered WAL when a replica starts.
  *
- * - The engine may be behind the log, because it is written to disk less often. The entries between are applied again.
- * - The engine may be ahead of the log in one case: a received snapshot replaced the state, and the server crashed
- *   before the log was reset to it. The log is then reset at this start.
- * - If the engine is behind the beginning of the log, it has lost data, and the server refuses to start.
+ * - Engine behind the log: normal, since it is flushed less often. The missing entries are replayed.
+ * - Engine ahead of the log: a crash between installing a snapshot and resetting the log. The log is reset now.
+ * - Engine behind the log's first entry: data was lost, and the server refuses to start.
  */
 import type { LogIndex, Result, Term } from '../../platform/base/index.ts'
 import { err, failure, invariant, logIndex, ok, term as makeTerm } from '../../platform/base/index.ts'
@@ -104,14 +103,13 @@ export function recover(
 type Append = (writes: readonly LogWrite[], done: () => void) => void
 
 const NOBODY: Config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
-/** The term of the entry that begins a group. */
+/** The term of a group's bootstrap entries. */
 const FIRST_TERM = makeTerm(1)
 
 /**
- * Begins a new group. Its first entries are durable before this server takes part in anything. All servers that begin
- * the group write the same first entries, which are committed from the start, so that later members receive them with
- * the log. A server that joins an existing group begins with an empty log, and takes no part in elections until it has
- * an entry that names it as a member.
+ * Bootstraps a group, making its first entries durable before taking part in anything. All founding servers write the
+ * same pre-committed entries, so later members receive them through the log. A joining server starts with an empty log
+ * and takes no part in elections until an entry names it as a member.
  */
 function begin(options: ReplicaOptions, append: Append, done: (result: Result<RaftStart>) => void): void {
   const zero = logIndex(0)
@@ -172,7 +170,7 @@ function reserveEntries({ space, bootstrap = [], rootPasswordHash, isReserved }:
   return [{ index: logIndex(place + 1), term: FIRST_TERM, type: 'normal', data }]
 }
 
-/** A part of a wide space knows its keys before it answers anybody. It has no users of its own. */
+/** A shard's bootstrap entries set its key range before it serves any request. It has no users of its own. */
 function boundsEntries({ space, bootstrap = [], bounds, isHeir = false }: ReplicaOptions): readonly Entry[] {
   if (bounds === undefined) return []
   const entry = (place: number, kind: 'bounds' | 'cut', body: Uint8Array): Entry => {
@@ -192,14 +190,11 @@ function inOrder(founders: Founders): Founders {
 function originOf(founders: Founders, sequence: number): Omit<Command, 'kind' | 'space' | 'body'> {
   const [first] = inOrder(founders)
   invariant(first !== undefined, 'group-begins-with-somebody')
-  // Runs of servers are numbered from 1, so 0 cannot belong to any of them.
+  // Incarnations start at 1, so 0 cannot collide with a real proposal.
   return { server: first.id, incarnation: 0n, sequence, completedBelow: 0, session: undefined }
 }
 
-/**
- * Applied entries are committed, so the term and the commit index must be at least theirs. A vote counts only in the
- * term in which it was given.
- */
+/** Raises the hard state to cover the applied entries, which are committed. A vote is dropped if the term rises. */
 function raised(recovered: RecoveredGroup, applied: LogIndex, atLeast: Term): RaftStart['hardState'] {
   const { term, vote, commit, promiseMs } = recovered.hardState
   return {

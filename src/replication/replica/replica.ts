@@ -1,6 +1,6 @@
 /**
- * Opens a replica: recovers it, makes its parts, and returns the interface that the server uses. `turn.ts` shows how
- * the parts work together.
+ * Opens a replica: recovers it, wires up its components and returns the `Replica` interface. `turn.ts` shows how they
+ * work together.
  */
 import type { Result } from '../../platform/base/index.ts'
 import { err, invariant, ok } from '../../platform/base/index.ts'
@@ -48,18 +48,15 @@ import type {
 } from './types.ts'
 import { withSharedShape } from './proposals/waiting.ts'
 
-/** How long the leader waits for the outcome of an entry about leases or the time before it proposes it again. */
+/** Timeout for the leader's own lease and timestamp proposals, after which it proposes them again. */
 const LEASE_PROPOSAL_MS = 10_000
 
-/**
- * How long requests wait for a leader, in election timeouts, before they are refused. An election that can succeed is
- * over by then.
- */
+/** Election timeouts for which requests wait for a leader before they are rejected; enough for a viable election. */
 const LEADER_GRACE = 3
 
 const NO_CLOCKS: Clocks = { voters: 1, known: [] }
 
-/** Opens the group's replica. It is recovered, or begun with the configuration in `bootstrap`. */
+/** Opens the group's replica by recovery, or bootstraps it from `options.bootstrap`. */
 export function openReplica(
   world: World,
   options: ReplicaOptions,
@@ -98,7 +95,7 @@ function raftOptionsOf(
   return { ...raft, id: self, spares, random: () => random.fraction() }
 }
 
-/** Each part is made after those that it needs. Callbacks between them run in later turns, when `state` exists. */
+/** Creates the components in dependency order. Their callbacks run in later turns, once `state` exists. */
 function createState(
   world: World,
   options: ReplicaOptions,
@@ -126,8 +123,8 @@ function createState(
     applier,
     ...waiting,
     waiting: Object.values(waiting).map(withSharedShape),
-    // Routing runs within a turn, whose end carries out what results from these steps. So it uses the core directly,
-    // and plans no further turn.
+    // Routing runs inside a turn that processes the Ready afterwards, so it steps the core directly without scheduling
+    // another turn.
     routing: createProposalRouting({
       options,
       transport: environment.transport,
@@ -177,7 +174,7 @@ function createState(
 
 type ApplierParts = Pick<ReplicaState, 'world' | 'options' | 'environment' | 'raft' | 'proposals' | 'reads'>
 
-/** Joins the applier to the parts that wait for what it applies. */
+/** Creates the applier and wires its callbacks to proposals, reads, leases and listeners. */
 function openApplier(replica: () => ReplicaState, start: RaftStart, parts: ApplierParts): Applier {
   const { world, options, environment, raft, proposals, reads } = parts
   const applier = createApplier(world, options, environment, start, {
@@ -438,7 +435,7 @@ function close(replica: ReplicaState): void {
   replica.isClosed = true
   replica.timer?.handle.cancel()
   replica.heldTimer?.handle.cancel()
-  // A write may have waited for a while, and then the outage began before the end of this server.
+  // Report the end of write availability: if a write was already stalled, the outage began before this shutdown.
   replica.writability.ended(replica.world.clock.monotonicMs())
   replica.commitNotices.close()
   replica.applier.close()

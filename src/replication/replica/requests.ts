@@ -1,6 +1,6 @@
 /**
- * Takes the requests of this server's clients. A request that certainly cannot succeed now is refused at once. All
- * others wait until the end of the turn.
+ * Entry point for client requests on this replica. Requests that cannot succeed are rejected at once; the rest are
+ * queued until the end of the turn.
  */
 import type { Failure, MemberId, Result } from '../../platform/base/index.ts'
 import { err, failure, invariant, ok } from '../../platform/base/index.ts'
@@ -11,14 +11,14 @@ import type { ReplicaState } from './state.ts'
 import { step } from './state.ts'
 import type { Answer, ProposalRequest } from './types.ts'
 
-/** If the storage engine accepts no writes for longer than this, it is not just busy: its disk is full or hangs. */
+/** Engine backpressure lasting longer than this means a full or hung disk, not just load. */
 const ENGINE_PRESSURE_GRACE_MS = 1_000
 
 export const STOPPING: Failure = failure('stopping', 'this server is shutting down')
 
 /**
- * Tells whether there has been no leader for so long that an election that can succeed would be over. A server that
- * votes alone is elected as soon as its disk has stored its vote, however slow that is, so its requests wait.
+ * Whether the group has been leaderless for longer than a viable election takes. A sole voter wins as soon as its vote
+ * is durable, however slow the disk, so its requests keep waiting.
  */
 export function isLeaderless(replica: ReplicaState, nowMs: number): boolean {
   const { leader, leaderlessSinceMs, leaderGraceMs, raft, options, isLogFull } = replica
@@ -35,18 +35,17 @@ export function noLeader({ raft, options: { name = 'default' } }: ReplicaState):
 }
 
 /**
- * Tells whether writes are refused because this server's disk is full. If no write is waiting for its disk, a leader
- * with a full disk still accepts one: the voter that can store it is the one to hand over to. Otherwise a leader whose
- * disk became full while nobody was writing would refuse all writes, although a majority has space.
+ * Whether to reject writes because the disk is full. A leader with no WAL write pending still accepts one, which
+ * reveals a voter that can store it and take over. Otherwise an idle leader with a full disk would reject all writes
+ * although a quorum has free space.
  */
 export function isDiskFull({ isLogFull, role, logWrites, raft }: ReplicaState): boolean {
   return isLogFull && (role !== 'leader' || logWrites.areUnderWay || raft.status().config.voters.length === 1)
 }
 
 /**
- * Says why this server does not accept writes from other members because of its disk, or returns undefined. A leader
- * whose disk has just become full is about to hand over to a voter that has space. Until then, other members are told
- * to ask again soon, so that their clients are not refused although a majority can write.
+ * The error for forwarded writes if the leader's disk is full, otherwise undefined. While a leader transfer is possible
+ * the error is retryable, so that clients do not fail although a quorum can write.
  */
 export function refusalOfForwarded({ isLogFull, role, logWrites, raft }: ReplicaState): Failure | undefined {
   if (!isLogFull || role !== 'leader') return undefined
@@ -71,8 +70,8 @@ function writeRefusal(replica: ReplicaState, nowMs: number): Failure | undefined
 }
 
 /**
- * Servers build these commands themselves, so nobody has decoded them yet. A command that cannot be decoded would end
- * every server of the group when it is applied, so it is checked here.
+ * Server-built commands that nothing has decoded yet. They are validated before proposing, because an undecodable entry
+ * would crash every replica.
  */
 const CHECKED: ReadonlySet<CommandKind> = new Set(['space', 'auth'])
 
@@ -81,14 +80,14 @@ export function propose(replica: ReplicaState, request: ProposalRequest, done: (
   const refusal = writeRefusal(replica, world.clock.monotonicMs()) ?? proposals.admit(request.bytes.length)
   if (refusal !== undefined) return done(err(refusal))
   const level = COMMAND_LEVELS[request.kind] ?? 0
-  // Callers must call `Levels.need` first, because an older member could no longer read its log. Only the configuration
-  // of the home group has a level, so other groups are not checked here.
+  // Callers must call `Levels.need` first, or an older member could no longer read its log. Only the home group's
+  // configuration has a feature level, so other groups are not checked.
   const isKnown = environment.levels === undefined || level <= replica.applier.members.membership.level
   invariant(isKnown, 'command-has-level', () => `${request.kind}: ${level}`)
   const unsound = CHECKED.has(request.kind) ? operationOf({ kind: request.kind, body: request.bytes }) : undefined
   if (unsound?.ok === false) return done(unsound)
-  // This is read before the new number is drawn. A number that is drawn but not yet kept would count as answered, and
-  // the replicas would then take the new write for one that they have applied.
+  // Read this before allocating the sequence number: allocated but not yet added, it would count as completed, and
+  // replicas would skip the write as a duplicate.
   const completedBelow = proposals.completedBelow()
   const sequence = proposals.nextSequence()
   const command = encodeCommand({
@@ -115,7 +114,7 @@ export function confirmRead(
 ): void {
   const { environment, raft, reads, world } = replica
   const mayTrust = trustsClocks && environment.mayAskPromises?.() === true
-  // The clock is read after the request has arrived. So if this server still led then, nothing can be missing.
+  // Lease read: the clock is read after the request arrived, so a valid leader lease covers every earlier write.
   const index = mayTrust ? raft.indexByClock(world.clock.monotonicMs()) : undefined
   if (index !== undefined) world.probe?.('read-by-clock')
   const refusal = readRefusal(replica) ?? reads.add({ deadlineMs, done }, index)
@@ -124,8 +123,8 @@ export function confirmRead(
 }
 
 /**
- * Does the same as `confirmRead`, but also waits if no server leads. The question came from another member while this
- * server led, so after the deadline "refused" is the right answer.
+ * Like `confirmRead`, but waits even without a leader. For requests forwarded by another member, which are rejected at
+ * the deadline.
  */
 export function confirmLeadership(
   replica: ReplicaState,

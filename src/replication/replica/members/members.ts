@@ -1,7 +1,6 @@
 /**
- * The membership as applied here: names, addresses and roles of the members, and the ids of removed ones, which are
- * never used again. It is replicated state, stored in the engine beside the keys and part of snapshots. A member has a
- * record as long as the configuration contains it, even if it is being removed.
+ * The applied membership: members' names, addresses and roles, and removed ids, which are never reused. Replicated
+ * state, stored in the engine and included in snapshots. A member has a record while the configuration contains it.
  */
 import type { MemberId, SpaceId, Writable } from '../../../platform/base/index.ts'
 import { invariant, memberId } from '../../../platform/base/index.ts'
@@ -22,23 +21,22 @@ export type MemberRole = 'voter' | 'learner' | 'joining' | 'leaving'
 export type MemberView = MemberRecord & {
   readonly id: MemberId
   readonly role: MemberRole
-  /** Another member has its vote. It leaves once it has no copies of spaces and no files. */
+  /** Whether a replacement has taken this member's vote. It leaves once it holds no replicas or objects. */
   readonly leaves: boolean
 }
 
-/** Each change makes a new object. */
+/** Immutable: each change creates a new object. */
 export type Membership = {
   readonly members: readonly MemberView[]
   readonly removed: ReadonlySet<MemberId>
-  /** The highest level of functions that the cluster uses: see platform/base/levels.ts. */
+  /** The cluster feature level: see base/levels.ts. */
   readonly level: number
 }
 
 export interface Members extends KnownMembers {
   readonly membership: Membership
   /**
-   * Applies an entry with a configuration, and returns the answer. `change` is undefined if only the
-   * configuration changes.
+   * Applies a configuration entry and returns the response. `change` is undefined if only the configuration changes.
    */
   apply(change: MemberChange | undefined, config: Config, writer: EngineWriter): Uint8Array
   /** Loads everything from the engine, at the start and after a snapshot has replaced the state. */
@@ -96,7 +94,7 @@ export function createMembers(space: SpaceId): Members {
         writer.put(recordKey(space, 'memberRemoved', u64(id)), PRESENT)
       }
       if (change?.type === 'remove' && !present.has(change.id) && !gone.has(change.id)) {
-        // A copy of a space that is removed before it was ever added: see member-rules.ts.
+        // A replica that is removed before it was ever added: see `member-rules.ts`.
         gone.add(change.id)
         writer.put(recordKey(space, 'memberRemoved', u64(change.id)), PRESENT)
       }
@@ -165,7 +163,7 @@ function merge(records: Map<MemberId, MemberRecord>, change: MemberChange, confi
   }
 }
 
-/** A member whose vote another one has taken stays as a learner if it still has copies. */
+/** Marks a replaced member as leaving if it stays on as a learner until its replicas have moved. */
 function noteLeaving(
   records: Map<MemberId, MemberRecord>,
   replaced: MemberId | undefined,
@@ -224,7 +222,7 @@ export function memberMessage(view: MemberView): Member {
   }
 }
 
-/** Encodes the same answer as etcd, without the header. It is equal on all replicas. */
+/** Encodes etcd's response to a membership change, without the header. Equal on all replicas. */
 function answerTo(change: MemberChange, { members }: Membership): Uint8Array {
   const staying = members.filter(({ role }) => role !== 'leaving').map(memberMessage)
   if (change.type !== 'add') return encodeMemberListResponse({ members: staying })

@@ -1,11 +1,11 @@
-/** Leadership transfers that clients of this server have asked for. Each waits until the chosen member leads. */
+/** Pending leader transfers requested through this server. Each waits until its target is leader. */
 import type { MemberId, Result } from '../../../platform/base/index.ts'
 import { err, failure, ok } from '../../../platform/base/index.ts'
 import type { WaitingRequests } from '../proposals/waiting.ts'
 
 export interface Transfers extends WaitingRequests {
   add(to: MemberId, deadlineMs: number, done: (result: Result<void>) => void): void
-  /** A transfer succeeds if its member leads now, and fails if another server does. */
+  /** Settles pending transfers after a leader change: success if the target leads, failure if a third server does. */
   leaderIs(self: MemberId, leader: MemberId | undefined): void
 }
 
@@ -17,7 +17,7 @@ export function createTransfers(): Transfers {
     for (const transfer of settled) transfer.done(result)
   }
   return {
-    // A transfer waits for a new leader, so it must go on while there is none.
+    // A leader transfer waits for an election, so it must not fail for lack of a leader.
     needLeader: () => 0,
     failWithoutLeader: () => undefined,
     hasPaused: () => false,

@@ -1,6 +1,6 @@
 /**
- * Checks a command from another member before it enters the log. All replicas have to apply what is in the log, so
- * without this check a faulty member could end every server of the group with one entry.
+ * Validates a forwarded command before it enters the log. Every replica must apply every entry, so one bad entry from a
+ * faulty member could crash the whole group.
  */
 import type { Failure, MemberId, SpaceId } from '../../../platform/base/index.ts'
 import { failure } from '../../../platform/base/index.ts'

@@ -1,14 +1,13 @@
 /**
- * Tells followers the commit index if no append does. A notice waits for 2 ms, because the next append carries the
- * index as well and often comes within that time. This saves every follower a message and a turn for each write. There
- * is one exception: if a follower has recently passed on requests of its clients, they wait until it learns what is
- * committed, so notices to it are sent at once.
+ * Sends followers the commit index when no append carries it. A notice is delayed by 2 ms, because the next append
+ * often makes it redundant, saving each follower a message and a turn per write. Followers that recently forwarded
+ * client requests are notified at once.
  */
 import type { MemberId } from '../../../platform/base/index.ts'
 import type { RaftMessage } from '../../../raft/index.ts'
 import type { Clock } from '../../../platform/world/index.ts'
 
-/** How much later a follower may learn of a commit if none of its clients waits for it. */
+/** Maximum delay of a commit notice to a follower without waiting clients. */
 export const NOTICE_DELAY_MS = 2
 
 type Notice = Extract<RaftMessage, { type: 'commit' }>
@@ -16,16 +15,13 @@ type Notice = Extract<RaftMessage, { type: 'commit' }>
 export interface CommitNotices {
   /** Queues a notice, which is sent by `flush` or up to 2 ms later. */
   add(notice: Notice): void
-  /** An append tells the commit index as well, so a queued notice to the same follower is dropped. */
+  /** Drops a queued commit notice if this append to the same follower already carries its commit index. */
   onAppend(append: Extract<RaftMessage, { type: 'append' }>): void
-  /**
-   * Sends notices to this follower at the end of each turn until `untilMs`, because its clients wait for what is
-   * committed.
-   */
+  /** Until `untilMs`, sends this follower's commit notices at the end of each turn, because its clients are waiting. */
   hurry(from: MemberId, untilMs: number): void
-  /** Sends the notices that must not wait. Called at the end of a turn. */
+  /** Sends urgent commit notices and arms the timer for the rest. Called at the end of a turn. */
   flush(): void
-  /** Drops queued notices. Nothing is lost, because heartbeats tell the commit index as well. */
+  /** Drops queued commit notices. That is safe: heartbeats carry the commit index too. */
   close(): void
 }
 
@@ -33,7 +29,7 @@ export function createCommitNotices(clock: Clock, send: (notice: Notice) => void
   const waiting = new Map<MemberId, Notice>()
   const waitsUntilMs = new Map<MemberId, number>()
   let timer: { cancel(): void } | undefined
-  /** Since when notices wait. Undefined if none does. */
+  /** When the oldest pending commit notice was queued; undefined if there is none. */
   let sinceMs: number | undefined
 
   const sendAll = (): void => {
@@ -41,7 +37,7 @@ export function createCommitNotices(clock: Clock, send: (notice: Notice) => void
     if (sinceMs === undefined) return
     const restMs = sinceMs + NOTICE_DELAY_MS - clock.monotonicMs()
     if (restMs > 0) {
-      // Appends have replaced the notices for which this timer began.
+      // Appends have superseded the notices that armed this timer; re-arm it for the newer ones.
       timer = clock.setTimer(restMs, sendAll)
       return
     }
@@ -67,7 +63,7 @@ export function createCommitNotices(clock: Clock, send: (notice: Notice) => void
         waiting.delete(to)
         send(notice)
       }
-      // Appends may make the queued notices unnecessary. The timer still runs on, so that many writes need only one.
+      // The timer keeps running even if appends supersede all notices, so that many writes share one timer.
       if (waiting.size === 0) {
         sinceMs = undefined
         return

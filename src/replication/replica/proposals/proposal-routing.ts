@@ -1,7 +1,6 @@
 /**
- * Brings proposals into the log. If this server leads, it gives its own proposals and those of other members to its
- * consensus core. Otherwise it sends its own to the leader. Commands that change the membership go through
- * `member-changes.ts`, which also judges changes of the catalogue.
+ * Routes proposals to the log: a leader passes its own and forwarded proposals to its Raft core, a follower forwards
+ * its own to the leader. Membership and catalogue changes are validated by `member-changes.ts`.
  */
 import type { Failure, MemberId, Result } from '../../../platform/base/index.ts'
 import { err, failure } from '../../../platform/base/index.ts'
@@ -17,14 +16,11 @@ import type { ReplicaOptions, Transport } from '../types.ts'
 type Frame<Type extends PeerFrame['type']> = Extract<PeerFrame, { type: Type }>
 
 export interface ProposalRouting {
-  /** Gives the waiting proposals to this server's own core. Call it while this server leads. */
+  /** Passes queued proposals to the local Raft core. Call only while leader. */
   toOwnCore(): void
   /** Sends this server's waiting proposals to the leader. */
   toLeader(leader: MemberId): void
-  /**
-   * Handles a proposal from a member that takes this server for the leader. `refusal` says why this server accepts no
-   * proposals, and is undefined if it does.
-   */
+  /** Handles a forwarded proposal. `refusal`, if set, is why this server accepts none now. */
   onProposal(from: MemberId, frame: Frame<'proposal'>, refusal: Failure | undefined): void
   onRefusal(frame: Frame<'proposalRefused'>): void
 }
@@ -34,9 +30,9 @@ export type ProposalRoutingContext = {
   readonly transport: Pick<Transport, 'sendControl'>
   readonly proposals: Proposals
   readonly memberChanges: Pick<MemberChanges, 'propose' | 'refuseCopies' | 'catalogueChanges'>
-  /** Gives the core one input. It must not ask for another turn, because it is called within one. */
+  /** Steps the Raft core. Called within a turn, so it must not schedule another. */
   readonly step: (input: RaftInput) => Result<Proposed | undefined>
-  /** The cluster's time for a command that enters the log now, because this server leads. */
+  /** The cluster time for a command that this leader appends now. */
   readonly takeTime: () => number
 }
 
@@ -52,8 +48,8 @@ export function createProposalRouting(context: ProposalRoutingContext): Proposal
     let refusal: Failure | undefined
     const all = step({ type: 'propose', data: waiting.map((entry) => timed(entry.command)) })
     for (const entry of waiting) {
-      // The core refuses a batch as a whole. Its first proposals may still fit, so they are tried one by one. After the
-      // first refusal no more are tried, because proposals of one server must not overtake each other.
+      // The Raft core rejects a batch as a whole, but a prefix may fit, so retry one by one. Stop at the first
+      // rejection to preserve proposal order.
       if (!all.ok && refusal === undefined) {
         const one = keepsWaiting(all.error) ? all : step({ type: 'propose', data: [timed(entry.command)] })
         if (!one.ok) refusal = one.error
@@ -97,7 +93,7 @@ export function createProposalRouting(context: ProposalRoutingContext): Proposal
       for (const entry of proposals.waiting()) {
         const { sequence, command } = entry
         const frame = { type: 'proposal', group, server: self, incarnation, sequence, command } as const
-        // If the connection has no room for a proposal, all later ones wait as well, so that they arrive in order.
+        // Once the connection's buffer is full, all later proposals wait too, to preserve their order.
         hasRoom &&= transport.sendControl(leader, frame) === 'sent'
         if (hasRoom) proposals.handed(entry)
         else proposals.pause(entry)
@@ -112,7 +108,7 @@ export function createProposalRouting(context: ProposalRoutingContext): Proposal
       transport.sendControl(from, { ...reply, code, message })
     },
     onRefusal(frame) {
-      // The refusal may belong to an earlier run of this server, in which the number stood for another proposal.
+      // Ignore rejections for an earlier incarnation, in which the sequence number meant another proposal.
       if (frame.incarnation !== incarnation) return
       const error = failure(frame.code, frame.message)
       proposals.refused(frame.sequence, error, !keepsWaiting(error))

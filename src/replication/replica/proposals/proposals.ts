@@ -1,13 +1,11 @@
 /**
- * Proposals of this server that wait for their answer. Each has a sequence number, by which this server recognises its
- * entry when it applies it, whichever server led when it was appended. Until then the proposal is sent again whenever
- * the leader changes or the connection to it was lost. Even if it enters the log several times, it is applied once
- * (window.ts).
+ * This server's pending proposals. Each has a sequence number by which the server recognises its entry at apply time,
+ * whoever was leader. A proposal is resent after a leader change or reconnect, and deduplicated by `window.ts`.
  *
- * Promises: (1) every proposal is answered exactly once; (2) a refusal is passed on only if no other attempt can still
- * take effect, otherwise the proposal is tried again until its deadline; (3) sequences in use span less than
- * WINDOW_SIZE; (4) a member that refuses is asked again only after a pause, so that two servers that disagree about the
- * leader do not keep each other busy.
+ * Guarantees: (1) every proposal is answered exactly once; (2) a rejection is returned only if no other attempt can
+ * still take effect, otherwise the proposal is retried until its deadline; (3) pending sequences span less than
+ * `WINDOW_SIZE`; (4) a rejected proposal is retried only after a pause, so that servers that disagree about the leader
+ * do not spin.
  */
 import type { Failure, Result } from '../../../platform/base/index.ts'
 import { err, failure } from '../../../platform/base/index.ts'
@@ -23,40 +21,38 @@ export type NewProposal = {
 }
 
 export type Pending = NewProposal & {
-  /** How many attempts are not certain to have been refused. While there is one, the proposal may take effect. */
+  /** Number of attempts not known to be rejected. While it is above 0, the proposal may take effect. */
   open: number
-  /** True until it is handed to the present leader. */
+  /** True until the proposal is sent to the current leader. */
   waiting: boolean
-  /** The last refusal, which its caller gets if the deadline ends before any attempt succeeds. */
+  /** The last rejection, for the error returned at the deadline. */
   refusal: Failure | undefined
 }
 
 export interface Proposals extends WaitingRequests {
   size(): number
-  /** How many proposals have failed since the start. Those that the store itself refused do not count. */
+  /** Number of failed proposals since start, excluding errors from the store itself. */
   failed(): number
   /**
    * Every sequence below this one has been answered. Do not call this between `nextSequence` and `add`: the result
    * would be wrong.
    */
   completedBelow(): number
-  /** Says why there is no room for another proposal of this size, or returns undefined if there is. */
+  /** Admission control: the error if a proposal of this size would exceed the limits, otherwise undefined. */
   admit(sizeBytes: number): Failure | undefined
   nextSequence(): number
   add(proposal: NewProposal): void
   /** Returns the proposals that the current leader has not received yet, oldest first. Paused ones are left out. */
   waiting(): readonly Pending[]
-  /** Notes that the present leader has received the proposal. */
+  /** Marks the proposal as sent to the current leader. */
   handed(entry: Pending): void
-  /** Notes that the proposal could not be sent. It is tried again after the pause. */
+  /** Marks the proposal as unsent, to be retried after a pause. */
   pause(entry: Pending): void
-  /** Sends all proposals again, because another server leads, or the leader may have lost them. */
+  /** Requeues all proposals after a leader change or reconnect. */
   rewind(): void
   /** Answers the proposal with this sequence, whose entry was applied. */
   complete(sequence: number, result: Result<Answer>): void
-  /**
-   * Notes that one attempt will have no effect. If the refusal is `lasting`, another attempt would be refused as well.
-   */
+  /** Records that one attempt was rejected. `lasting` means that a retry would be rejected too. */
   refused(sequence: number, error: Failure, lasting: boolean): void
   sequences(): readonly number[]
 }
@@ -201,7 +197,7 @@ export function createProposals(
   }
 }
 
-/** A proposal that no leader has taken certainly has no effect. Any other may still take effect. */
+/** The error for a timed-out proposal: no effect if no leader accepted it, otherwise an unknown outcome. */
 function expired(entry: Pending, space: string): Failure {
   if (entry.open === 0) {
     if (entry.refusal?.code === 'config-change-refused') return entry.refusal
@@ -218,10 +214,7 @@ const KEEPS_WAITING: ReadonlySet<Failure['code']> = new Set([
   'config-change-refused',
 ])
 
-/**
- * Tells whether the proposal should be tried again after this refusal, because another leader, or the same one a little
- * later, may accept it.
- */
+/** Whether a rejection is transient: another leader, or the same one later, may accept the proposal. */
 export function keepsWaiting(error: Failure): boolean {
   return KEEPS_WAITING.has(error.code)
 }

@@ -1,15 +1,15 @@
 /**
- * The record of one client session: its last results, by their numbers. Each request of the session rewrites the
- * record, so for speed it is never decoded as a whole: results are found and inserted among the bytes.
+ * Encodes a client session's record: its latest results by sequence number. Every request rewrites it, so for speed it
+ * is searched and edited as bytes, never fully decoded.
  *
- * The format is big-endian: last use (u64), then for each result its sequence (u64), revision (u64), print (u32),
- * length (u32, or NOT_KEPT or APART) and body.
+ * Format (big-endian): last use (u64), then per result: sequence (u64), revision (u64), request checksum (u32), length
+ * (u32, or `NOT_KEPT` or `APART`), body.
  */
 import type { LogIndex } from '../../../platform/base/index.ts'
 import { invariant, readU32, readU53, writeU32, writeU53 } from '../../../platform/base/index.ts'
 import { RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
 
-/** `body` is undefined if it was too large to keep, and 'apart' if it has a record of its own. */
+/** A cached session result. `body` is undefined if too large to keep, or 'apart' if stored in its own record. */
 export type Remembered = {
   readonly sequence: number
   /** The checksum of the request: see `printOf` in sessions.ts. */
@@ -18,7 +18,7 @@ export type Remembered = {
   readonly body: Uint8Array | 'apart' | undefined
 }
 
-/** These lengths stand for a body that is not in this record. */
+/** Sentinel lengths for a body that was dropped or is stored in its own record. */
 const NOT_KEPT = 0xffffffff
 const APART = 0xfffffffe
 
@@ -52,8 +52,8 @@ function resultAt(record: Uint8Array, at: number): Remembered {
 }
 
 /**
- * Returns the result of this request. If the record is full and the request is older than all results in it, the oldest
- * result is returned, which tells the caller that this one has been forgotten.
+ * Finds the cached result for `sequence`. If it has been evicted, returns the oldest result instead, which the caller
+ * detects by its sequence.
  */
 export function findResult(record: Uint8Array, sequence: number): Remembered | undefined {
   let count = 0
@@ -71,7 +71,7 @@ export function allResults(record: Uint8Array): readonly Remembered[] {
   return results
 }
 
-/** Returns the record with one more result, last used at `lastUse`, and the result that had to make room for it. */
+/** Returns the session record with `result` added and `lastUse` updated, and the evicted result, if any. */
 export function withResult(
   record: Uint8Array | undefined,
   lastUse: LogIndex,

@@ -1,23 +1,18 @@
 /**
- * Client sessions. A client that numbers its requests (`skein-session`, `skein-seq`) gets the first attempt's answer if
- * it repeats one, and the request does not take effect twice. Sessions are replicated state, and only the engine stores
- * them.
+ * Client sessions for exactly-once writes. A request repeated with the same `skein-session` and `skein-seq` gets the
+ * first attempt's result instead of running again. Sessions are replicated state, stored only in the engine.
  *
- * A session begins with its first request. Its id may tell the position of the log at which it was opened
- * (`after-POSITION-…`). If such a session is unknown, and a session that was last used after that position has been
- * forgotten, the request is refused: the forgotten session may be this one, and the request may have taken effect.
- * Unknown sessions with other ids count as new.
+ * A session starts with its first request. Its id may name the log position at which it was opened
+ * (`after-POSITION-…`). If such a session is unknown and one last used after that position has been evicted, the
+ * request is rejected, because it may have taken effect. Other unknown sessions count as new.
  *
- * A number stands for one request. A checksum of the request is stored with the result, and another request with the
- * same number is refused. Otherwise two clients that use the same session by mistake (a copied virtual machine, a
- * faulty client) could get writes acknowledged that never took effect. The checksum does not protect against forgery:
- * session ids are random and secret.
+ * Each result stores a checksum of its request, and a different request with the same number is rejected. Otherwise two
+ * clients sharing a session by accident (a cloned VM, a bug) could get acknowledgements for writes that never ran. This
+ * is no defence against forgery: session ids are random and secret.
  *
- * Limits: there are at most MAX_SESSIONS sessions, and the one that was unused for longest is forgotten first (by log
- * position, so that all replicas agree). Each keeps RESULTS_PER_SESSION results. If a result is larger than
- * MAX_RESULT_BYTES, only the fact is remembered, without its body. A session's record is rewritten with each of its
- * requests, so bodies above INLINE_BYTES have records of their own.
- * Source: Raft dissertation, section 6.3.
+ * Limits: `MAX_SESSIONS`, evicted LRU by log position so that replicas agree; `RESULTS_PER_SESSION` results each.
+ * Bodies above `MAX_RESULT_BYTES` are not kept; those above `INLINE_BYTES` get their own record, because every request
+ * rewrites the session's. Source: Raft dissertation, section 6.3.
  */
 import type { LogIndex, Result, SpaceId } from '../../../platform/base/index.ts'
 import { concatBytes, crc32, EMPTY, err, failure, invariant, ok, utf8 } from '../../../platform/base/index.ts'
@@ -35,20 +30,17 @@ export const MAX_RESULT_BYTES = 16_384
 const INLINE_BYTES = 256
 
 /**
- * Servers add something of their own to these requests, so the bytes differ if a request is repeated through another
- * server. Their bodies are not part of the checksum.
+ * Servers add data to these commands, so a retry through another server has different bytes. Their bodies are excluded
+ * from the request checksum.
  */
 const COMPLETED: ReadonlySet<CommandKind> = new Set(['leaseGrant', 'member', 'space', 'auth'])
 
-/** Returns a checksum by which a request is told from another one with the same number. */
+/** A request's fingerprint, to detect a different request reusing a session's sequence number. */
 export function printOf({ kind, body }: Pick<Command, 'kind' | 'body'>): number {
   return crc32(COMPLETED.has(kind) ? EMPTY : body, crc32(utf8(kind)))
 }
 
-/**
- * Returns the answer of an earlier attempt, or a failure if that answer is not known any more. Returns undefined if the
- * request is new.
- */
+/** The cached result of an earlier attempt, a failure if that result was evicted, or undefined for a new request. */
 export function earlierResult(
   reader: EngineReader,
   space: SpaceId,
@@ -101,13 +93,13 @@ const NOTHING = new Uint8Array(0)
 /** The first attempt of a session's write. */
 export type Attempt = {
   readonly session: ClientSession
-  /** The checksum that tells this write from another one with the same number. */
+  /** Fingerprint of the request, to detect reuse of its sequence number. */
   readonly print: number
   readonly index: LogIndex
   readonly applied: Answer
 }
 
-/** Stores a result. If there are too many sessions, the one that was unused for longest is forgotten. */
+/** Caches a session's result, evicting the least recently used session beyond `MAX_SESSIONS`. */
 export function remember(
   reader: EngineReader,
   writer: EngineWriter,

@@ -1,13 +1,11 @@
 /**
- * Remembers which proposals have been applied. This is replicated state, so that a proposal that entered the log twice
- * takes effect once. For each server it holds the newest incarnation and a bitmap of applied sequences. Each command
- * tells below which sequence its server has received all answers (`completedBelow`). The bitmap begins there, which
- * limits its size.
- * Source: Raft dissertation, section 6.3 (implementing linearizable semantics), for each server instead of each client.
+ * Deduplicates proposals: replicated state that makes a proposal logged twice take effect once. Per server it holds the
+ * newest incarnation and a bitmap of applied sequences. The bitmap starts at `completedBelow`, below which the server
+ * has all its responses, and so stays small. Source: Raft dissertation, section 6.3, per server instead of per client.
  */
 import { invariant } from '../../../platform/base/index.ts'
 
-/** One server's proposals under way must span fewer sequences than this, which limits the bitmap to 8 KiB. */
+/** A server's in-flight proposals must span fewer sequences than this, which limits the bitmap to 8 KiB. */
 export const WINDOW_SIZE = 65_536
 
 type ServerWindow = {
@@ -27,16 +25,15 @@ export type Origin = {
 }
 
 export interface Windows {
-  /** Tells whether the command has not been applied yet and belongs to its server's current run. */
+  /** Whether the command is not yet applied and not from an outdated incarnation of its server. */
   isNew(origin: Origin): boolean
   /**
-   * Records the command. Returns false if it was applied before or belongs to an earlier run of its server, and must
-   * be skipped.
+   * Records the command as applied. Returns false for a duplicate or an outdated incarnation, which must be skipped.
    */
   admit(origin: Origin): boolean
   /** Whether `admit` would record the command if it were applied now. */
   isOpen(origin: Origin): boolean
-  /** Tells whether this proposal of the server's current run has been applied. */
+  /** Whether this proposal of the server's current incarnation has been applied. */
   applied(server: bigint, incarnation: bigint, sequence: number): boolean
   /**
    * Returns the encoded windows that have changed since the last call. They must be stored in the same batch as the

@@ -1,6 +1,5 @@
 /**
- * Makes a backup of a space, in parts. It reads from a snapshot of the engine, so the backup holds the state of one
- * moment, whatever is written meanwhile. Each part is made when the reader asks for it. Source: etcd 3.4
+ * Streams a point-in-time backup of a space from an engine snapshot. Each chunk is produced on demand. Source: etcd 3.4
  * `Maintenance.Snapshot`.
  */
 import type { Result, SpaceId } from '../../../platform/base/index.ts'
@@ -15,11 +14,11 @@ import type { ReplicaOptions } from '../types.ts'
 import { backupSections, laterKey } from './later-records.ts'
 
 const BLOCK_BYTES = 64 * 1024
-/** The most pairs in a block, because many small pairs take longer than a few large ones. */
+/** Maximum key-value pairs per block: many small pairs cost more than a few large ones. */
 const BLOCK_PAIRS = 512
 
 export interface Backup {
-  /** Returns the next part, or undefined after the last one. */
+  /** Returns the backup's next chunk, or undefined after the last. */
   next(): { readonly bytes: Uint8Array; readonly isLast: boolean } | undefined
   /** Releases the snapshot. This must be called, even after the last part. */
   close(): void
@@ -102,8 +101,8 @@ export function openBackup(
 }
 
 /**
- * The level that a version must know to restore everything in the backup. That of the cluster would be too high:
- * programs of released versions check it, and could no longer take a backup of a newer cluster.
+ * The lowest feature level that can restore this backup. Not the cluster's level: released versions check it and would
+ * reject backups of newer clusters.
  */
 function neededLevel(reader: EngineReader, space: SpaceId): number {
   const users = reader.scan(recordKey(space, 'auth', EMPTY), recordEnd(space, 'authRole'), { keysOnly: true })

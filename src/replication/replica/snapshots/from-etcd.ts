@@ -1,9 +1,8 @@
 /**
- * Makes a backup of Skein from a snapshot of etcd, so that everything that takes a backup also takes what etcd has
- * saved: the same revisions, history, leases, users and roles. What belongs to the old cluster stays behind: members,
- * alarms, and the position in its log.
+ * Converts an etcd snapshot to a Skein backup with the same revisions, history, leases, users and roles. Members,
+ * alarms and the log position are dropped.
  *
- * It reads the file twice, because the records by revision come before those by key, and the header before both.
+ * The file is read twice, because the header comes first, then the revision index, then the versions by key.
  */
 import type { Failure, Result } from '../../../platform/base/index.ts'
 import {
@@ -40,7 +39,7 @@ const HOME = { group: 1, space: 1 } as const
 const SPACE = spaceId(HOME.space)
 const BLOCK_BYTES = 64 * 1024
 const BLOCK_PAIRS = 512
-/** The decoder of backups refuses larger blocks. */
+/** The backup decoder rejects larger blocks. */
 const MAX_PAIR_BYTES = 15 * 1024 * 1024
 /** The generator returns to its caller after this many pairs, so that a program can stop in between. */
 const PAIRS_PER_STEP = 2_000
@@ -65,9 +64,8 @@ export function etcdVersionOf(db: BoltFile): string {
 }
 
 /**
- * Returns the parts of the backup. An empty part means that there is more to do. Throws SkeinError with
- * `backup-damaged`, `data-newer` if the file has buckets that this version does not know, and `invalid-request` if a
- * key or value is too long for Skein.
+ * Yields the backup's chunks; an empty chunk only yields control. Throws SkeinError: `backup-damaged`, `data-newer`
+ * (unknown bbolt buckets), or `invalid-request` (a key or value too long for Skein).
  */
 export function* backupOfEtcd(
   db: BoltFile,
@@ -156,10 +154,7 @@ function refuseUnknown(db: BoltFile): void {
 
 type EtcdChange = Parameters<ReturnType<typeof createImport>['add']>[0]
 
-/**
- * `etcdutl snapshot restore --bump-revision` leaves a revision without a change, so `onRevision` hears of more than
- * what is returned.
- */
+/** `onRevision` also sees revisions without a change, which `etcdutl snapshot restore --bump-revision` leaves. */
 function* changesOf(db: BoltFile, onRevision?: (main: number) => void): Generator<EtcdChange> {
   for (const { key, value } of db.pairs('key')) {
     const at = decodeRevision(key)
@@ -200,7 +195,7 @@ function* userRecords(db: BoltFile, users: ReadonlyMap<string, Uint8Array>): Gen
   }
 }
 
-/** The pairs of a bucket that is small. */
+/** Loads a small bbolt bucket into memory. */
 function pairsOf(db: BoltFile, bucket: EtcdBucket): ReadonlyMap<string, Uint8Array> {
   return new Map(Array.from(db.pairs(bucket), ({ key, value }) => [text(key), value.slice()]))
 }

@@ -1,7 +1,6 @@
 /**
- * Turns the records of a backup into those of a new cluster's server, in the order of their keys. Keys, their history,
- * leases, users and roles are kept. The position gets the new members. Records about the old members are dropped:
- * applied proposals, sessions and alarms.
+ * Converts a backup's records, in key order, into the initial state of a new cluster. Keys, history, leases, users and
+ * roles are kept; members are replaced; deduplication windows, sessions and alarms are dropped.
  */
 import type { MemberId, SpaceId, Term } from '../../../platform/base/index.ts'
 import { compareBytes, equalBytes, KNOWN_LEVEL } from '../../../platform/base/index.ts'
@@ -24,7 +23,7 @@ export type RestoredAs = {
    * stands for two different states. If it is undefined, the revisions stay as they are.
    */
   readonly compactedAt: number | undefined
-  /** Whether the new cluster is to follow the etcd whose snapshot this is. */
+  /** Whether the new cluster will mirror the etcd that this snapshot came from. */
   readonly follows?: boolean
 }
 
@@ -34,8 +33,8 @@ export function restoredInterval(space: SpaceId): { readonly start: Uint8Array; 
 }
 
 /**
- * Returns the level that a new cluster gets from this record of a backup. The backup itself names the lowest level that
- * its content needs, and the record names that of its cluster. Undefined if the record does not say it.
+ * The source cluster's feature level, if `pair` is the position record. The backup's header holds only the minimum
+ * level that its content needs.
  */
 export function clusterLevelIn(space: SpaceId, { key, value }: BackupPair): number | undefined {
   return equalBytes(key, positionKey(space)) ? Math.min(KNOWN_LEVEL, levelInPosition(value)) : undefined
@@ -46,7 +45,7 @@ export interface Restored {
   take(pair: BackupPair): void
   /** Must be called after the last record. */
   finish(): void
-  /** Whether the records must be given to `takeLater` as well, again in their order, after `finish`. */
+  /** Whether a second pass is needed: after `finish`, feed all records to `takeLater`, in order. */
   readonly hasLater: boolean
   takeLater(pair: BackupPair): void
 }

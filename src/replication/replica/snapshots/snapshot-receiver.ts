@@ -1,10 +1,10 @@
 /**
- * Receives a snapshot and stores it beside the live state. Once it is complete, it is offered to the consensus core.
+ * Receives a Raft snapshot, stages it beside the live state and offers it to the core when complete.
  *
- * Promises: (1) there is one stream at a time: a newer one replaces an older one, and none begins while a snapshot
- * replaces the state; (2) a snapshot is offered only if every pair has arrived, in order, and belongs to this space;
- * (3) while the engine has no room, the sender is told of no progress, and so sends no more than its window; (4) a
- * snapshot is dropped if the core does not take it, or if it makes no progress for `snapshotTimeoutMs`.
+ * Guarantees: (1) one stream at a time: a newer one replaces an older one, and none starts during an install; (2) a
+ * snapshot is offered only if all pairs arrived in order and belong to this space; (3) under engine backpressure no
+ * progress is reported, so the sender stops at its window; (4) a snapshot is dropped if the core declines it or it
+ * stalls for `snapshotTimeoutMs`.
  */
 import type { Failure, LogIndex, MemberId } from '../../../platform/base/index.ts'
 import { compareBytes, failure, invariant } from '../../../platform/base/index.ts'
@@ -27,7 +27,7 @@ type Incoming = {
   readonly meta: SnapshotMeta
   readonly restore: EngineRestore
   nextSequence: number
-  /** How many chunks the sender knows to have arrived. */
+  /** Number of chunks acknowledged to the sender. */
   told: number
   pairs: number
   lastKey: Uint8Array | undefined
@@ -43,7 +43,7 @@ export type SnapshotReceiver = {
   incoming: Incoming | undefined
   /** Complete snapshots that were offered to the core in this turn. */
   staged: readonly Incoming[]
-  /** A snapshot that the core has accepted is replacing the state. */
+  /** Whether an accepted snapshot is being installed. */
   isSwapping: boolean
   /** How many snapshots were completed and dropped since the start. */
   done: number
@@ -82,9 +82,7 @@ export function receiveSnapshot(receiver: SnapshotReceiver, from: MemberId, fram
   }
 }
 
-/**
- * Hands over a snapshot that the core has accepted. It replaces the state, and none begins until `swapped` is called.
- */
+/** Returns a staged snapshot that the core has accepted, for installation. No new stream starts until `swapped`. */
 export function takeSnapshot(receiver: SnapshotReceiver, index: LogIndex): EngineRestore {
   const taken = receiver.staged.find(({ meta }) => meta.index === index)
   invariant(taken !== undefined, 'snapshot-staged', `index ${index}`)
@@ -99,7 +97,7 @@ export function swapped(receiver: SnapshotReceiver): void {
   receiver.done++
 }
 
-/** Returns how many snapshots are being received or are replacing the state now. */
+/** Number of snapshots currently being received or installed. */
 export function openSnapshots({ incoming, isSwapping }: SnapshotReceiver): number {
   return (incoming === undefined ? 0 : 1) + (isSwapping ? 1 : 0)
 }
@@ -108,10 +106,7 @@ export function senderDown(receiver: SnapshotReceiver, peer: MemberId): void {
   if (receiver.incoming?.from === peer) drop(receiver)
 }
 
-/**
- * Repeats the last report of progress once the control connection is back. It may have been lost, and the sender would
- * wait for it for ever.
- */
+/** Resends the last progress report after the control connection reconnects; if it was lost, the sender would stall. */
 export function senderUp(receiver: SnapshotReceiver, peer: MemberId): void {
   if (receiver.incoming?.from === peer) tell(receiver, receiver.incoming)
 }
@@ -202,8 +197,8 @@ function add(receiver: SnapshotReceiver, from: MemberId, frame: Chunk): void {
   for (const pair of frame.pairs) hasRoom = stream.restore.add(pair.key, pair.value) && hasRoom
   stream.pairs += frame.pairs.length
   if (hasRoom) return progressed(receiver, stream)
-  // No report is sent until the engine has room, so the sender stops once its window is full. Reading goes on, because
-  // the connection also carries the streams of other groups.
+  // Backpressure: withhold the progress report until the engine drains, so the sender stops at its window. Keep
+  // reading, because other groups share the connection.
   return stream.restore.onDrain(() => {
     if (receiver.incoming === stream) progressed(receiver, stream)
   })
@@ -219,7 +214,7 @@ function tell({ options, environment }: SnapshotReceiver, { from, start, told }:
   environment.transport.sendControl(from, { type: 'snapshotProgress', ...progress })
 }
 
-/** Wrong keys would break an invariant of the engine and end this server, so they are refused here. */
+/** Validates snapshot keys, since bad ones would violate an engine invariant and crash the server. */
 function problemOf(
   { options, environment }: SnapshotReceiver,
   pairs: readonly SnapshotPair[],

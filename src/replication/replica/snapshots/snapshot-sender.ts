@@ -1,12 +1,10 @@
 /**
- * Sends the group's state to followers that need it. It is read from a snapshot of the engine and sent on the bulk
- * connection.
+ * Streams Raft snapshots to followers, from an engine snapshot over the bulk connection.
  *
- * Promises: (1) there is one stream for each follower; (2) what is sent is one consistent state, with the index, term
- * and configuration that belong to it; (3) at most WINDOW_CHUNKS chunks are under way, so a slow follower slows only
- * its own stream; (4) every stream ends, and releases its snapshot of the engine: it is acknowledged, refused, replaced
- * by a newer one, or the connection or the leadership is lost, or it makes no progress for `snapshotTimeoutMs`; (5) no
- * turn makes chunks for longer than a slice.
+ * Guarantees: (1) one stream per follower; (2) a stream is one consistent state with its index, term and configuration;
+ * (3) at most `WINDOW_CHUNKS` chunks are in flight, so a slow follower slows only itself; (4) every stream ends and
+ * releases its engine snapshot: acknowledged, rejected, replaced, on loss of connection or leadership, or after
+ * stalling for `snapshotTimeoutMs`; (5) a turn spends at most one time slice on chunks.
  */
 import type { LogIndex, MemberId } from '../../../platform/base/index.ts'
 import { equalBytes, invariant, workSlice } from '../../../platform/base/index.ts'
@@ -20,16 +18,13 @@ import { decodePosition, encodePosition, positionKey } from '../records.ts'
 import type { ReplicaEnvironment, ReplicaOptions } from '../types.ts'
 
 const CHUNK_BYTES = 64 * 1024
-/** Most pairs in a chunk, because many small pairs take longer than a few large ones. */
+/** Maximum key-value pairs per chunk: many small pairs cost more than a few large ones. */
 const CHUNK_PAIRS = 512
-/** How long one turn makes chunks, so that other work is not held up. */
+/** Per-turn budget for producing snapshot chunks. */
 const SLICE = { maxMs: 4, maxSteps: 8 } as const
-/** Most chunks that are sent before the follower has confirmed that it has room for them: about 1 MiB. */
+/** Flow control window: maximum unacknowledged chunks (about 1 MiB). */
 const WINDOW_CHUNKS = 16
-/**
- * If a stream cannot begin, the core hears of that after this pause. Otherwise it would ask for the next one at once,
- * in a loop.
- */
+/** Delay before reporting that a snapshot could not start, so that the Raft core does not retry in a tight loop. */
 const REFUSAL_DELAY_MS = 100
 
 type Stream = {
@@ -42,9 +37,9 @@ type Stream = {
   /** How many chunks the follower has confirmed. */
   received: number
   pairs: number
-  /** A frame for which the connection had no room. It is sent first when there is room again. */
+  /** A frame that did not fit in the connection's buffer; sent first once it drains. */
   held: PeerFrame | undefined
-  /** Everything was sent. */
+  /** Whether the final frame has been sent. */
   isSent: boolean
   isPumping: boolean
   timer: Timer
@@ -60,7 +55,7 @@ export type SnapshotSender = {
   readonly environment: ReplicaEnvironment
   readonly handlers: {
     readonly onDone: (to: MemberId, index: LogIndex, ok: boolean) => void
-    /** Tells whether no write is half done. Another server could not finish such a write. */
+    /** Whether no write is in progress. A follower could not complete such a write from a snapshot. */
     readonly isWhole: () => boolean
   }
   readonly streams: Map<MemberId, Stream>
@@ -119,7 +114,7 @@ export function onSnapshotAck(sender: SnapshotSender, from: MemberId, frame: Ack
   finish(sender, stream, isWhole ? '' : (frame.failure?.message ?? 'refused'))
 }
 
-/** Goes on once the bulk connection has room again. */
+/** Resumes a snapshot stream once the bulk connection has drained. */
 export function goOnSending(sender: SnapshotSender, peer: MemberId): void {
   const stream = sender.streams.get(peer)
   if (stream !== undefined) pump(sender, stream)
@@ -127,22 +122,18 @@ export function goOnSending(sender: SnapshotSender, peer: MemberId): void {
 
 export function receiverDown(sender: SnapshotSender, peer: MemberId, lane: 'control' | 'bulk'): void {
   const stream = sender.streams.get(peer)
-  // The follower answers on the control connection. So if that is lost after everything was sent, the answer may be
-  // lost too.
+  // The ack arrives on the control connection, so losing that after the last frame may lose the ack.
   if (stream !== undefined && (lane === 'bulk' || stream.isSent)) finish(sender, stream, `lost the ${lane} connection`)
 }
 
-/**
- * Returns the index after which the log must keep its entries for followers that are receiving a snapshot. It is
- * infinite if there are none.
- */
+/** The index after which log entries must be kept for followers receiving a snapshot; Infinity if there are none. */
 export function neededForSnapshots({ streams }: SnapshotSender): number {
   let lowest = Number.POSITIVE_INFINITY
   for (const { index } of streams.values()) lowest = Math.min(lowest, index)
   return lowest
 }
 
-/** Ends all streams without a report to the core. */
+/** Aborts all snapshot streams without notifying the Raft core. */
 export function stopSending(sender: SnapshotSender, why: string): void {
   for (const stream of sender.streams.values()) end(sender, stream, why)
 }
@@ -216,7 +207,7 @@ function startTimer(sender: SnapshotSender, stream: () => Stream): Timer {
   )
 }
 
-/** Sends more at the end of the turn. */
+/** Schedules sending more snapshot chunks at the end of the turn. */
 function pump(sender: SnapshotSender, stream: Stream): void {
   if (stream.isPumping) return
   const { world, streams } = sender

@@ -1,9 +1,8 @@
 /**
- * Makes a snapshot in etcd's own format, which `etcdctl snapshot status` and `restore` take, and from which an etcd
- * starts. It has the keys with their history, leases, users and roles. What belongs to the cluster is left out: etcd
- * makes new members when it restores.
+ * Exports a space in etcd's snapshot format, for `etcdctl snapshot status` and `restore`: keys with history, leases,
+ * users and roles. Members are omitted, since etcd creates new ones on restore.
  *
- * It reads an engine's snapshot twice, because the file begins with the number of its pages.
+ * The engine snapshot is read twice, because the file starts with its page count.
  */
 import type { Result, SpaceId } from '../../../platform/base/index.ts'
 import { EMPTY, err, ok, utf8, writeU53 } from '../../../platform/base/index.ts'
@@ -59,15 +58,15 @@ export function openEtcdSnapshot(world: World, engine: Engine, space: SpaceId): 
   })
 }
 
-/** A position in etcd's log. Its restore begins a new log, and wants that there is one. */
+/** Placeholder `consistent_index`: etcd's restore starts a new log but requires the field. */
 const FIRST_INDEX = 1
 
 function metaOf(reader: EngineReader, space: SpaceId): readonly BackupPair[] {
   const position = { key: utf8('consistent_index'), value: number(FIRST_INDEX) }
   const { compactedRevision: main } = revisionsOf(reader, space)
   if (main < 0) return [position]
-  // Some old versions may still be there. etcd removes them with its next compaction. But if it had to finish this one,
-  // versions up to 3.4 would begin at a lower revision in case that no newer change is left.
+  // Mark the compaction as finished even if old versions remain; etcd removes them in its next one. If etcd 3.4 or
+  // older had to finish it and no newer change were left, it would start at a lower revision.
   const compacted = encodeRevision({ main, sub: 0, isDeletion: false })
   return [
     position,
@@ -93,7 +92,7 @@ function userOf(record: Uint8Array): Uint8Array {
   return encodeEtcdUser({ name, password, roles, ...(password === '' && { options: { noPassword: true } }) })
 }
 
-/** The records of one kind by their names. */
+/** All records of one kind, keyed by name. */
 function named(
   reader: EngineReader,
   space: SpaceId,

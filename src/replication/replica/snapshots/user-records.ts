@@ -10,7 +10,7 @@ export type UserOrRole =
   | { readonly type: 'user'; readonly user: UserRecord }
   | { readonly type: 'role'; readonly role: RoleRecord }
 
-/** Returns the user and the number that rights to buckets and access keys name, if the record of a backup has them. */
+/** Decodes a backup record that maps a user to the number used in bucket permissions and access keys. */
 export function numberedUserIn({
   key,
   value,
