@@ -1,7 +1,6 @@
 /**
- * Everything that one replica remembers between two turns. The functions that use it are grouped by subject: `turn.ts`
- * runs a turn and its timer, `ready.ts` carries out what the consensus core asks for, `requests.ts` takes requests of
- * this server's clients, and `peers.ts` handles messages from the other replicas of the group.
+ * A replica's in-memory state. `turn.ts` runs the loop and its timer, `ready.ts` processes the Raft core's output,
+ * `requests.ts` takes client requests, and `peers.ts` handles messages from other replicas.
  */
 import type { MemberId, Result, Term } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
@@ -28,10 +27,7 @@ export type ReplicaState = {
   readonly world: World
   readonly options: ReplicaOptions
   readonly environment: ReplicaEnvironment
-  /**
-   * The consensus core. `step` gives it inputs, and once a turn it returns a Ready that says what this server has to
-   * do.
-   */
+  /** The Raft core: `step` feeds it inputs, and each turn drains its Ready batches. */
   readonly raft: Raft
   readonly applier: Applier
 
@@ -40,10 +36,7 @@ export type ReplicaState = {
   readonly leases: LeaseKeeper
   readonly transfers: Transfers
   readonly memberChanges: MemberChanges
-  /**
-   * All five parts above. Leases come first: when they are closed they still ask for reads, which must not be closed
-   * yet.
-   */
+  /** The five request queues above. Leases come first: closing them still issues reads, which must be open. */
   readonly waiting: readonly WaitingRequests[]
 
   readonly routing: ProposalRouting
@@ -53,14 +46,11 @@ export type ReplicaState = {
   readonly consistency: Consistency
   readonly timeNotes: TimeNotes
   readonly writability: Writability
-  /**
-   * They notice if the disk no longer completes writes or reads of the log. A leader with such a disk has to hand over
-   * its leadership.
-   */
+  /** Detect stalled WAL writes and reads. A leader with a stalled disk must transfer leadership. */
   readonly logWrites: DiskStalls
   readonly logReads: DiskStalls
 
-  /** Role, leader and term as the core last reported them. A difference shows that they have changed. */
+  /** Role, leader and term as last reported by the Raft core, to detect changes. */
   role: Role
   leader: MemberId | undefined
   term: Term
@@ -68,41 +58,35 @@ export type ReplicaState = {
   leaderlessSinceMs: number
   readonly leaderGraceMs: number
 
-  /**
-   * The level of the newest configuration in the log, as last passed to `GroupLevels.inForce`. Undefined before the
-   * first time.
-   */
+  /** The feature level last passed to `GroupLevels.inForce`; undefined before the first call. */
   level: number | undefined
   isLogFull: boolean
   /** Since when the storage engine has accepted no writes. Undefined while it accepts them. */
   enginePressureSinceMs: number | undefined
 
-  /**
-   * Plans a turn (turn.ts) for the moment when all waiting inputs have been handled. Several calls before it cause only
-   * one turn.
-   */
+  /** Schedules a turn (`turn.ts`) after all pending inputs are handled. Repeated calls coalesce. */
   readonly schedule: () => void
   isScheduled: boolean
   timer: { readonly atMs: number; readonly handle: Timer } | undefined
-  /** It ends when entries that are held back from a follower are due. */
+  /** Fires when delayed appends to a follower are due (lazy replication). */
   heldTimer: ReplicaState['timer']
-  /** When requests that a member refused are sent again. */
+  /** When paused requests are retried. */
   resumeAtMs: number | undefined
   deadlinesCheckedMs: number
   /** Called when users or roles may have changed. */
   readonly authListeners: Set<() => void>
-  /** Called when the cuts of a part may have changed. */
+  /** Called when this shard's split state may have changed. */
   readonly cutListeners: Set<() => void>
-  /** Called each time that a queue can hand out a job, or has another delayed one. */
+  /** Called whenever a queue gains a ready or delayed job. */
   readonly jobListeners: Set<() => void>
   isClosed: boolean
 }
 
-/** Gives the core one input. Messages and writes that result from it are carried out at the end of the turn. */
+/** Steps the Raft core. The resulting messages and writes are processed at the end of the turn. */
 export function step(replica: ReplicaState, input: RaftInput): Result<Proposed | undefined> {
   if (replica.isClosed) return ok(undefined)
   const result = replica.raft.step(input, replica.world.clock.monotonicMs())
-  // A follower learns of a commit with the next append, so as a rule nothing follows from what its disk has stored.
+  // `persisted` usually needs no turn: a follower learns of the commit only with the next append.
   if (input.type !== 'persisted' || replica.isLogFull || replica.raft.hasWork()) replica.schedule()
   return result
 }

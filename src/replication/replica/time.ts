@@ -1,18 +1,15 @@
 /**
- * The time of the cluster, by which commands of the kind `do` decide what is due. The leader writes it into each of
- * them, so that all replicas decide alike, today and when the log is applied again.
+ * Cluster time, which decides when delayed jobs are due. The leader stamps it into each `do` command, so that all
+ * replicas agree, also on replay.
  *
- * One wrong clock changes nothing: the time is the median of the voters' clocks. It never goes back, because it never
- * falls below what was applied. If an earlier leader was ahead, it runs at half speed until the clocks have caught up;
- * if it stood still, nothing would become due.
+ * It is the median of the voters' clocks, which tolerates one wrong clock, and never falls below the last applied time.
+ * If an earlier leader ran ahead, it advances at half speed until the clocks catch up; stopping would stall due jobs.
  */
 
-/** The wall clocks of the voters as they are now, as far as this server knows them, in milliseconds since 1970. */
+/** The voters' current wall clocks as known to this server, in Unix milliseconds. */
 export type Clocks = { readonly voters: number; readonly known: readonly number[] }
 
-/**
- * The first of January 2025. An earlier clock was never set, as that of a machine without a battery after its start.
- */
+/** 1 January 2025. An earlier clock was never set, as on a machine without an RTC battery. */
 const FIRST_MS = 1_735_689_600_000
 const SLOW = 0.5
 
@@ -32,7 +29,7 @@ export function medianOf({ voters, known }: Clocks, nearMs: number): number | un
 export interface ClusterTime {
   /** Returns the present time of the cluster, or 0 if it has none yet. `nowMs` is this server's monotonic clock. */
   now(nowMs: number, clocks: Clocks): number
-  /** Returns the time for a command that enters the log now. No later command gets a lower time. */
+  /** Returns the timestamp for a command appended now. Later commands never get a lower one. */
   take(nowMs: number, clocks: Clocks): number
   /** Notes that a command with this time was applied. */
   applied(timeMs: number, nowMs: number): void
@@ -53,7 +50,7 @@ export function createClusterTime(appliedMs: number, startMs: number): ClusterTi
   return {
     now: (nowMs, clocks) => Math.floor(exactly(nowMs, clocks)),
     take(nowMs, clocks) {
-      // The fraction is kept, or the time would stand still while commands follow each other quickly.
+      // Keep the fraction, or rounding would stop the time under a rapid stream of commands.
       last = { timeMs: exactly(nowMs, clocks), atMs: nowMs }
       return Math.floor(last.timeMs)
     },

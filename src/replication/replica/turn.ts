@@ -1,8 +1,7 @@
 /**
- * Runs one turn of a replica, and the timer that begins a turn if no event does.
- *
- * Inputs are given to the consensus core as they arrive. At the end of the turn, waiting requests are passed to the
- * leader, the core's Readies are carried out, and one slice of committed entries is applied.
+ * A replica's event loop iteration (a turn) and its timers. Inputs step the Raft core as they arrive. At the end of the
+ * turn, queued requests go to the leader, Ready batches are processed, and one time slice of committed entries is
+ * applied.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import { failure } from '../../platform/base/index.ts'
@@ -13,7 +12,7 @@ import type { ReplicaState } from './state.ts'
 import type { WriteRefusal } from './upkeep/writability.ts'
 import { step } from './state.ts'
 
-/** The least time between two checks of deadlines, and the pause before a member that refused a request is asked again. */
+/** Minimum interval between deadline checks, and the pause before retrying a rejected request. */
 const CHECK_INTERVAL_MS = 20
 
 /**
@@ -22,10 +21,7 @@ const CHECK_INTERVAL_MS = 20
  */
 const READS_PER_TURN = 1_000
 
-/**
- * This read is refused and does not wait, because the disk may stay full for hours, and other servers can answer at
- * once.
- */
+/** Fail such a read at once: the disk may stay full for hours, while other servers can answer now. */
 const LACKS_LAST_WRITES = failure(
   'timed-out',
   'this server has no space left on its disk and lacks the last writes: ask another server',
@@ -68,7 +64,7 @@ function followWrites({ writability, raft, applier, term, isLogFull }: ReplicaSt
   })
 }
 
-/** Gives waiting proposals, lease questions and reads to the leader, which is this server or another one. */
+/** Passes queued proposals, lease requests and reads to the leader, which may be this server. */
 function handOver(replica: ReplicaState, leader: MemberId): void {
   const { reads, raft, world } = replica
   const isSelf = leader === replica.options.self
@@ -82,8 +78,8 @@ function handOver(replica: ReplicaState, leader: MemberId): void {
 }
 
 /**
- * A leader whose disk is full or stalled blocks all writes. It hands over to a voter that has stored more. If it cannot
- * read its log either, no follower can catch up, so it steps down.
+ * A leader with a full or stalled disk blocks all writes, so it transfers leadership to a voter with a longer durable
+ * log. Without one it steps down if log reads stall too, since no follower could catch up.
  */
 function leaveLeadershipIfBlocked(replica: ReplicaState): void {
   const { raft, world, isLogFull } = replica
@@ -96,10 +92,7 @@ function leaveLeadershipIfBlocked(replica: ReplicaState): void {
   step(replica, successor === undefined ? { type: 'stepDown' } : { type: 'transferLeadership', to: successor.id })
 }
 
-/**
- * Returns when deadlines must be checked next. Each list of waiting requests returns a lower bound, so that thousands
- * of requests cost no more than one.
- */
+/** When deadlines must next be checked. Each queue returns a lower bound, so the cost is independent of its length. */
 function nextCheck(replica: ReplicaState): number {
   let next = replica.resumeAtMs ?? Number.POSITIVE_INFINITY
   let needLeader = 0
@@ -143,8 +136,8 @@ function startTimer(replica: ReplicaState): void {
 }
 
 /**
- * Sees to it that entries which the core holds back leave in time. This timer is one of its own, because it is cancelled
- * as a rule, and must not end on the common grid.
+ * Arms the timer for delayed appends. It is separate because it is usually cancelled and must not be rounded up to
+ * `timerGridMs`.
  */
 function followHeld(replica: ReplicaState): void {
   const atMs = replica.raft.heldUntilMs()

@@ -1,4 +1,4 @@
-/** What a replica needs from its server, and what the server can ask of it. */
+/** The interfaces between a replica and its server. */
 import type {
   Failure,
   GroupId,
@@ -44,11 +44,11 @@ import type { WritesTold } from './upkeep/writability.ts'
 /** An encoded response without its header, and the store's revision after it. */
 export type Answer = { readonly body: Uint8Array; readonly revision: number }
 
-/** How a replica reaches the other replicas of its group. Nothing is queued: what cannot be sent at once is lost. */
+/** How a replica reaches its peers. Nothing is queued: what cannot be sent at once is dropped. */
 export interface Transport {
-  /** Sends a Raft message. It is joined with those of other groups into one frame for each member and turn. */
+  /** Sends a Raft message, batched with those of other groups into one frame per member and turn. */
   sendRaft(to: MemberId, message: RaftMessage): void
-  /** Sends a frame on the control connection, such as a forwarded proposal or a refusal. */
+  /** Sends a frame on the control connection, such as a forwarded proposal or its rejection. */
   sendControl(to: MemberId, frame: PeerFrame): 'sent' | 'full' | 'down'
   /** Sends a frame of a snapshot on the bulk connection. After 'full', wait for `onBulkDrain`. */
   sendBulk(to: MemberId, frame: PeerFrame): 'sent' | 'full' | 'down'
@@ -60,21 +60,18 @@ export type ReplicaOptions = {
   readonly name?: string
   readonly space: SpaceId
   readonly self: MemberId
-  /** The number of this run of the server. It grows with every start and is on disk before it is used. */
+  /** This server's incarnation: increases with every start and is durable before use. */
   readonly incarnation: bigint
   readonly raft: Omit<RaftOptions, 'id' | 'random' | 'spares'>
-  /** For how long a leader may hold entries back from copies that a majority does not need. Left out or 0, it never does. */
+  /** Lazy replication: how long a leader may delay appends to followers outside the quorum. Default 0: never. */
   readonly spareCopyDelayMs?: number
-  /** The members that begin a new group, equal on all of them; undefined if this server joins a group that exists. */
+  /** The founding members of a new group, identical on all of them; undefined when joining an existing group. */
   readonly bootstrap: readonly { readonly id: MemberId; readonly name: string }[] | undefined
-  /**
-   * A new group begins with authentication, and with a user root whose password has this hash. All members that begin
-   * the group must give the same one.
-   */
+  /** Bootstraps the group with authentication and this root password hash. Must be equal on all founding members. */
   readonly rootPasswordHash?: string | undefined
-  /** The keys with which a new part of a wide space begins. All members that begin the group must give the same ones. */
+  /** The initial key range of a new shard. Must be equal on all founding members. */
   readonly bounds?: PartBounds | undefined
-  /** Whether such a part gets its keys from another one, and refuses clients until it has them. */
+  /** Whether this is a child shard, which rejects clients until it has received its keys from its parent. */
   readonly isHeir?: boolean | undefined
   /** The space was created for a restore, and rejects clients until that is finished. The same on all replicas. */
   readonly isReserved?: boolean | undefined
@@ -82,27 +79,27 @@ export type ReplicaOptions = {
   readonly keepEntries: number
   /** Above this size in bytes the log keeps no entries for followers any more. */
   readonly maxHeldLogBytes: number
-  /** Most proposals of this server that may wait for an answer, up to 32768. More are refused with too-many-requests. */
+  /** Maximum pending proposals on this server, up to 32768. More are rejected with `too-many-requests`. */
   readonly maxPendingProposals: number
-  /** The largest size of these proposals together, in bytes. */
+  /** Maximum total size of pending proposals. */
   readonly maxPendingBytes: number
-  /** Most reads that may wait for a confirmed index. More are refused with too-many-requests. */
+  /** Maximum pending linearizable reads. More are rejected with `too-many-requests`. */
   readonly maxPendingReads: number
-  /** How often the leader compares the replicas, in milliseconds. It never does if this is left out. */
+  /** Interval of the leader's hash check across replicas. Default: never. */
   readonly compareIntervalMs?: number
-  /** A snapshot stream that makes no progress for this long is ended, in milliseconds. */
+  /** A snapshot stream without progress for this long is aborted. */
   readonly snapshotTimeoutMs: number
   /**
-   * Timers end at multiples of this, in milliseconds. Heartbeats of many groups then leave in one turn, and so in one
-   * frame to each server. If left out, they end when they are due.
+   * Rounds timers up to multiples of this, so that many groups' heartbeats share one frame per server. Default: no
+   * rounding.
    */
   readonly timerGridMs?: number
   /**
-   * If the connection to the leader is lost, followers do not wait for the election timeout. They start elections one
-   * after another, with this distance in milliseconds. If this is left out, they wait for the election timeout.
+   * Fast failover: if the connection to the leader drops, followers campaign in turn at this interval. Default: wait
+   * for the election timeout.
    */
   readonly leaderLostStepMs?: number
-  /** How much of a write over many keys is done in one slice: see mvcc's `Slice`. The default of 5,000 takes some milliseconds. */
+  /** Step budget per time slice for large writes (mvcc's `Slice`). The default, 5,000, takes a few milliseconds. */
   readonly stepsPerSlice?: number
 }
 
@@ -112,66 +109,57 @@ export type ReplicaEnvironment = {
   readonly transport: Transport
   /** What the log has recovered of this group, or undefined if it does not contain the group. */
   readonly recovered: RecoveredGroup | undefined
-  /** Without them the replicas are never compared. */
+  /** Background task scheduler. Without it the periodic hash check never runs. */
   readonly tasks?: Tasks
   /** Called when the applied membership has changed, and when it is first known. */
   readonly onMembers: (membership: Membership) => void
   /** Called when the applied catalogue of spaces has changed. */
   readonly onSpaces?: () => void
-  /** Returns whether the server may have large files. Like copies of spaces, they move before it leaves. */
+  /** Whether the server may hold blobs. Like replicas, they must move before it leaves the cluster. */
   readonly mayHaveFiles?: (server: MemberId) => boolean
   readonly onChange: (change: { role: Role; leader: MemberId | undefined; term: Term }) => void
-  /** Hears from the leader's copy since when and until when writes work. */
+  /** Called on the leader when the group's write availability changes. */
   readonly onWrites?: (told: WritesTold) => void
-  /** Hears from the leader's copy which jobs of queues have ended. */
+  /** Called on the leader with the counts of completed and failed queue jobs. */
   readonly onJobEnds?: (ends: readonly JobEnds[]) => void
-  /** Groups whose configuration never has a level leave this out. */
+  /** Omitted for groups whose configuration has no feature level. */
   readonly levels?: GroupLevels | undefined
   readonly observer?: ReplicaObserver | undefined
-  /**
-   * Returns the members' clocks, from which the cluster's time follows. A replica without this function takes no
-   * commands of the kind `do`.
-   */
+  /** The members' clocks, for cluster time. Without it the replica cannot timestamp `do` commands. */
   readonly clocks?: () => Clocks
-  /** Whether every member knows the command `clock`, so that the leader may note the time. It never does if left out. */
+  /** Whether all members support the `clock` command, so that the leader may timestamp revisions. Default: no. */
   readonly mayNoteTime?: () => boolean
-  /** Whether every member knows heartbeats that ask for a promise. Left out, all reads are ordinary ones. */
+  /** Whether all members support leader leases. If omitted, every linearizable read uses ReadIndex. */
   readonly mayAskPromises?: () => boolean
   /**
-   * Returns how far another copy is from this one: 0 on the same machine, 1 in the same zone, else 2. Nothing is held back
-   * from a copy whose place is not known.
+   * Distance to another replica: 0 on the same machine, 1 in the same zone, else 2. Appends are never delayed if it is
+   * unknown.
    */
   readonly distanceTo?: (copy: MemberId) => number | undefined
-  /** Called once the log has the group. The replica promises nothing to anybody until `start` is called. */
+  /** Called once the WAL has the group. The replica neither votes nor acknowledges anything until `start` is called. */
   readonly beforeStart?: (start: () => void) => void
 }
 
-/** Connects a group's level (platform/base/levels.ts) with the server's connections to other members. */
+/** Links a group's feature level (base/levels.ts) to the server's peer connections. */
 export type GroupLevels = {
-  /** The highest level that the member has said it knows. Undefined if nothing was heard from it. */
+  /** The highest feature level that the member supports. Undefined if it has not been heard from. */
   of(member: MemberId): number | undefined
-  /** Tells whether the member has said this since this server's start. */
+  /** Whether the member has reported its feature level since this server started. */
   hasSaid(member: MemberId): boolean
   /**
-   * Called with the level of the newest configuration in the log, committed or not. From this call on, nothing may be
-   * sent to a member that does not know the level.
+   * Called with the feature level of the newest configuration, committed or not. From then on nothing may be sent to a
+   * member that does not support it.
    */
   inForce(level: number): void
 }
 
-/**
- * Observes what a replica's consensus does, so that its invariants can be checked from outside. Each function must
- * return at once and change nothing. It may read what is applied.
- */
+/** Hooks for checking Raft invariants from outside. Each must return at once and may only read applied state. */
 export type ReplicaObserver = {
-  /** Called when the replica starts, with the state from which it goes on. */
+  /** Called when the replica starts, with its recovered Raft state. */
   started(self: MemberId, start: RaftStart): void
-  /** Called when the core has made a Ready, before anything of it is carried out. */
+  /** Called with each Ready before it is processed. */
   ready(ready: Ready, standing: RaftStanding): void
-  /**
-   * Called when this Ready and all before it are durable here. The messages that had to wait for that have not left
-   * yet.
-   */
+  /** Called once this Ready and all earlier ones are durable, before the dependent messages are sent. */
   persisted(ready: number): void
   /** Called when a slice of entries, or a received snapshot, was applied. */
   applied(index: LogIndex, engine: EngineReader, store: MvccStore): void
@@ -204,23 +192,20 @@ export type ReplicaStatus = {
   readonly membership: Membership
   readonly pendingProposals: number
   readonly pendingReads: number
-  /** How many questions about leases wait for the leader. */
+  /** Number of lease requests waiting for the leader. */
   readonly pendingLeaseAsks: number
 }
 
 export type SnapshotStats = { readonly open: number; readonly done: number; readonly failed: number }
 
-/** Counters since the start, and what is under way now, for metrics. */
+/** Counters and gauges for metrics. */
 export type ReplicaStats = {
   readonly failedProposals: number
   readonly failedReads: number
   readonly transactions: number
-  /** Undefined if the store was begun by a version that did not count. */
+  /** Number of keys; undefined if the store was created by a version that did not count them. */
   readonly keys: number | undefined
-  /**
-   * How many leases exist now. The next two count the leases that were granted, and those that ended for any reason, as
-   * applied by this server.
-   */
+  /** Current number of leases. The next two count grants and revocations (expiry included) applied here. */
   readonly leases: number
   readonly leasesGranted: number
   readonly leasesRevoked: number
@@ -229,7 +214,7 @@ export type ReplicaStats = {
   readonly snapshotsSent: SnapshotStats
   readonly snapshotsReceived: SnapshotStats
   readonly watches: WatchStats
-  /** Reads the figures of queues, with the cluster's time. */
+  /** Reads queue metrics and the cluster time. */
   readonly queues: () => {
     readonly nowMs: number
     readonly figures: readonly QueueFigures[]
@@ -242,39 +227,37 @@ export interface Replica {
   readonly group: GroupId
   /** The state as applied so far. A received snapshot replaces it as a whole, so never keep it for a later turn. */
   readonly store: MvccStore
-  /** Which keys this group has, if it is a part of a wide space. */
+  /** The group's key range, if it is a shard. */
   readonly bounds: PartBounds | undefined
-  /** What such a part knows of its cuts. Each change makes another object. */
+  /** The shard's split state. Immutable: each change creates a new object. */
   readonly cuts: PartCuts
-  /** Calls `changed` each time that the cuts may have changed. The returned function stops this. */
+  /** Subscribes to changes of the shard's split state. Returns an unsubscribe function. */
   onCuts(changed: () => void): () => void
   /** Says why clients are refused, because the cluster follows an etcd or the space is being restored. */
   refusalOfClients(): Failure | undefined
-  /** What the cluster knows of the etcd that it follows or has followed. Undefined if it was not made for that. */
+  /** Progress of mirroring an etcd. Undefined if the cluster was not created for that. */
   following(): FollowRecord | undefined
   /** The alarms that are raised, as applied here so far. */
   alarms(): readonly AlarmMember[]
   /** The catalogue of spaces as applied here so far, in the order of creation. Each change makes a new list. */
   spaces(): readonly SpaceRecord[]
-  /** Servers that must have no copies of spaces. A change of this set is a change of the catalogue. */
+  /** Drained servers, which must hold no replicas. A change here counts as a catalogue change. */
   drained(): ReadonlySet<MemberId>
-  /**
-   * The password hash with which the user root of a space begins. Undefined if the space begins without authentication.
-   */
+  /** The initial password hash of a space's root user. Undefined if the space starts without authentication. */
   rootOf(space: GroupId): string | undefined
   /** Whether the space was created for a restore. */
   isReserved(space: GroupId): boolean
   /** The users of `default` who may use an available space, besides root. */
   rightsIn(space: GroupId): UserRights
-  /** The numbers of users of `default`. A received snapshot replaces them, so never keep this for a later turn. */
+  /** Numeric ids of the users of `default`. A snapshot install replaces this object, so do not keep it across turns. */
   readonly userNumbers: UserNumbers
   /** Users and roles as applied here so far. A received snapshot replaces them, so never keep this for a later turn. */
   readonly auth: Auth
-  /** Calls `changed` each time that users or roles may have changed. The returned function stops this. */
+  /** Subscribes to changes of users and roles. Returns an unsubscribe function. */
   onAuth(changed: () => void): () => void
   /**
-   * Calls `heard` each time that a queue can hand out a job, or has another delayed one. It is called while that is
-   * being applied, so it must only note it. The returned function stops this.
+   * Subscribes to new ready or delayed jobs. `heard` runs during apply, so it must only record the event. Returns an
+   * unsubscribe function.
    */
   onJobs(heard: () => void): () => void
   /** The cluster's time as this server knows it, or 0 if there is none yet. */
@@ -282,14 +265,13 @@ export interface Replica {
   /** Sends watchers every applied change, also those that a received snapshot skipped. */
   readonly watches: WatchHub
   /**
-   * Proposes a command. `done` is called exactly once. The command is applied, or certainly refused, or its outcome is
-   * unknown (timed-out, outcome-unknown).
+   * Proposes a command. `done` is called exactly once: applied, definitely rejected, or outcome unknown (`timed-out`,
+   * `outcome-unknown`).
    */
   propose(request: ProposalRequest, done: (result: Result<Answer>) => void): void
   /**
-   * Calls `done` once the local state contains everything that was acknowledged before this call (Raft section 8,
-   * ReadIndex). With `trustsClocks` a leader asks nobody, which is right as long as the members' clocks are
-   * (`Raft.indexByClock`).
+   * Calls `done` once the local state includes every write acknowledged before this call (ReadIndex, Raft section 8).
+   * With `trustsClocks` a leader does a lease read instead, which relies on the members' clocks (`Raft.indexByClock`).
    */
   linearizable(deadlineMs: number, done: (result: Result<void>) => void, trustsClocks?: boolean): void
   /**
@@ -301,14 +283,11 @@ export interface Replica {
     deadlineMs: number,
     done: (result: Result<LeaseTimes | undefined>) => void,
   ): void
-  /**
-   * Calls back once the engine holds the state of one revision, without a write that is half done. This takes up to
-   * some seconds. After `close` it never calls back.
-   */
+  /** Calls back once no write is in progress, which can take seconds. Never calls back after `close`. */
   whenWhole(callback: () => void): void
   /**
-   * Calls back once the versions that compaction at `revision` hides have been removed here, and this is on disk unless
-   * the disk refuses it. It calls back at `close` at the latest.
+   * Calls back once the versions compacted at `revision` are removed and, unless the disk fails, that is durable. Also
+   * calls back on `close`.
    */
   whenOldVersionsRemoved(revision: number, callback: () => void): void
   /**
@@ -317,12 +296,9 @@ export interface Replica {
    */
   hashKeys(kind: HashKind, revision: number, done: (result: Result<KeysHash>) => void): void
   transferLeadership(to: MemberId, deadlineMs: number, done: (result: Result<void>) => void): void
-  /** Starts an election now, instead of when the election timeout has passed. For a group that has only begun. */
+  /** Starts an election without waiting for the election timeout. For newly created groups. */
   campaign(): void
-  /**
-   * Returns the best voter to hand over to: it is reachable, has the most entries, and is not in `excluded`. Only the
-   * leader can answer this.
-   */
+  /** The best leader transfer target: the reachable voter with the longest log, not in `excluded`. Leader only. */
   successor(excluded: ReadonlySet<MemberId>): MemberId | undefined
   /** Takes one Raft message of this group from another member. */
   onRaft(message: RaftMessage): void
@@ -331,14 +307,14 @@ export interface Replica {
   onPeerUp(peer: MemberId, lane: 'control' | 'bulk'): void
   /** Handles the end of a connection. Frames that were sent on it may be lost. */
   onPeerDown(peer: MemberId, lane: 'control' | 'bulk'): void
-  /** Checks whether the log can be cut. Call it when the engine has more on disk. */
+  /** Compacts the log if possible. Call when the engine's durable index advances. */
   onEngineDurable(): void
   onEnginePressure(underPressure: boolean): void
-  /** Adapts to the log's disk being full, or having space again. */
+  /** Call when the WAL's disk becomes full or has space again. */
   onLogFull(full: boolean): void
   status(): ReplicaStatus
   term(): Term
   stats(): ReplicaStats
-  /** Refuses all open requests with `stopping`, and does nothing from then on. */
+  /** Fails all pending requests with `stopping` and stops the replica. */
   close(): void
 }

@@ -1,14 +1,13 @@
 /**
- * A model of how a server leaves a cluster while copies of spaces move. A breadth-first search goes through all its
- * states. What the home group does is decided by `createMemberChanges` and applied by `createMembers`, as in a server.
- * Everything else is a few lines of the model.
+ * Model checker (breadth-first search) for replacing a server while replicas move. The home group uses the real
+ * `createMemberChanges` and `createMembers`; the rest is modelled.
  *
- * Servers 1 to 4 are members, and 5 is to take the place of one of them. Group G has voters on 1, 2 and 3. Another
- * space H with two copies may be made at any time: the list of its servers is drawn up first, and reaches the home
- * group's log later. At most one server is down, and at most one loses its disk, and only a minority of each group.
+ * Servers 1 to 4 are members, and 5 replaces one of them. Group G has voters on 1, 2 and 3. A space H with two replicas
+ * may be created at any time: its servers are chosen first and logged later. At most one server is down and at most one
+ * loses its disk, always a minority of each group.
  *
- * An entry of the home group takes effect at any later time after it was judged, and a joint configuration ends at any
- * time after that. A state is bad if a group has no majority of voters that can ever vote again.
+ * A home group entry takes effect at any time after validation, and a joint configuration completes at any time after
+ * that. A state is bad if a group has permanently lost its quorum.
  */
 import type { MemberId } from '../../../platform/base/index.ts'
 import { groupId, logIndex, memberId, spaceId, term } from '../../../platform/base/index.ts'
@@ -32,10 +31,10 @@ const SERVERS = [1, 2, 3, 4, 5] as const
 const NEXT = 5
 const HOME = spaceId(1)
 
-/** An entry of the home group's log that makes a configuration. */
+/** A configuration entry in the home group's log. */
 type Entry = { readonly config: Config; readonly change: MemberChange | undefined }
 
-/** The home group: what is applied, and at most one entry that is in the log and has no effect yet. */
+/** The home group: its applied entries, and at most one logged but unapplied entry. */
 type Home = { readonly applied: readonly Entry[]; readonly open: Entry | undefined; readonly config: Config }
 
 type Copy = 'none' | 'joining' | 'stays' | 'leaving'
@@ -44,11 +43,11 @@ type Status = 'up' | 'down' | 'lost'
 type State = {
   readonly home: number
   readonly status: readonly Status[]
-  /** What the catalogue says about each server's copy of G. */
+  /** The catalogue state of each server's replica of group G. */
   readonly listed: readonly Copy[]
   /** The voters of G as a set of bits. */
   readonly voters: number
-  /** The servers that H is to have, before the list is in the log, while it is there, and once it is applied. */
+  /** Bitsets of space H's servers at each stage: planned, in the log, applied. */
   readonly planned: number
   readonly proposed: number
   readonly made: number
@@ -58,9 +57,9 @@ export type ModelOptions = {
   readonly level: number
   /** Whether a server may lose its disk. */
   readonly mayLose: boolean
-  /** Whether the space H may be made. Then copies of G move only away from closed servers, to keep the search small. */
+  /** Whether space H may be created. If so, G's replicas move only off departing servers, to keep the search small. */
   readonly mayMake: boolean
-  /** The search ends after so many states, the nearest ones first. */
+  /** Maximum states to explore, nearest first. */
   readonly most?: number
 }
 
@@ -76,7 +75,7 @@ const idOf = (server: number): MemberId => memberId(BigInt(server))
 const put = <T>(list: readonly T[], server: number, value: T): readonly T[] =>
   list.map((one, at) => (at === server - 1 ? value : one))
 
-/** Nothing is stored: the records of the members are made anew from the entries. */
+/** A no-op writer: member records are rebuilt from the entries. */
 const NO_WRITER = { put() {}, remove() {} } as unknown as EngineWriter
 
 function membersAfter(applied: readonly Entry[]): Members {
@@ -85,7 +84,7 @@ function membersAfter(applied: readonly Entry[]): Members {
   return members
 }
 
-/** What the home group's leader is asked for, or does by itself. */
+/** A request to the home group's leader, or its automatic step. */
 type Order = MemberChange | 'byItself'
 
 type Facts = {
@@ -99,7 +98,7 @@ type Facts = {
   readonly isBehind: 'no' | 'own' | 'found'
 }
 
-/** Makes the leader's part in membership changes. `stepped` hears which configuration it wants. */
+/** Builds the real leader-side membership logic. `stepped` receives the configuration that it proposes. */
 function leaderOf(
   { home, catalogue, up, isBehind }: Facts,
   stepped: (change: ConfigChange, context: Uint8Array | undefined) => void,
@@ -178,7 +177,7 @@ export function searchModel(options: ModelOptions): Searched {
   }
   const homeOf = ({ home }: State): Home => homes[home] as Home
 
-  // What the leader decides depends on few facts, so it is asked once for each combination of them.
+  // Memoizes the leader's decisions, which depend on few inputs.
   const decided = new Map<string, Home | undefined>()
   const decide = (
     facts: Facts & { readonly listedServers: number; readonly number: number },
@@ -235,7 +234,7 @@ export function searchModel(options: ModelOptions): Searched {
     return [state.voters, state.made].some((group) => group !== 0 && !isMajority(group & ~dead, group))
   }
 
-  /** Servers that may get a copy, as the one that chooses them sees it. */
+  /** Servers eligible for a replica, as the planner sees them. */
   const openServers = (state: State, up: number): readonly number[] =>
     SERVERS.filter((one) => has(viewOf(state).open & up, one))
   const isClosed = (state: State, server: number): boolean => has(viewOf(state).closed, server)
@@ -295,7 +294,7 @@ export function searchModel(options: ModelOptions): Searched {
     }
   }
 
-  /** H begins with all its copies. Later they leave closed servers, in one step here. */
+  /** Space H starts with all its replicas. Moving one off a departing server is modelled as a single step. */
   function* newSpace(state: State, open: readonly number[], up: number): Generator<readonly [string, State]> {
     const { planned, proposed, made } = state
     if (planned + proposed + made === 0)
@@ -327,7 +326,7 @@ export function searchModel(options: ModelOptions): Searched {
     const home = homeOf(state)
     const { open, applied, config } = home
     if (open !== undefined) {
-      // The leader ends a joint configuration by itself, with another entry.
+      // The leader leaves a joint configuration automatically, with another entry.
       const isJoint = open.config.votersOutgoing.length > 0
       const next = isJoint ? leave(config) : config
       const after = {
@@ -398,10 +397,10 @@ export function searchModel(options: ModelOptions): Searched {
 
 type View = {
   readonly gone: number
-  /** Servers that may have copies, and those that have to give theirs away. */
+  /** Bitsets of the servers that may hold replicas, and of those that must be drained. */
   readonly open: number
   readonly closed: number
-  /** Whether somebody has asked for a server to be replaced, and whether nothing of that is left to do. */
+  /** Whether a replacement has been requested, and whether it is complete. */
   readonly isAsked: boolean
   readonly isDone: boolean
 }
@@ -429,14 +428,14 @@ type Search = {
   readonly steps: (state: State) => readonly (readonly [string, State])[]
   readonly isBad: (state: State) => boolean
   readonly isDone: (state: State) => boolean
-  /** The search ends after so many states. */
+  /** Maximum states to explore. */
   readonly most: number | undefined
 }
 
 function search({ start, steps, isBad, isDone, most = Number.POSITIVE_INFINITY }: Search): Searched {
   const nodes: Node[] = [{ state: start, from: -1, what: '' }]
   const known = new Map([[keyOf(start), 0]])
-  /** For each state, those from which one step leads there. */
+  /** Each state's predecessors. */
   const before: number[][] = [[]]
   for (let at = 0; at < Math.min(nodes.length, most); at++) {
     const { state } = nodes[at] as Node
@@ -463,7 +462,7 @@ function search({ start, steps, isBad, isDone, most = Number.POSITIVE_INFINITY }
         isFree[earlier] = 1
         reached.push(earlier)
       }
-  // If the successor has lost its disk, somebody has to name another one.
+  // Not counted as stuck: if the replacement lost its disk, an operator must name another.
   const stuck = nodes.filter(({ state }, at) => isFree[at] === 0 && state.status[NEXT - 1] !== 'lost').length
   return { states: nodes.length, bad: undefined, stuck }
 }

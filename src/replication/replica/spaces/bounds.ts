@@ -1,6 +1,6 @@
 /**
- * Which keys a part of a wide space has, and which requests it refuses for that reason. The record of the bounds comes
- * with the part's first log entries. It alone decides, because a client or another server may follow an old catalogue.
+ * A shard's key range, and the checks that reject requests outside it. The range comes from the shard's own log and is
+ * authoritative, because clients and other servers may have a stale catalogue.
  */
 import type { Failure, SpaceId } from '../../../platform/base/index.ts'
 import { EMPTY, failure, invariant, text } from '../../../platform/base/index.ts'
@@ -19,10 +19,10 @@ import type { Operation } from '../applying/operations.ts'
 import { operationOf } from '../applying/operations.ts'
 import { recordKey } from '../records.ts'
 
-/** Which keys a part has, and which it had. */
+/** A shard's current key range and its split history. */
 export type PartKeys = { readonly bounds: PartBounds; readonly cuts: PartCuts }
 
-/** Returns undefined if the space is no part of a wide one. */
+/** Returns undefined if the group is not a shard. */
 export function loadBounds(engine: EngineReader, space: SpaceId): PartBounds | undefined {
   const stored = engine.get(recordKey(space, 'bounds', EMPTY))
   if (stored === undefined) return undefined
@@ -35,7 +35,7 @@ export function writeBounds(writer: EngineWriter, space: SpaceId, bounds: PartBo
   writer.put(recordKey(space, 'bounds', EMPTY), encodePartBounds(bounds))
 }
 
-/** Says why the part does not carry out a write, or returns undefined if it does. */
+/** The error if this shard cannot accept the write, otherwise undefined. */
 export function misplacedChange(part: PartKeys, operation: Operation): Failure | undefined {
   const { type } = operation
   const refusal = OF_CLIENTS.has(type) ? refusalOfHeir(part.cuts) : undefined
@@ -46,7 +46,7 @@ export function misplacedChange(part: PartKeys, operation: Operation): Failure |
   return type === 'txn' || type === 'do' ? refusalOfKeys(part, keysOfTransaction(operation.request)) : undefined
 }
 
-/** Whether the part will refuse a write that was not proposed yet, as far as this server knows. */
+/** Whether this shard would reject a write not yet proposed, as far as this server knows. */
 export function isMisplacedWrite(
   { bounds, cuts }: { readonly bounds: PartBounds | undefined; readonly cuts: PartCuts },
   { kind, bytes }: Pick<Command, 'kind'> & { readonly bytes: Uint8Array },
@@ -56,16 +56,16 @@ export function isMisplacedWrite(
   return operation.ok && misplacedChange({ bounds, cuts }, operation.value) !== undefined
 }
 
-/** An heir that is not open yet refuses these, because it does not have all of its keys. */
+/** Client operations, which a child shard rejects until it has all its keys and opens. */
 const OF_CLIENTS: ReadonlySet<Operation['type']> = new Set(['put', 'deleteRange', 'txn', 'do', 'compact', 'leaseGrant'])
 
-/** Says why a part cannot answer clients yet, or returns undefined if it can. */
+/** The error if this is a child shard that is still receiving its keys, otherwise undefined. */
 export function refusalOfHeir(cuts: PartCuts | undefined): Failure | undefined {
   if (cuts?.receiving === undefined) return undefined
   return failure('transfer-in-progress', 'this part of the space is being made, and gets its keys from another one')
 }
 
-/** Says why the part does not answer a read. A range may have several folders, but not a transaction. */
+/** The error if this shard cannot serve the read. A range may span partition keys; a transaction may not. */
 export function misplacedRead(part: PartKeys, request: ReadRequest): Failure | undefined {
   const refusal = refusalOfHeir(part.cuts)
   if (refusal !== undefined) return refusal
@@ -79,7 +79,7 @@ function refusalOfKeys(part: PartKeys, keys: readonly KeyInterval[]): Failure | 
   return refuseFolders(keys) ?? (covers(part.bounds, first.key, EMPTY) ? undefined : elsewhere(part, first))
 }
 
-/** The details name the part that has got the keys, if there is one. */
+/** Builds a `part-moved` error. Its details name the child shard that took the keys, if any. */
 function elsewhere({ cuts }: PartKeys, keys: KeyInterval): Failure {
   const message = `the part that was asked does not have the key ${JSON.stringify(text(keys.key))}`
   const gift = cuts.gifts.find((one) => within(one, keys) !== undefined)

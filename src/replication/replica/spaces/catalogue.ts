@@ -1,11 +1,9 @@
 /**
- * The catalogue of spaces: which spaces exist, how many copies of each are wanted, which servers have them, who may use
- * the available ones, and which servers must have no copies. It is replicated state of the home group, stored in the
- * engine beside that group's keys and part of its snapshots. The space `default` is not in it, because every cluster
- * has it.
+ * The catalogue of spaces: names, replication factors, replica placement, permissions for available spaces, and drained
+ * servers. Replicated state of the home group, stored in its engine and snapshots. `default` is not listed, because
+ * every cluster has it.
  *
- * The number of a deleted space is never used again, so that data which a server still has of it is never taken for a
- * new space's.
+ * Space numbers are never reused, so leftover data of a deleted space is never mistaken for a new one's.
  */
 import type { GroupId, MemberId, Result, SpaceId } from '../../../platform/base/index.ts'
 import { EMPTY, err, failure, groupId, invariant, memberId, ok, text, utf8 } from '../../../platform/base/index.ts'
@@ -29,27 +27,21 @@ const PRESENT = new Uint8Array([1])
 export interface Catalogue {
   /** All spaces, in the order of their creation. Each change makes a new list. */
   readonly spaces: readonly SpaceRecord[]
-  /** Servers that must have no copies. Each change makes a new set. */
+  /** Drained servers, which must hold no replicas. Each change creates a new set. */
   readonly drained: ReadonlySet<MemberId>
   /**
-   * Makes a change. Returns the record of the space that was created, changed or deleted, or nothing if the change
-   * drains a server. Must be called inside the engine's `applyBatch`. `users` are those of `default`. If `default` has
-   * authentication, a new space begins with it, and with a user root who has the same password. Failures: space-exists,
-   * space-unknown, space-kind, too-many-spaces, config-change-refused, invalid-request.
+   * Applies a change inside the engine's `applyBatch` and returns the affected space's record (empty for a drain).
+   * `users` are those of `default`; if it has auth enabled, a new space inherits that and root's password. Failures:
+   * space-exists, space-unknown, space-kind, too-many-spaces, config-change-refused, invalid-request.
    */
   apply(change: SpaceChange, writer: EngineWriter, users: HomeUsers): Result<Uint8Array>
   /** The users who may use an available space, besides root. */
   rightsIn(space: GroupId): UserRights
-  /** The numbers of those users of `default` who have one. */
+  /** Numeric ids of the users of `default` that have one. */
   readonly userNumbers: UserNumbers
-  /**
-   * Removes the rights and the number of a user of `default` who was deleted. Must be called inside the
-   * engine's `applyBatch`.
-   */
+  /** Removes a deleted user's permissions and numeric id. Call inside the engine's `applyBatch`. */
   forgetUser(user: string, writer: EngineWriter): void
-  /**
-   * The password hash with which the space's user root begins. Undefined if the space begins without authentication.
-   */
+  /** The initial password hash of the space's root user. Undefined if the space starts without authentication. */
   rootOf(space: GroupId): string | undefined
   /** Whether the space was created for a restore. Its own log says whether that is finished. */
   isReserved(space: GroupId): boolean
@@ -59,7 +51,6 @@ export type HomeUsers = Pick<Auth, 'user' | 'rootPasswordHash'>
 
 type ChangeOf<Type extends SpaceChange['type']> = Extract<SpaceChange, { type: Type }>
 
-/** Loads the catalogue from the engine. */
 export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
   let spaces = load(engine, space)
   let drained: ReadonlySet<MemberId> = loadDrained(engine, space)
@@ -92,7 +83,7 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
     return bytes
   }
 
-  /** The parts get consecutive numbers. They have the users of `default`, so none gets a user `root` of its own. */
+  /** Shards get consecutive numbers. They use the users of `default`, so none gets its own root user. */
   const createWide = ({ name, parts }: ChangeOf<'createWide'>, writer: EngineWriter): Result<Uint8Array> => {
     const first = groupId(last + 1)
     const refusal = refuseNew(spaces, name, last + parts.length) ?? refuseParts(spaces, parts.length)
@@ -137,7 +128,7 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
     if (!found.ok) return found
     const set = rights.set(change.number, change.user, change.right, writer)
     if (!set.ok) return set
-    // A new list tells everything that follows the spaces that the catalogue has changed.
+    // Observers detect catalogue changes by the list's identity.
     spaces = [...spaces]
     return ok(encodeSpaceRecord(found.value))
   }
@@ -157,7 +148,7 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
     if (isDrained) writer.put(key, PRESENT)
     else writer.remove(key)
     drained = new Set(isDrained ? [...others, server] : others)
-    // A new list tells everything that follows the spaces that the catalogue has changed.
+    // Observers detect catalogue changes by the list's identity.
     spaces = [...spaces]
   }
 
@@ -233,7 +224,7 @@ function refusePlace(
   return err(failure('config-change-refused', `${name} is being cut, and its copies stay until that is done`))
 }
 
-/** Returns the space whose user gets or loses a right, if that is possible. */
+/** Validates a permission change and returns the space that it applies to. */
 function spaceFor(
   spaces: readonly SpaceRecord[],
   { number, user, right }: ChangeOf<'allow'>,
@@ -244,15 +235,14 @@ function spaceFor(
   if (found.kind !== 'available' && found.part === undefined)
     return err(failure('space-kind', `the space ${found.name} is strong, and has users and roles of its own`))
   if (right !== undefined && users.user(user) === undefined) return unknownUser(user)
-  // If the name of the user is mistyped, the caller must learn that the right still exists.
+  // Fail rather than no-op: after a mistyped user name, the caller must learn that nothing was revoked.
   if (right === undefined && !rights.has(user))
     return err(failure('invalid-request', `the user ${JSON.stringify(user)} has no right in the space ${found.name}`))
   return ok(found)
 }
 
 /**
- * Checks the order of states: only a copy that is `leaving` may disappear from the list, and it can only stay `leaving`
- * until then.
+ * Validates replica state transitions: only a `leaving` replica may be removed, and it cannot return to another state.
  */
 function followsFrom(before: readonly SpaceCopy[], after: readonly SpaceCopy[]): boolean {
   return before.every(({ id, state }) => {

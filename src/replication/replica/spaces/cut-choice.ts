@@ -1,36 +1,32 @@
-/** Chooses where a part of a wide space is cut, from a sample of its keys, as a pure function. */
+/** Chooses a shard's split point from a sample of its keys, as a pure function. */
 import { compareBytes, equalBytes } from '../../../platform/base/index.ts'
 import type { SampledKey } from '../../../storage/mvcc/index.ts'
 import { folderOf } from '../../../protocol/wire/index.ts'
 
 export type CutChoice =
   /**
-   * `size`: both parts get about half. `end`: new keys come at the end, so the new part gets these, and hardly any
-   * old ones.
+   * `size`: split in half by bytes. `end`: keys are being appended, so the child shard gets the tail and few old keys.
    */
   | { readonly at: Uint8Array; readonly why: 'size' | 'end' }
-  /** One folder has nearly everything, so no cut helps. */
+  /** One partition key holds nearly all the data, so no split helps. */
   | { readonly at: undefined; readonly why: 'folder-full' }
 
-/** A cut helps if each side has at least this share of the bytes. */
+/** A split is useful only if each side gets at least this fraction of the bytes. */
 const LEAST = 1 / 10
-/** New keys come at the end if half of them are behind this share of the bytes. */
+/** A workload counts as appending if the median new key lies beyond this fraction of the bytes. */
 const END = 9 / 10
-/** Keys count as new if they are in this share of the bytes that was written last. */
+/** The most recently written fraction of the bytes, in which new keys are looked for. */
 const LATE = 1 / 10
-/** Fewer new keys say nothing. */
+/** Minimum sampled new keys needed to detect an appending workload. */
 const FEWEST = 3
 
 export const bytesOf = (keys: readonly SampledKey[]): number => keys.reduce((sum, { bytes }) => sum + bytes, 0)
 
-/**
- * `isGrowing` says that keys were added since the part was last looked at. Otherwise a cut at the end would
- * help nobody.
- */
+/** `isGrowing`: keys were added since the shard was last checked. Otherwise a split at the end is pointless. */
 export function chooseCut(keys: readonly SampledKey[], isGrowing: boolean = true): CutChoice {
   const whole = bytesOf(keys)
   const sorted = [...keys].sort((a, b) => compareBytes(a.key, b.key))
-  /** Each folder of the sample, with the share of the bytes before it. */
+  /** Each sampled partition key, with the fraction of the bytes before it. */
   const folders: { readonly at: Uint8Array; readonly share: number }[] = []
   let before = 0
   for (const { key, bytes } of sorted) {
@@ -48,15 +44,14 @@ export function chooseCut(keys: readonly SampledKey[], isGrowing: boolean = true
   return isUseful ? { at: best.at, why: 'size' } : { at: undefined, why: 'folder-full' }
 }
 
-/** After a cut by load each part must get at least this share of the writes. */
+/** A load-based split must give each shard at least this fraction of the writes. */
 const LEAST_WRITES = 1 / 4
-/** Fewer writes say nothing. */
+/** Minimum sampled writes for a load-based split. */
 const FEWEST_WRITES = 40
 
 /**
- * Returns the folder that halves the writes, or undefined if no cut would share them. `writes` has the keys of some
- * writes, the oldest first. Both the older and the newer ones must be shared, or else the writes only move on through
- * the keys, as with names that are dates.
+ * The partition key that halves the write load, or undefined. `writes` are sampled keys, oldest first. The split must
+ * divide both the older and the newer half; otherwise the hot spot is just moving, as with date-based keys.
  */
 export function chooseLoadCut(writes: readonly Uint8Array[]): Uint8Array | undefined {
   if (writes.length < FEWEST_WRITES) return undefined
@@ -67,14 +62,14 @@ export function chooseLoadCut(writes: readonly Uint8Array[]): Uint8Array | undef
     const share = part.filter((folder) => compareBytes(folder, from) >= 0).length / part.length
     return share >= LEAST_WRITES && share <= 1 - LEAST_WRITES
   }
-  // The middle may be in a folder with many writes. Then the cut may have to be behind it.
+  // The median may fall in a hot partition key, so also try splitting just after it.
   const next = [...folders].sort(compareBytes).find((folder) => compareBytes(folder, at) > 0)
   return [at, next].find(
     (one) => one !== undefined && isShared(folders.slice(0, half), one) && isShared(folders.slice(half), one),
   )
 }
 
-/** Returns the keys that were added last, in their order. */
+/** The most recently created keys of the sample, in key order. */
 function newKeys(keys: readonly SampledKey[], whole: number): readonly Uint8Array[] {
   let left = whole * LATE
   return [...keys]

@@ -1,6 +1,6 @@
 /**
- * What the leader of a part does next in a cut, as a pure function of what the two parts have in their logs. So any
- * leader goes on where the last one stopped.
+ * The next steps of a shard split, as a pure function of the parent's and child's replicated state, so that any leader
+ * can resume it.
  */
 import type { GroupId } from '../../../platform/base/index.ts'
 import type { MvccStore } from '../../../storage/mvcc/index.ts'
@@ -8,33 +8,32 @@ import type { CutEntry, CutPosition, PartBounds, PartCuts } from '../../../proto
 
 export type CutStep =
   | { readonly to: 'giver' | 'heir'; readonly entry: CutEntry }
-  /** The cut is over, and the catalogue has to know: the heir is open, or there will be none. */
+  /** The split is over; record in the catalogue whether the child shard opened or was abandoned. */
   | { readonly to: 'catalogue'; readonly isOpen: boolean }
 
 type CutTake = Extract<CutEntry, { type: 'take' }>
 
 export type CutParts = {
   readonly giver: { readonly bounds: PartBounds | undefined; readonly cuts: PartCuts; readonly store: MvccStore }
-  /** What the heir's copy on this server has applied. Undefined if there is none yet. */
+  /** Split state applied by this server's replica of the child shard. Undefined if there is no replica yet. */
   readonly heir: PartCuts | undefined
-  /** The cut that the catalogue wants. */
+  /** The split requested in the catalogue. */
   readonly wanted: { readonly heir: GroupId; readonly at: Uint8Array }
-  /** Whether the heir has not got any further for so long that the cut is given up. */
+  /** Whether the child shard has stalled for so long that the split is aborted. */
   readonly isStuck: boolean
-  /** Whether the giver should stop waiting until few changes are left, because there are always more. */
+  /** Whether the parent should cut over without waiting for the child to catch up, because writes keep coming. */
   readonly isSlow: boolean
 }
 
-/** So many entries go to the heir's log at once. */
+/** Maximum entries proposed to the child shard at once. */
 const MOST_AT_ONCE = 16
 
 /**
- * Returns the steps that can be taken at once, or none if the next one needs a copy of the heir on this server. The
- * store of the giver must be whole.
+ * Returns the split steps that can be taken now; none if they need a local replica of the child. No write may be in
+ * progress on the parent.
  *
- * Once the giver refuses the keys, clients wait until the heir is open. So the heir gets all that it lacks together
- * with the entry that opens it, instead of one entry after the other. If an entry is lost, those after it have no
- * effect.
+ * After cutover, clients wait until the child opens, so the remaining data and the `open` entry are pipelined. If one
+ * entry is lost, those after it have no effect.
  */
 export function nextCutSteps(parts: CutParts): readonly CutStep[] {
   const steps: CutStep[] = []
@@ -61,7 +60,7 @@ function nextCutStep({ giver, heir, wanted, isStuck, isSlow }: CutParts): CutSte
     return { to: 'heir', entry: hasAll ? { type: 'open', revision: gift.revision } : nextTake(giver, receiving, gift) }
   }
   const isRunning = cuts.running?.heir === number
-  // An heir that the giver knows without having a cut with it was dropped.
+  // The parent has seen this child's number but has no split with it, so the split was aborted.
   if (!isRunning && cuts.highest >= number) return { to: 'catalogue', isOpen: false }
   const drop = { to: 'giver', entry: { type: 'drop', heir: number } } as const
   if (isStuck || heir === undefined) return isStuck ? drop : undefined
@@ -69,7 +68,7 @@ function nextCutStep({ giver, heir, wanted, isStuck, isSlow }: CutParts): CutSte
   const { receiving } = heir
   if (receiving === undefined) return drop
   const take = nextTake(giver, receiving, { start: wanted.at, end: giver.bounds?.end ?? wanted.at })
-  // One entry can bring the heir all that it lacks, so clients will hardly have to wait for that.
+  // Cut over when one entry can bring the child up to date, so that clients barely wait.
   const isNear = receiving.type === 'change' && take.to.type === 'change' && take.to.main > store.revision
   if (isNear || (isSlow && receiving.type === 'change')) return { to: 'giver', entry: { type: 'give', heir: number } }
   return { to: 'heir', entry: take }
@@ -81,7 +80,7 @@ function nextTake({ cuts, store }: CutParts['giver'], from: CutPosition, keys: P
     return { type: 'take', from, to: { type: 'change', ...next }, pairs }
   }
   const { pairs, next } = store.handover.page({ start: from.key, end: keys.end })
-  // What has changed since the cut began comes after the last page, also keys that a page has brought.
+  // After the last page, replay all changes since the split began, even for keys already copied.
   const first = (cuts.running?.since ?? 0) + 1
   return {
     type: 'take',

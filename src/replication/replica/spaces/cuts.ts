@@ -1,7 +1,6 @@
 /**
- * Carries out the entries of a cut. A part of a wide space (the giver) hands the end of its keys to a new part (the
- * heir). Each of the two has its own log, and every leader goes on from what these say. So an entry that comes twice,
- * or too late, has no effect.
+ * Applies the log entries of a shard split, in which the parent hands the tail of its key range to a new child. Each
+ * has its own log, from which any leader can resume, so duplicate or late entries have no effect.
  */
 import type { Result, SpaceId } from '../../../platform/base/index.ts'
 import { compareBytes, EMPTY, err, failure, invariant, ok } from '../../../platform/base/index.ts'
@@ -15,7 +14,7 @@ import { writeBounds } from './bounds.ts'
 
 const NO_CUTS: PartCuts = { highest: 0, gifts: [] }
 
-/** An heir refuses clients already before it has applied its first entries. */
+/** Loads the split state. A child shard rejects clients even before it has applied its first entries. */
 export function loadCuts(
   engine: EngineReader,
   { space, bounds, isHeir = false }: Pick<ReplicaOptions, 'space' | 'bounds' | 'isHeir'>,
@@ -27,31 +26,28 @@ export function loadCuts(
   return cuts.value
 }
 
-/** Lets a store that was just opened go on with the removal of pairs that the part gave away. */
+/** After the store is reopened, resumes removing the key ranges handed to child shards. */
 export function resumeDiscards({ gifts }: PartCuts, { handover }: MvccStore): void {
   for (const gift of gifts) if (gift.phase === 'discarded') handover.resumeDiscard(gift)
 }
 
-/**
- * Whether old versions must stay. Otherwise the heir might miss a deletion, because it gets the newest version of what
- * has changed since the cut began.
- */
+/** Whether a split in progress needs old versions kept; otherwise the child could miss a deletion. */
 export function holdsOldVersions({ running, gifts }: PartCuts): boolean {
   return running !== undefined || gifts.some(({ phase }) => phase === 'closed')
 }
 
-/** Returns what can be compared between the copies of a part, or undefined if that is everything. */
+/** The keys and revisions that a shard's replicas can compare by hash; undefined for all. */
 export function hashScope({ bounds, cuts }: Pick<CutState, 'bounds' | 'cuts'>): HashScope | undefined {
-  // An heir that is not open yet has revisions that are still being filled.
+  // A child shard's revisions are incomplete until it opens.
   if (cuts.receiving !== undefined) return { after: Number.POSITIVE_INFINITY, end: EMPTY }
   const last = cuts.gifts.at(-1)
   return last && { after: last.revision, end: bounds?.end ?? EMPTY }
 }
 
-/** The replicated state that an entry changes. */
+/** The replicated state that a split entry changes. */
 export type CutState = { bounds: PartBounds | undefined; cuts: PartCuts; readonly store: MvccStore }
 
-/** Carries an entry out. Must be called inside the engine's `applyBatch`. */
+/** Applies a split entry. Call inside the engine's `applyBatch`. */
 export function applyCut(state: CutState, space: SpaceId, entry: CutEntry, writer: EngineWriter): Result<Answer> {
   const { bounds, cuts, store } = state
   if (bounds === undefined) return err(failure('space-kind', 'only parts of wide spaces are cut'))
@@ -73,7 +69,7 @@ export function applyCut(state: CutState, space: SpaceId, entry: CutEntry, write
   return ok({ body: EMPTY, revision: store.revision })
 }
 
-/** Returns what the part knows of its cuts after the entry, or undefined if the entry has no effect. */
+/** The split state after the entry, or undefined if the entry has no effect. */
 function nextCuts(bounds: PartBounds, cuts: PartCuts, store: MvccStore, entry: CutEntry): PartCuts | undefined {
   const { highest, running, gifts, receiving } = cuts
   switch (entry.type) {
@@ -84,7 +80,7 @@ function nextCuts(bounds: PartBounds, cuts: PartCuts, store: MvccStore, entry: C
       return isNew && isInside ? { highest: heir, running: { heir, at, since: store.revision }, gifts } : undefined
     }
     case 'drop': {
-      // If `give` came first, this has no effect. The heir has to open, because clients may know of it.
+      // No effect after `give` (cutover): the child must open, because clients may already know of it.
       if (running?.heir === entry.heir) return { highest, gifts }
       return entry.heir > highest ? { ...cuts, highest: entry.heir } : undefined
     }

@@ -1,28 +1,24 @@
 /**
- * Which records of the catalogue make up one space, and whether there can be another one. A wide space has one for
- * each part.
+ * Maps spaces to their catalogue records (one per shard for a sharded space), and enforces the limits on their number.
  */
 import type { Failure, GroupId } from '../../../platform/base/index.ts'
 import { compareBytes, EMPTY, failure, groupId } from '../../../platform/base/index.ts'
 import type { NewPart, PartBounds, SpaceRecord } from '../../../protocol/wire/index.ts'
 import { partNameOf, wideNameOf } from '../../../protocol/wire/index.ts'
 
-/**
- * Each space is a Raft group. Its heartbeats cost processor time on every server that has a copy, even if nobody uses
- * the space.
- */
+/** Each space is a Raft group, whose heartbeats cost CPU time on every replica even when idle. */
 const MAX_SPACES = 500
-/** The limit for the parts of all wide spaces together. Besides, each wide space counts as one space. */
+/** Maximum shards across all sharded spaces. Each sharded space also counts once towards `MAX_SPACES`. */
 const MAX_PARTS = 500
 /** Keys on disk have two bytes for the number of their space. */
 const LAST_NUMBER = 65_535
 
-/** Returns the name that users know. For the record of a part, that is the name of the whole space. */
+/** The user-visible space name; for a shard's record, that of its sharded space. */
 export function spaceNameOf({ name, part }: Pick<SpaceRecord, 'name' | 'part'>): string {
   return part === undefined ? name : (wideNameOf(name) ?? name)
 }
 
-/** Says why there can be no other space with this name. `highest` is the highest number that it would need. */
+/** The error if a space with this name cannot be created. `highest` is the highest group number that it needs. */
 export function refuseNew(spaces: readonly SpaceRecord[], name: string, highest: number): Failure | undefined {
   if (name === 'default' || spaces.some((one) => spaceNameOf(one) === name))
     return failure('space-exists', `there is a space ${JSON.stringify(name)} already`)
@@ -42,15 +38,12 @@ export function refuseParts(spaces: readonly SpaceRecord[], more: number): Failu
   return failure('too-many-spaces', `wide spaces have ${count} parts, and all of them together at most ${MAX_PARTS}`)
 }
 
-/**
- * Returns the records of one space: a single record, or one for each part. `number` is the number of the first. A
- * deleted space of the same name had other numbers.
- */
+/** A space's records: one, or one per shard. `number` is the first's, which distinguishes generations of a name. */
 export function recordsOf(spaces: readonly SpaceRecord[], name: string, number: GroupId): readonly SpaceRecord[] {
   return spaces.filter((one) => spaceNameOf(one) === name && (one.part?.first ?? one.number) === number)
 }
 
-/** Makes the records of new parts, with consecutive numbers. */
+/** Builds the records of new shards, with consecutive numbers. */
 export function recordsOfParts(name: string, first: GroupId, parts: readonly NewPart[]): readonly SpaceRecord[] {
   return parts.map(({ start, end, wanted, copies }, at) => {
     const number = groupId(first + at)
@@ -59,13 +52,13 @@ export function recordsOfParts(name: string, first: GroupId, parts: readonly New
   })
 }
 
-/** Whether clients are sent to the part. One that gets its keys from another part is not open yet. */
+/** Whether clients are routed to this shard. A child shard is not open until its split completes. */
 export const isOpenPart = ({ part }: Pick<SpaceRecord, 'part'>): boolean =>
   part !== undefined && part.cutFrom?.isOpen !== false
 
 /**
- * Returns which keys a part has now, as far as the catalogue knows. A part gives only the end of its keys away, so it
- * ends where the next open one begins.
+ * A shard's current key range according to the catalogue. Splits take only the tail, so it ends where the next open
+ * shard starts.
  */
 export function keysOfPart(spaces: readonly SpaceRecord[], part: NonNullable<SpaceRecord['part']>): PartBounds {
   let { end } = part
@@ -77,7 +70,7 @@ export function keysOfPart(spaces: readonly SpaceRecord[], part: NonNullable<Spa
   return { start: part.start, end: end.length === 0 ? EMPTY : end }
 }
 
-/** Returns the parts that give or get keys now. Their copies do not move. */
+/** The parent and child shards of splits in progress. Their replicas must not move. */
 export function partsInCuts(spaces: readonly SpaceRecord[]): ReadonlySet<GroupId> {
   const found = new Set<GroupId>()
   for (const { number, part } of spaces) {

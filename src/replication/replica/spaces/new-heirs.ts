@@ -1,7 +1,4 @@
-/**
- * The catalogue's side of a cut: whether a part of a wide space can be cut, and the record of the part that gets the
- * end of its keys.
- */
+/** The catalogue's side of a shard split: validates it and maintains the child shard's record. */
 import type { Failure, GroupId, Result } from '../../../platform/base/index.ts'
 import { compareBytes, EMPTY, err, failure, groupId, ok, text } from '../../../platform/base/index.ts'
 import type { EngineWriter } from '../../../storage/engine/index.ts'
@@ -9,23 +6,23 @@ import type { SpaceChange, SpaceRecord } from '../../../protocol/wire/index.ts'
 import { covers, folderOf, isCut, partNameOf } from '../../../protocol/wire/index.ts'
 import { keysOfPart, partsInCuts, refuseParts, refuseNumber, spaceNameOf } from './lives.ts'
 
-/** More cuts at once would hold up each other, and whoever writes. */
+/** Maximum concurrent splits; more would slow each other and client writes. */
 export const MAX_CUTS = 8
 
 type Cut = Extract<SpaceChange, { type: 'cut' }>
 type Settle = Extract<SpaceChange, { type: 'settle' }>
 
-/** The records of the catalogue. Each function changes them there and in the engine. */
+/** The catalogue's records, with mutators that also update the engine. */
 type Records = {
   readonly spaces: readonly SpaceRecord[]
-  /** The highest number that a space or part has had. */
+  /** The highest number ever assigned to a space or shard. */
   readonly last: number
   readonly add: (record: SpaceRecord, writer: EngineWriter) => Uint8Array
   readonly replace: (before: SpaceRecord, record: SpaceRecord, writer: EngineWriter) => Uint8Array
   readonly remove: (record: SpaceRecord, writer: EngineWriter) => void
 }
 
-/** Makes the record of a new part, or notes how its cut has ended. */
+/** Creates a child shard's record, or records the outcome of its split. */
 export function changeHeirs(records: Records, change: Cut | Settle, writer: EngineWriter): Result<Uint8Array> {
   const { spaces, last } = records
   const found = spaces.find(({ number }) => number === change.number)
@@ -33,12 +30,12 @@ export function changeHeirs(records: Records, change: Cut | Settle, writer: Engi
   if (found === undefined) return err(failure('space-unknown', `there is no part with the number ${change.number}`))
   const refusal = refuseCut(spaces, found, change, last + 1)
   if (refusal !== undefined) return err(refusal)
-  // The version tells a repetition of this change.
+  // Bump the parent's version, so that a duplicate of this change is rejected.
   records.replace(found, { ...found, version: found.version + 1 }, writer)
   return ok(records.add(heirOf(spaces, found, change, groupId(last + 1)), writer))
 }
 
-/** The cut may be settled already, because the change is repeated if its answer was lost. */
+/** Records a split's outcome. Idempotent, because the change is retried if its response is lost. */
 function settle(records: Records, heir: SpaceRecord | undefined, isOpen: boolean, writer: EngineWriter): Uint8Array {
   const { part } = heir ?? {}
   if (heir === undefined || part?.cutFrom === undefined || part.cutFrom.isOpen) return EMPTY
@@ -62,7 +59,7 @@ function refuseCut(
   if (inCuts.size >= 2 * MAX_CUTS)
     return failure('config-change-refused', `${MAX_CUTS} parts are being cut, which is the limit: cut this one later`)
   const moving = giver.copies.find(({ state }) => state !== 'stays')
-  // The new part gets its keys from the copies beside its own, so these have to stay.
+  // The child shard copies its keys from co-located parent replicas, so those must not be moving.
   if (moving !== undefined || !isOnSameServers(giver, copies))
     return failure('config-change-refused', `copies of the part ${name} are moving: cut it once they have`)
   return refuseKey(at, keysOfPart(spaces, part), name) ?? refuseParts(spaces, 1) ?? refuseNumber(number)
@@ -82,7 +79,7 @@ function isOnSameServers({ copies }: SpaceRecord, others: SpaceRecord['copies'])
   return copies.length === others.length && copies.every(({ server }) => others.some((one) => one.server === server))
 }
 
-/** Makes the record of the new part. It gets the keys of the giver from `at` on. */
+/** Builds the child shard's record, covering the parent's keys from `at` on. */
 function heirOf(
   spaces: readonly SpaceRecord[],
   giver: SpaceRecord,

@@ -1,7 +1,4 @@
-/**
- * Decides which servers may get copies of spaces. This runs when a change of the catalogue is applied, so all replicas
- * must decide the same.
- */
+/** Validates replica placement when a catalogue change is applied. Must be deterministic across replicas. */
 import type { Failure } from '../../../platform/base/index.ts'
 import { failure } from '../../../platform/base/index.ts'
 import type { SpaceChange, SpaceCopy } from '../../../protocol/wire/index.ts'
@@ -9,15 +6,15 @@ import type { Catalogue } from './catalogue.ts'
 import type { Members } from '../members/members.ts'
 
 /**
- * A server that is leaving the cluster gets no new copies. The server that proposed the change may not have known this,
- * and a space that began there would never have a leader.
+ * Rejects new replicas on a departing server. The proposer may not have known, and a space created there would never
+ * elect a leader.
  */
 export function refusePlaces(
   change: SpaceChange,
   { spaces, drained }: Pick<Catalogue, 'spaces' | 'drained'>,
   { records }: Pick<Members, 'records'>,
 ): Failure | undefined {
-  // No other change gives a server a copy.
+  // No other change places a replica.
   if (!('copies' in change || 'parts' in change)) return undefined
   const before = change.type === 'place' ? spaces.find(({ number }) => number === change.number)?.copies : undefined
   const isNew = ({ id }: SpaceCopy): boolean => before === undefined || before.every((copy) => copy.id !== id)

@@ -1,7 +1,6 @@
 /**
- * The users who may use the available spaces, besides root. This is part of the catalogue of spaces, and the users are
- * those of `default`. A right ends with its space, and also with its user, because a later user with the same name may
- * be another person.
+ * Per-user permissions on available spaces, part of the catalogue; the users are those of `default`. A permission is
+ * deleted with its space or its user, because a later user of the same name may be someone else.
  */
 import type { GroupId, Result, SpaceId } from '../../../platform/base/index.ts'
 import { concatBytes, EMPTY, err, failure, groupId, invariant, ok, text, utf8 } from '../../../platform/base/index.ts'
@@ -10,25 +9,23 @@ import type { SpaceRight } from '../../../protocol/wire/index.ts'
 import { numberOfRight, rightOfNumber } from '../../../protocol/wire/index.ts'
 import { readU64, recordEnd, recordKey, u64 } from '../records.ts'
 
-/** The limit for all spaces together, because all rights are kept in memory. */
+/** Maximum permissions across all spaces, because they are held in memory. */
 const MAX_RIGHTS = 50_000
 const NUMBER_BYTES = 8
 
-/** The right of each user, by name. */
+/** Each user's permission, by user name. */
 export type UserRights = ReadonlyMap<string, SpaceRight>
 
 export interface SpaceRights {
   of(number: GroupId): UserRights
   /**
-   * Sets a user's right, or removes it if `right` is undefined. This function and the next two must be called inside
-   * the engine's `applyBatch`.
+   * Sets a user's permission, or revokes it if `right` is undefined. Like all mutators here, call inside `applyBatch`.
    */
   set(number: GroupId, user: string, right: SpaceRight | undefined, writer: EngineWriter): Result<void>
   forgetSpace(number: GroupId, writer: EngineWriter): void
   forgetUser(user: string, writer: EngineWriter): void
 }
 
-/** Loads the rights from the engine. */
 export function openSpaceRights(engine: EngineReader, home: SpaceId): SpaceRights {
   const rights = load(engine, home)
   const count = (): number => Array.from(rights.values()).reduce((sum, users) => sum + users.size, 0)

@@ -1,6 +1,6 @@
 /**
- * Numbers for users of `default`, by which records in other spaces name them. A number ends with its user and is never
- * given again, because a later user with the same name may be another person. Only users who need a number get one.
+ * Numeric ids for users of `default`, assigned on demand, by which records in other spaces refer to them. An id is
+ * never reused, because a later user of the same name may be someone else.
  */
 import type { SpaceId } from '../../../platform/base/index.ts'
 import { EMPTY, text, utf8 } from '../../../platform/base/index.ts'
@@ -10,20 +10,16 @@ import { readU64, recordEnd, recordKey, u64 } from '../records.ts'
 export interface UserNumbers {
   of(user: string): number | undefined
   nameOf(number: number): string | undefined
-  /** The highest number that was ever given, or 0. */
+  /** The highest user number ever assigned, or 0. */
   readonly last: number
 }
 
 export interface WritableUserNumbers extends UserNumbers {
-  /**
-   * Gives the user a number, unless there is one. This function and the next must be called inside the
-   * engine's `applyBatch`.
-   */
+  /** Assigns the user a number if needed. Call this and `forget` inside the engine's `applyBatch`. */
   add(user: string, writer: EngineWriter): void
   forget(user: string, writer: EngineWriter): void
 }
 
-/** Loads the numbers from the engine. */
 export function openUserNumbers(engine: EngineReader, home: SpaceId): WritableUserNumbers {
   const numbers = load(engine, home)
   const names = new Map(Array.from(numbers, ([name, number]) => [number, name]))

@@ -1,7 +1,6 @@
 /**
- * Alarms, which are raised by a member or about one. They are replicated state. As long as an alarm is raised, the
- * writes that it forbids are refused when they are applied, so that all replicas agree which ones were refused.
- * Source: etcd 3.4 `etcdserver/api/v3alarm/alarms.go`, `etcdserver/apply.go` (applierV3Capped),
+ * etcd's alarms (NOSPACE, CORRUPT), as replicated state. Forbidden writes are rejected at apply time, so that all
+ * replicas agree. Source: etcd 3.4 `etcdserver/api/v3alarm/alarms.go`, `etcdserver/apply.go` (applierV3Capped),
  * `etcdserver/corrupt.go`.
  */
 import type { Failure, SpaceId } from '../../../platform/base/index.ts'
@@ -74,13 +73,13 @@ export function openAlarms(engine: EngineReader, space: SpaceId): Alarms {
 }
 
 /**
- * No alarm forbids these operations, as in etcd: they do not store clients' data. A cut does, but only what another
- * part has already, and one that got stuck would leave keys without a part.
+ * Operations allowed under any alarm, since they store no client data (as in etcd). A split only moves existing data,
+ * and a stuck one would leave keys without a shard.
  */
 const ALWAYS: ReadonlySet<Operation['type']> = new Set(['alarm', 'leaseCheckpoints', 'clock', 'auth', 'bounds', 'cut'])
 /**
- * If copies of a part differ, the new part may have got wrong keys. So no cut begins or gives keys away then, and the
- * part does not delete those that it gave.
+ * Split steps that alarms do block: if replicas diverge the child may get wrong data, so no split starts or cuts over,
+ * and the parent keeps the keys it handed off.
  */
 const OF_EQUAL_COPIES: ReadonlySet<CutEntry['type']> = new Set(['begin', 'give', 'discard'])
 
@@ -89,8 +88,8 @@ function isAlwaysAllowed(operation: Operation): boolean {
 }
 
 /**
- * Tells whether the operation can make the database larger. A deletion does not count, as in etcd, although it writes a
- * record. Handing out jobs does not count either, because that is how a full database gets emptier.
+ * Whether the operation can grow the database. Deletes (as in etcd) and claiming jobs do not count, although they write
+ * records: they are how a full database shrinks.
  */
 function grows(operation: Operation): boolean {
   if (operation.type === 'put' || operation.type === 'leaseGrant') return true

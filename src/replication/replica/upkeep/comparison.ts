@@ -1,12 +1,10 @@
 /**
- * Compares the replicas periodically. The leader hashes its keys at a revision, asks every other member for the same
- * hash, and raises the alarm CORRUPT about members whose data is wrong. If a majority has the same hash, all others are
- * wrong, even if the leader is one of them. Without a majority nobody can tell which data is right, so the alarm names
- * all that differ from the leader.
+ * Periodic hash check across replicas. The leader hashes its keys at a revision, collects the same hash from all
+ * members, and raises CORRUPT for those that differ from the majority (even itself) or, without a majority, from the
+ * leader.
  *
- * Two hashes are compared only if they belong to the same revision and the same compacted revision. A member that is
- * behind or does not answer is left out until the next time.
- * Source: etcd 3.4 `etcdserver/corrupt.go`, and etcd 3.5 for the majority.
+ * Only hashes with equal revision and compacted revision are compared; lagging or silent members are skipped. Source:
+ * etcd 3.4 `etcdserver/corrupt.go`, and etcd 3.5 for the majority rule.
  */
 import type { GroupId, MemberId, Result } from '../../../platform/base/index.ts'
 import { failure } from '../../../platform/base/index.ts'
@@ -15,7 +13,7 @@ import type { EndStep, Tasks } from '../../../platform/tasks/index.ts'
 import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
-/** How long the leader waits for answers. Hashing a large store takes time. */
+/** How long the leader waits for members' hashes; hashing a large store is slow. */
 const ANSWER_LIMIT_MS = 60_000
 
 export type ComparisonHost = {
@@ -43,7 +41,7 @@ type Round = {
   readonly ended: EndStep
 }
 
-/** If `everyMs` is undefined, this server never starts a comparison, but it answers those of others. */
+/** If `everyMs` is undefined, this server never starts a hash check but still answers hash requests. */
 export function createComparison(
   world: World,
   { tasks, everyMs }: { readonly tasks: Tasks | undefined; readonly everyMs: number | undefined },

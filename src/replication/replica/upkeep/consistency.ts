@@ -14,7 +14,7 @@ export type ConsistencyHost = {
   readonly tasks: Tasks | undefined
   readonly transport: Pick<Transport, 'sendControl'>
   readonly store: () => MvccStore
-  /** What a hash may cover. Undefined if it covers everything. */
+  /** The keys and revisions that a hash may cover after a shard split; undefined for all. */
   readonly scope: () => HashScope | undefined
   readonly leads: () => boolean
   readonly config: () => Config
@@ -28,7 +28,7 @@ export interface Consistency extends Pick<Replica, 'hashKeys'> {
   close(): void
 }
 
-/** How long the cluster may take to agree on an alarm, in election timeouts. */
+/** Timeout for committing an alarm, in election timeouts. */
 const ALARM_PATIENCE = 3
 
 export function createConsistency(world: World, options: ReplicaOptions, host: ConsistencyHost): Consistency {

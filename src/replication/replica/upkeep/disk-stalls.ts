@@ -1,18 +1,18 @@
-/** Notices that a disk no longer completes any operation. A leader with such a disk must hand over. */
+/** Detects a stalled disk, so that its leader can transfer leadership. */
 import type { Clock } from '../../../platform/world/index.ts'
 
-/** Follows operations of one kind, such as writes of the log. */
+/** Tracks in-flight disk operations of one kind, such as WAL writes. */
 export interface DiskStalls {
   begin(): void
   end(): void
   readonly areUnderWay: boolean
-  /** Tells whether operations are under way and none has ended for longer than the limit. */
+  /** Whether operations are in flight and none has completed within the limit. */
   isStalled(): boolean
 }
 
 export function createDiskStalls(clock: Clock, limitMs: number): DiskStalls {
   let underWay = 0
-  /** When an operation last ended, or the first one began. */
+  /** When an operation last completed, or the first one started. */
   let movedMs = 0
   return {
     begin() {

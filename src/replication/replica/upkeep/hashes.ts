@@ -1,6 +1,6 @@
 /**
- * Hashes the keys in the background: one request after the other, and one slice a turn. If a received snapshot replaces
- * the store, the current hash is begun again.
+ * Computes key hashes in the background, one request at a time and one time slice per turn. A snapshot install restarts
+ * the current hash.
  */
 import type { Result } from '../../../platform/base/index.ts'
 import { err, failure, workSlice } from '../../../platform/base/index.ts'
@@ -10,7 +10,7 @@ import type { World } from '../../../platform/world/index.ts'
 /** How long one turn may spend on hashing. */
 const SLICE = { maxMs: 4, maxSteps: 8 } as const
 const RECORDS_PER_STEP = 250
-/** More requests than this are refused. */
+/** Maximum queued hash requests; more are rejected. */
 const MAX_JOBS = 64
 
 type HashRun = {

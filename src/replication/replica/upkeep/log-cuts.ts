@@ -1,6 +1,6 @@
 /**
- * Finds the places at which this group's log may be cut. A cut needs the term and the configuration at its place, so
- * both are noted from time to time while entries are applied.
+ * Chooses Raft log compaction points. Compacting needs the term and configuration at that index, so candidates are
+ * recorded periodically as entries are applied.
  */
 import type { LogIndex } from '../../../platform/base/index.ts'
 import type { LogBase } from '../../../storage/wal/index.ts'
@@ -8,13 +8,13 @@ import type { Config, Entry } from '../../../raft/index.ts'
 import { encodeConfig } from '../../../raft/index.ts'
 import type { ReplicaOptions } from '../types.ts'
 
-/** A place is noted each time that this part of what the log may keep has been applied, in entries or in bytes. */
+/** Spacing of compaction candidates, as a fraction of the log's retention in entries or bytes. */
 const NOTE_PART = 1 / 8
 
 type NotedCut = { readonly index: LogIndex; readonly term: Entry['term']; readonly config: Config }
 
 export type CutLimits = {
-  /** The engine has everything up to this index on disk. */
+  /** The engine's durable index. */
   readonly durableIndex: number
   /** Followers still need the entries after this index. */
   readonly neededFrom: number
@@ -23,17 +23,17 @@ export type CutLimits = {
 }
 
 export interface LogCuts {
-  /** Notes that entries up to `place.index` were applied, and that they had `sizeBytes` since the last call. */
+  /** Records that entries up to `place.index` were applied, totalling `sizeBytes` since the last call. */
   onApplied(place: NotedCut, sizeBytes: number): void
-  /** Forgets the noted places, because a snapshot has replaced the state and they belong to another log. */
+  /** Drops all compaction candidates after a snapshot install. */
   clear(): void
-  /** The best place to cut the log now; undefined if cutting would free too little. */
+  /** The best index at which to compact the log now; undefined if that would free too little. */
   take(limits: CutLimits): LogBase | undefined
 }
 
 export function createLogCuts(options: Pick<ReplicaOptions, 'keepEntries' | 'maxHeldLogBytes'>): LogCuts {
   const { keepEntries, maxHeldLogBytes } = options
-  /** The oldest place comes first. */
+  /** Compaction candidates, oldest first. */
   let places: NotedCut[] = []
   let bytesSinceLast = 0
 

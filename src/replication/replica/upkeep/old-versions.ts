@@ -1,8 +1,8 @@
 /**
- * Removes the versions that compaction has hidden, in slices between clients' requests.
+ * Schedules the removal of compacted versions in time slices between client requests.
  *
- * Promises: (1) a slice takes some milliseconds; (2) while clients write, removal pauses after each slice, so that
- * writes wait only briefly; (3) removal comes to its end, however busy the server is.
+ * Guarantees: (1) a slice takes a few milliseconds; (2) while clients write, removal pauses after each slice to keep
+ * write latency low; (3) removal finishes however busy the server is.
  */
 import type { LogIndex } from '../../../platform/base/index.ts'
 import { workSlice } from '../../../platform/base/index.ts'
@@ -16,17 +16,13 @@ const RECORDS_PER_STEP = 250
 /** Slices are short, because writes wait while one runs. */
 const SLICE = { maxMs: 2, maxSteps: 4 } as const
 /**
- * For this long after a write, removal pauses after each slice. The pause is a multiple of the time that the slice
- * took, which is longer on a busy machine.
+ * For this long after a write, removal is throttled: each slice is followed by a pause proportional to its duration.
  */
 const CLIENTS_WRITE_MS = 100
 const RESTS_PER_SLICE = 6
-/**
- * The limit of the pause. On a machine that is so busy that a slice takes ten times as long, removal must still come to
- * its end.
- */
+/** Maximum pause between removal slices, so that removal finishes even on an overloaded machine. */
 const LONGEST_REST_MS = 25
-/** After this many slices of entries one slice of removal runs, even if more entries wait. */
+/** Prevents starvation: one removal slice runs after this many apply slices, even if more entries wait. */
 const SLICES_OF_ENTRIES = 8
 
 export type OldVersionsContext = {
@@ -35,27 +31,24 @@ export type OldVersionsContext = {
   readonly engine: Engine
   readonly store: () => MvccStore
   readonly appliedIndex: () => LogIndex
-  /** Whether watchers still read old versions, for a short time. */
+  /** Whether lagging watchers still need old versions; true only briefly. */
   readonly isNeeded: () => boolean
-  /** Whether a cut needs old versions. The end of a cut is applied, which causes another turn. */
+  /** Whether a shard split needs old versions kept. Applying the end of the split triggers another turn. */
   readonly isHeld: () => boolean
-  /** Asks for another turn. */
+  /** Schedules another turn. */
   readonly wake: () => void
 }
 
 export interface OldVersions {
-  /** Lets removal pause for a while in favour of clients. Call it when entries are being applied. */
+  /** Throttles removal in favour of clients. Call when entries are applied. */
   onWrite(): void
-  /** Tells whether removal has waited long enough while entries were applied. */
+  /** Whether removal is due a time slice even though entries are waiting. */
   isDue(): boolean
   /** Removes some versions, unless removal is pausing. Asks for another turn if more are left. */
   slice(): void
-  /**
-   * Calls back once all versions that compaction at `revision` hides have been removed here and their removal is on
-   * disk. It also calls back when the replica closes.
-   */
+  /** Calls back once the versions compacted at `revision` are durably removed, or when the replica closes. */
   whenRemoved(revision: number, callback: () => void): void
-  /** Calls the callbacks that are due. Call it after a snapshot, which may have replaced the store. */
+  /** Runs the `whenRemoved` callbacks that are due. Call after a snapshot install. */
   tell(): void
   close(): void
 }

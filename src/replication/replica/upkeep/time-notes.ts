@@ -1,9 +1,8 @@
 /**
- * Lets the leader note the time, so that one can ask later when a revision was made (storage/mvcc/revision-notes.ts).
+ * The leader periodically logs the cluster time, so that revisions get timestamps (mvcc/revision-notes.ts).
  *
- * Promises: (1) it notes the time at most once a second; (2) if nothing was written since the last note it writes
- * nothing, except for the very first note of a space; (3) a turn in which there is nothing to do costs a few
- * comparisons.
+ * Guarantees: (1) at most one entry per second; (2) no entry without a new write, except a space's first; (3) an idle
+ * turn costs a few comparisons.
  */
 import type { Result, Term } from '../../../platform/base/index.ts'
 import type { MvccStore } from '../../../storage/mvcc/index.ts'
@@ -15,7 +14,7 @@ const NOTE_EVERY_MS = 1_000
 export type TimeNotesContext = {
   readonly clock: World['clock']
   readonly store: () => Pick<MvccStore, 'notes' | 'revision'>
-  /** Whether all servers know such notes, and the cluster has a time. */
+  /** Whether all servers support revision timestamps and the cluster time is known. */
   readonly mayNote: () => boolean
   readonly propose: (bytes: Uint8Array, done: (result: Result<unknown>) => void) => void
 }
@@ -50,8 +49,8 @@ export function createTimeNotes({ clock, store, mayNote, propose }: TimeNotesCon
     turn(leads) {
       term = leads
       if (leads === undefined || timer !== undefined || isUnderWay || !isMissing()) return
-      // Only what comes after the first note has a time, so that one does not wait. After a refusal it does, because
-      // each proposal leads to another turn, and a leader whose disk hangs may refuse them all.
+      // Propose the first timestamp at once: only later revisions get a time. After a rejection wait for the timer, or
+      // a leader with a hung disk would retry in a tight loop.
       if (store().notes.newest === undefined && !hasFailed) return note()
       timer = clock.setTimer(NOTE_EVERY_MS, () => {
         timer = undefined

@@ -1,50 +1,50 @@
 /**
- * Tells since when the writes of a group work, and until when, as its leader sees it. An election alone proves nothing:
- * a leader whose followers have stopped disks stays in office, and acknowledges no write.
+ * Tracks a group's write availability as its leader sees it. Having a leader is not enough: if the followers' disks
+ * stall, it stays leader but commits nothing.
  */
 import type { Term } from '../../../platform/base/index.ts'
 import type { Clock } from '../../../platform/world/index.ts'
 
-/** What an alarm says: the quota is reached, or a copy is damaged. */
+/** Why an alarm blocks writes: the quota is exceeded, or a replica is corrupt. */
 export type WriteRefusal = 'quota' | 'damage'
 
-/** Times are those of the monotonic clock. */
+/** A change in write availability. Times are monotonic. */
 export type WritesTold =
-  /** The first entry of this leadership is committed and applied. */
+  /** The leader's first entry of this term is committed and applied. */
   | { readonly type: 'leads'; readonly term: Term }
-  /** Since `sinceMs` no write went through, although one waits, or an alarm refuses all that need room. */
+  /** No write has committed since `sinceMs` although one is pending, or an alarm blocks writes. */
   | { readonly type: 'stalled'; readonly term: Term; readonly sinceMs: number; readonly why?: WriteRefusal }
   | { readonly type: 'goes-on'; readonly term: Term }
-  /** The leadership has ended. Until `sinceMs` writes could be committed. */
+  /** Leadership ended. Writes could commit until `sinceMs`. */
   | { readonly type: 'ends'; readonly term: Term; readonly sinceMs: number }
 
-/** What a replica that leads, and has applied the first entry of its term, knows at the end of a turn. */
+/** End-of-turn state of a leader that has applied an entry of its own term. */
 export type Leading = {
   readonly term: Term
   readonly lastIndex: number
   readonly appliedIndex: number
-  /** Writes are refused, because this server cannot store them. */
+  /** Whether writes are rejected because this server's disk is full. */
   readonly isFull: boolean
-  /** Why an alarm refuses writes. */
+  /** Why an alarm rejects writes, if one does. */
   readonly refusal: WriteRefusal | undefined
 }
 
 export interface Writability {
   /** Call it at the end of each turn in which the replica leads and has applied an entry of its term. */
   turn(leading: Leading): void
-  /** The replica does not lead in this term any more. `ledUntilMs` is when a majority last answered it. */
+  /** Call when leadership ends. `ledUntilMs` is when a quorum last responded. */
   ended(ledUntilMs: number): void
 }
 
-/** Writes that wait for less time are usual, and nobody calls that an outage. */
+/** A write pending for less than this does not count as an outage. */
 const STALL_MS = 1_000
-/** A leader has a turn for each heartbeat. If so many were left out, its process stood still. */
+/** A leader runs a turn per heartbeat; missing this many means that its process was paused. */
 const MISSED_BEATS = 3
 
 export function createWritability(clock: Clock, beatMs: number, tell: (told: WritesTold) => void): Writability {
   let term: Term | undefined
   let applied = 0
-  /** When a write last went through, or none waited. */
+  /** When a write last committed, or none was pending. */
   let movedMs = 0
   let isWaiting = false
   let isStalled = false
@@ -66,7 +66,7 @@ export function createWritability(clock: Clock, beatMs: number, tell: (told: Wri
         const limitMs = isWaiting ? STALL_MS : Math.max(STALL_MS, MISSED_BEATS * beatMs)
         if (!isStalled && nowMs - movedMs >= limitMs) stall(term, refusal)
         isWaiting = appliedIndex < lastIndex || isFull || refusal !== undefined
-        // An alarm lets deletions through, and they do not end it.
+        // Deletes still commit under an alarm, but that does not end the outage.
         if (isWaiting && (refusal !== undefined || appliedIndex === applied)) return
         if (isStalled) tell({ type: 'goes-on', term })
         isStalled = false

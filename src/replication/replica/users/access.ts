@@ -1,9 +1,6 @@
 /**
- * Decides whether a user may do what a request asks for. Writes are judged when they are applied, so that all replicas
- * agree which ones were refused. Reads are judged by the server that answers them, from the state that it answers from.
- *
- * etcd 3.4 and 3.5 differ in some rules. This follows 3.5, which also checks nested transactions and the keys of
- * leases.
+ * Authorization checks. Writes are checked at apply time, so that all replicas agree; reads by the serving replica,
+ * against the state it reads. Follows etcd 3.5, which unlike 3.4 also checks nested transactions and lease keys.
  * Source: etcd 3.5 `server/etcdserver/apply_auth.go`.
  */
 import type { Failure, Result } from '../../../platform/base/index.ts'
@@ -23,7 +20,7 @@ export type AccessState = { readonly auth: Auth; readonly leases: Pick<Leases, '
 type Keys = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
 const ONE_KEY = new Uint8Array(0)
 
-/** Says why a write may not be applied, or returns undefined if it may. */
+/** The authorization error for a write, or undefined if it is permitted. */
 export function refusalOfWrite(
   state: AccessState,
   user: CommandUser | undefined,
@@ -47,7 +44,7 @@ export function refusalOfWrite(
       return refusalOfRoot(state.auth, user)
     case 'restore':
       return operation.request.type === 'reserve' ? undefined : refusalOfRoot(state.auth, user)
-    // Servers propose these themselves, or have checked the caller's rights before.
+    // Servers propose these themselves, or have already checked the caller's permissions.
     case 'leaseGrant':
     case 'leaseExpiry':
     case 'leaseCheckpoints':
@@ -64,7 +61,7 @@ export function refusalOfWrite(
   }
 }
 
-/** Says why the user may not read what the request asks for, or returns undefined if that is allowed. */
+/** The authorization error for a read, or undefined if it is permitted. */
 export function refusalOfRead(
   state: AccessState,
   user: CommandUser | undefined,
@@ -75,7 +72,7 @@ export function refusalOfRead(
   )
 }
 
-/** Says why the user may not see the keys of a lease (`read`), or end or renew the lease (`write`). */
+/** The authorization error for listing a lease's keys (`read`) or revoking or renewing it (`write`), if any. */
 export function refusalOfLeaseUse(
   state: AccessState,
   user: CommandUser | undefined,
@@ -85,9 +82,7 @@ export function refusalOfLeaseUse(
   return judge(state, user, (judged) => refusalOfLease(judged, lease, right))
 }
 
-/**
- * Says why the user may not do what only root may do. Returns undefined for root, and if authentication is not enabled.
- */
+/** The authorization error for a root-only operation. Undefined for root, or if authentication is disabled. */
 export function refusalOfRoot(auth: Auth, user: CommandUser | undefined): Failure | undefined {
   if (!auth.isEnabled) return undefined
   if (user === undefined || user.name === '') return NO_USER_NAMED
@@ -98,8 +93,8 @@ export function refusalOfRoot(auth: Auth, user: CommandUser | undefined): Failur
 }
 
 /**
- * Why the user may not do this with the values of an available space; undefined if that is allowed. `rights` are what
- * the catalogue says of the space, and `any` asks for one of the two rights.
+ * The authorization error for accessing an available space, if any. `rights` come from the catalogue; `any` accepts
+ * either read or write permission.
  */
 export function refusalOfValues(
   auth: Auth,
@@ -118,7 +113,7 @@ export function refusalOfValues(
 
 type Judged = AccessState & { readonly user: UserRecord; readonly rights: Rights }
 
-/** Calls `look` only for users who are not root, because root may do everything. */
+/** Resolves the user and runs the permission check `look`, unless the user is root or auth is disabled. */
 function judge(
   state: AccessState,
   user: CommandUser | undefined,
@@ -158,7 +153,7 @@ function refusalOfPut(judged: Judged, { key, lease, prevKv }: PutRequest): Failu
   const keys = { key, rangeEnd: ONE_KEY }
   return (
     refusalOfKeys(judged, 'write', keys) ??
-    // Attaching a key to a lease needs the same right as ending the lease.
+    // Attaching a key to a lease needs the same permission as revoking the lease.
     (lease === 0n ? undefined : refusalOfLease(judged, lease, 'write')) ??
     (prevKv ? refusalOfKeys(judged, 'read', keys) : undefined)
   )
@@ -166,7 +161,7 @@ function refusalOfPut(judged: Judged, { key, lease, prevKv }: PutRequest): Failu
 
 /** Taking jobs reads and writes any key of the queue. */
 function refusalOfTake(judged: Judged, { queue, lease }: TakeRequest): Failure | undefined {
-  // The character after the slash ends the keys that begin with the queue's name and a slash.
+  // '0' follows '/' in ASCII, so this range is the prefix `QUEUE/`.
   const keys = { key: concatBytes([queue, utf8('/')]), rangeEnd: concatBytes([queue, utf8('0')]) }
   return (
     refusalOfKeys(judged, 'read', keys) ??
@@ -209,9 +204,8 @@ function refusalOfOp(judged: Judged, op: RequestOp): Failure | undefined {
 }
 
 /**
- * The user needs the right for every key of the lease. A lease may have very many keys, so this does not check each
- * one. It takes the first key, finds the range of the user's rights that contains it, and goes on with the first key
- * after that range.
+ * The user needs the permission on every key of the lease. A lease may have very many, so this skips from one permitted
+ * range to the next instead of checking each key.
  */
 function refusalOfLease({ user, rights, leases }: Judged, lease: bigint, right: keyof Rights): Failure | undefined {
   let after: Uint8Array | undefined

@@ -1,6 +1,4 @@
-/**
- * The changes that can be made to the users and roles of a space. Each one is made whole, or refused with etcd's error.
- */
+/** Changes to a space's users and roles. Each applies atomically or is rejected with etcd's error. */
 import type { Failure, Result, SpaceId } from '../../../platform/base/index.ts'
 import { compareBytes, EMPTY, err, equalBytes, failure, ok, utf8 } from '../../../platform/base/index.ts'
 import type { EngineWriter } from '../../../storage/engine/index.ts'
@@ -15,21 +13,21 @@ import type { Rights } from './rights.ts'
 export const ROOT = 'root'
 /** Names are part of the engine's keys, whose length is limited. */
 const MAX_NAME_BYTES = 256
-/** The limit for all users and roles together, because they are kept in memory. */
+/** Maximum total size of a space's users and roles, because they are held in memory. */
 const MAX_BYTES = 4_194_304
 
 export type AuthState = {
   readonly space: SpaceId
   readonly users: Map<string, UserRecord>
   readonly roles: Map<string, RoleRecord>
-  /** The rights of each user, computed when they are first needed. Every change clears them. */
+  /** Cache of each user's permissions, cleared on every change. */
   readonly rights: Map<string, Rights>
   isEnabled: boolean
   /** Increases with each change of users and roles. */
   revision: number
-  /** How often anything has changed since the state was loaded. */
+  /** Number of auth changes since the state was loaded. */
   changes: number
-  /** What all records take in the engine. */
+  /** Total size of all user and role records. */
   sizeBytes: number
 }
 
@@ -142,7 +140,7 @@ function changed(auth: AuthState, writer: EngineWriter, isNewRevision = true): R
   return ok()
 }
 
-/** Returns false if there is no room for the record. `before` is the size of the one that it replaces. */
+/** Stores a record unless that would exceed `MAX_BYTES`. `before` is the size of the record it replaces. */
 function put(auth: AuthState, writer: EngineWriter, key: Uint8Array, before: number, record: Uint8Array): boolean {
   const grown = record.length - before
   if (grown > 0 && auth.sizeBytes + grown > MAX_BYTES) return false

@@ -26,7 +26,7 @@ export interface Auth {
   readonly isEnabled: boolean
   /** Increases with each change of users and roles. */
   readonly revision: number
-  /** How often anything has changed since this object was made. */
+  /** Number of auth changes since this object was created. */
   readonly changes: number
   user(name: string): UserRecord | undefined
   role(name: string): RoleRecord | undefined
@@ -36,11 +36,10 @@ export interface Auth {
   rightsOf(user: UserRecord): Rights
   /** The hash of root's password, which is empty if root has none. Undefined if authentication is not enabled. */
   rootPasswordHash(): string | undefined
-  /** Makes a change, or refuses it and leaves everything as it is. Must be called inside the engine's `applyBatch`. */
+  /** Applies a change atomically or rejects it. Call inside the engine's `applyBatch`. */
   apply(change: AuthChange, writer: EngineWriter): Result<void>
 }
 
-/** Loads users and roles from the engine. */
 export function openAuth(engine: EngineReader, space: SpaceId): Auth {
   const stored = engine.get(recordKey(space, 'auth', EMPTY))
   const { isEnabled, revision } = stored === undefined ? NEW : read(decodeAuthRecord(stored))

@@ -1,13 +1,12 @@
 /**
- * Computes what a user may read or write: the key ranges of all the user's roles, joined if they touch. A request is
- * allowed if one joined range covers it, so two adjacent permissions allow as much as one over both.
- * Source: etcd 3.5 `server/auth/range_perm_cache.go`.
+ * Computes a user's read and write permissions: the key ranges of all roles, merged where they touch. A request is
+ * allowed if one merged range covers it. Source: etcd 3.5 `server/auth/range_perm_cache.go`.
  */
 import { compareBytes, concatBytes } from '../../../platform/base/index.ts'
 import type { Permission } from '../../../protocol/etcd/index.ts'
 import { PERMISSION_TYPE } from '../../../protocol/etcd/index.ts'
 
-/** The keys from `start` up to, but without, `end`. If `end` is undefined, all keys from `start` on. */
+/** The key range `[start, end)`; unbounded if `end` is undefined. */
 type KeyRange = { readonly start: Uint8Array; readonly end: Uint8Array | undefined }
 
 /** The ranges are sorted, and no two of them touch. */
@@ -66,9 +65,8 @@ export function rangeWith(ranges: KeyRanges, key: Uint8Array): KeyRange | undefi
 }
 
 /**
- * Tells whether a range is allowed. A range that ends before it begins contains no keys. It is allowed if its start is,
- * so that users without rights to the start get no answer. etcd mostly decides the same, but may refuse such a range if
- * another permission lies between its end and its start.
+ * Whether the permitted ranges cover `wanted`. An inverted (empty) range is allowed if its start is. etcd mostly
+ * agrees, but may reject it if another permission lies between its end and start.
  */
 export function covers(ranges: KeyRanges, wanted: KeyRange): boolean {
   const found = rangeWith(ranges, wanted.start)
