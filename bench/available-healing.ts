@@ -1,6 +1,6 @@
 /**
- * Measures what a network partition costs an available space. One of three servers is cut off while the others write as
- * many counters as requested. The separated server writes as well. Then the partition ends.
+ * Measures the cost of a network partition for an available space. One of three servers is isolated, both sides write
+ * counters, and then the partition heals.
  */
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -24,7 +24,7 @@ import { inParallel, pause } from './operations/row.ts'
 
 const SERVERS = 3
 const CUT_OFF = 2
-/** The limit of operations in one request. */
+/** The maximum number of operations per request. */
 const BATCH = 128
 const WIDTH = 16
 const LIMIT_MS = 600_000
@@ -48,8 +48,7 @@ export async function measureHealing(counters: number): Promise<void> {
     for (const server of cluster.processes) server.start()
     await createSpace(clients[0] as Client, 'counters', 'available')
     const before = await figuresOf(ports)
-    // The first quarter is written while all servers are connected, and shows what a change costs. The rest shows what
-    // the partition costs.
+    // The first quarter of the writes measures the cost per change while connected; the rest, the partition's cost.
     const first = counters / 4
     await count(world, connections.slice(0, 1), 0, first)
     await untilEqual(clients, first)
@@ -88,7 +87,7 @@ export async function measureHealing(counters: number): Promise<void> {
 
 const nameOf = (number: number): string => String(number).padStart(NAME_DIGITS, '0')
 
-/** Adds 1 to each of these counters, with as many operations in one request as possible. */
+/** Increments each counter in the range, in batches of the maximum size. */
 async function count(world: World, connections: readonly ServerConnection[], from: number, to: number): Promise<void> {
   const encoder = new TextEncoder()
   const none = new Uint8Array(0)
@@ -116,9 +115,8 @@ async function count(world: World, connections: readonly ServerConnection[], fro
 }
 
 /**
- * Waits until every copy has all counters. A copy receives the writes of another one in their order, so it has all of
- * them when it has those of the last requests. Several of these are checked, because some requests run at the same
- * time.
+ * Waits until every replica has all counters. Replication preserves write order, so checking the last requests is
+ * enough. Several are checked, because requests run concurrently.
  */
 async function untilEqual(clients: readonly Client[], counters: number): Promise<void> {
   const endMs = performance.now() + LIMIT_MS
@@ -138,7 +136,7 @@ async function untilEqual(clients: readonly Client[], counters: number): Promise
 
 type Figures = { readonly bulkBytes: number; readonly residentBytes: number }
 
-/** Returns how much all servers have sent to others for spaces, and the memory of the first server. */
+/** Returns the replication bytes sent by all servers, and the first server's resident memory. */
 async function figuresOf(ports: readonly string[]): Promise<Figures> {
   const pages = await Promise.all(ports.map(async (port) => (await fetch(`http://${port}/metrics`)).text()))
   const sum = (page: string, pattern: RegExp): number =>

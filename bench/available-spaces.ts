@@ -2,10 +2,7 @@
 import type { Client } from '../src/index.ts'
 import { pause } from './operations/row.ts'
 
-/**
- * Tries again for a while, because shortly after the start of a cluster not every server has said which functions it
- * knows.
- */
+/** Retries for a while: just after startup, not every server has reported its feature level. */
 export async function createSpace(client: Client, name: string, kind: 'strong' | 'available'): Promise<void> {
   for (let tries = 1; ; tries++) {
     try {

@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- available` compares an available space with a strong one and with Debian's redis-server, in one
- * run. Skein has three servers on this machine. Redis has one, with `appendfsync always`.
+ * `npm run bench -- available` compares an available space with a strong space, both on three local servers, and with
+ * one Debian redis-server using `appendfsync always`.
  */
 import { Redis } from 'ioredis'
 import type { Client } from '../src/index.ts'
@@ -14,7 +14,7 @@ import { startSkein } from './processes.ts'
 import { startRedis } from './redis.ts'
 
 const VALUE = 'v'.repeat(100)
-/** Latencies are measured at this number of calls a second. */
+/** The request rate at which latency is measured. */
 const PER_SECOND = 300
 const WIDTH = 32
 
@@ -22,7 +22,7 @@ type Call = (number: number) => Promise<unknown>
 type Side = { readonly what: string; readonly write: Call; readonly read: Call }
 type Load = { readonly calls: number; readonly timed: number }
 
-/** Returns sorted times in milliseconds. The calls begin at a fixed rate, even if earlier ones have not ended. */
+/** Returns sorted latencies in ms. Open loop: calls start at a fixed rate, whether or not earlier ones completed. */
 async function timed(count: number, call: Call): Promise<readonly number[]> {
   const tookMs: number[] = []
   const began = performance.now()
@@ -69,7 +69,7 @@ const strong = (what: string, clients: readonly Client[]): Side => {
   return { what, write: (i) => at(i).put(`key/${i % 1_000}`, VALUE), read: (i) => at(i).get(`key/${i % 1_000}`) }
 }
 
-/** Returns how many milliseconds it takes until every other copy shows a write. */
+/** Measures how many milliseconds a write takes to become visible on all replicas. */
 async function spreadMs(clients: readonly Client[], rounds: number): Promise<readonly number[]> {
   const counters = clients.map((client) => client.space('carts', { kind: 'available' }).counter('spread'))
   const tookMs: number[] = []
@@ -86,7 +86,7 @@ async function spreadMs(clients: readonly Client[], rounds: number): Promise<rea
   return tookMs.sort((a, b) => a - b)
 }
 
-/** Returns how far the copies were apart at most until the work was done, as one of them saw it ten times a second. */
+/** Returns the maximum replication lag during `work`, sampled at one replica every 100 ms. */
 async function farthestMs(client: Client, work: Promise<unknown>): Promise<number> {
   const space = client.space('carts', { kind: 'available' })
   const ended = new AbortController()
@@ -102,7 +102,7 @@ async function farthestMs(client: Client, work: Promise<unknown>): Promise<numbe
 
 const TITLES = ['write, median', '99 %', 'read, median', '99 %', 'writes/s', 'reads/s'] as const
 
-/** Prints all figures of one side, and each also as a multiple of the first side's. */
+/** Prints one system's results, each also as a ratio to the first system's. */
 function print({ what, figures }: Measured, first: Measured): void {
   const cells = figures.map((figure, i) => {
     const ratio = figure / (first.figures[i] ?? Number.NaN)
@@ -154,7 +154,7 @@ async function compare(cluster: Cluster, load: Load, redis: Redis): Promise<void
   }
 }
 
-/** `counters` is the number of counters that are written while a server is cut off. */
+/** `counters` is the number of counters written in the network partition benchmark. */
 export async function benchAvailable(counters: number, isQuick: boolean): Promise<void> {
   const load = isQuick ? { calls: 400, timed: 100 } : { calls: 20_000, timed: 1_500 }
   const note = isQuick ? '; QUICK: the figures mean nothing' : ''

@@ -1,10 +1,7 @@
 /**
- * Measures what it costs to count keys, in Skein and in Debian's etcd, with one server each and in one run. etcd
- * answers every range request with the number of keys in the range. So for each page that an etcd client reads, the
- * server counts all keys after it. Skein's own client tells the server that it needs no count.
- *
- * The figures are the server's processor time, because that depends less on what else the machine does than the elapsed
- * time.
+ * Measures the cost of counting keys on one Skein and one etcd server. etcd's range response includes the total count,
+ * so for each page that an etcd client reads, the server counts all remaining keys. Skein's client opts out of the
+ * count. Results are server CPU time, which is less noisy than wall time.
  */
 import { decodeRangeResponse, encodeRangeRequest, encodeTxnRequest } from '../src/protocol/etcd/index.ts'
 import type { RangeRequest } from '../src/protocol/etcd/index.ts'
@@ -54,9 +51,9 @@ async function pages(cluster: Cluster, options: Partial<RangeRequest>): Promise<
   }
 }
 
-/** The median of several rounds, in milliseconds of the server's processor time. */
+/** The server's CPU time in milliseconds, as the median of several rounds. */
 async function cost(cluster: Cluster, work: () => Promise<unknown>): Promise<number> {
-  // The first round is not measured, because the code is still being compiled.
+  // The first round only warms up the JIT.
   await work()
   const rounds: number[] = []
   for (let round = 0; round < ROUNDS; round++) {
@@ -67,10 +64,7 @@ async function cost(cluster: Cluster, work: () => Promise<unknown>): Promise<num
   return rounds.sort((a, b) => a - b)[ROUNDS >> 1] as number
 }
 
-/**
- * Counts begin with another key each time, because a server may remember the size of a range that it has counted
- * before.
- */
+/** Each count starts at a different key, because a server may cache the size of a range. */
 function createCounts(): (cluster: Cluster) => Promise<void> {
   let first = 0
   return async (cluster) => {

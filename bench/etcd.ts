@@ -1,9 +1,8 @@
 /**
- * Compares puts and linearizable gets through gRPC on Skein and on Debian's etcd, in one run. Each has three members, a
- * majority syncs every write to disk, and h2load sends the load to the leader. The same load first warms up both. Then
- * the two are measured in turns, several times, and the median counts. A load of puts is valid only if the store's
- * revision has grown by exactly the number of puts. The table also shows how much processor time all servers of a
- * cluster together have used for a request, which depends less on what else the machine does.
+ * Compares gRPC puts and linearizable gets on Skein and Debian's etcd. Each has three members with fsync on, and h2load
+ * sends the load to the leader. After a warm-up, rounds alternate between the two and the median is reported. A put
+ * round is valid only if the revision grew by exactly the number of puts. The table also shows the cluster's CPU time
+ * per request, which is less noisy.
  */
 import { join } from 'node:path'
 import {
@@ -34,9 +33,9 @@ const SHAPES: readonly Shape[] = [
   { connections: 100, perConnection: 10, requests: 40_000 },
 ]
 const ROUNDS = 5
-/** As on most people's machines, other programs want the processors too. */
+/** A load with competing CPU-bound processes, as on a typical shared machine. */
 const CROWDED: Shape = { connections: 100, perConnection: 1, requests: 10_000, rivals: 2 }
-/** Two versions differ by a few hundredths, which fewer rounds would not show. */
+/** Two Skein versions differ by a few percent, which takes more rounds to show. */
 const ROUNDS_BESIDE = 15
 const WARM_UP: Shape = { connections: 100, perConnection: 1, requests: 20_000 }
 
@@ -67,7 +66,7 @@ async function revisionOf(endpoint: string): Promise<number> {
 
 type Costed = Measured & { readonly cpuUs: number }
 
-/** Runs a load and adds the processor time that the cluster's processes have used. */
+/** Runs a load and adds the cluster's CPU time per request to its result. */
 async function costed(cluster: Cluster, shape: Shape, load: () => Promise<Measured>): Promise<Costed> {
   const before = cpuMs(cluster)
   const measured = await load()
@@ -142,14 +141,13 @@ async function compare(
       for (const shape of what === 'puts' ? [...SHAPES, CROWDED] : SHAPES) {
         const scaled = quick ? { ...shape, requests: Math.ceil(shape.requests / 20) } : shape
         const rounds: { skein: Costed[]; peer: Costed[] } = { skein: [], peer: [] }
-        // The first round of a load is not counted, because the code is still being compiled for it.
+        // The first round only warms up the JIT for this load.
         if (!quick) for (const name of ['peer', 'skein'] as const) await load(endpoints[name], scaled)
         const rivals = Array.from({ length: shape.rivals ?? 0 }, () =>
           startProcess(process.execPath, ['-e', 'for (;;);'], 'ignore'),
         )
         for (let round = 0; round < (quick ? 1 : mostRounds); round++) {
-          // The two take turns at being first, because the second one finds the machine busy with what the first one
-          // has still to write.
+          // Alternate the order: the system that runs second competes with the first one's pending disk writes.
           for (const name of round % 2 === 0 ? (['peer', 'skein'] as const) : (['skein', 'peer'] as const))
             rounds[name].push(await costed(clusters[name], scaled, () => load(endpoints[name], scaled)))
         }

@@ -1,7 +1,4 @@
-/**
- * Runs one load with Debian's h2load and returns what it measured. Percentiles are computed from its log of every
- * request.
- */
+/** Runs a load with Debian's h2load. Percentiles are computed from its per-request log. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { makeDirectory, removeDirectory, startProcess } from './leftovers.ts'
@@ -25,7 +22,7 @@ export type Measured = {
   readonly succeeded: number
 }
 
-/** Runs one load to its end. Rejects if h2load fails or if any request was not answered with HTTP 200. */
+/** Runs a load to completion. Rejects if h2load fails or any response is not HTTP 2xx. */
 export async function h2load(load: Load): Promise<Measured> {
   const directory = makeDirectory('h2load-')
   try {

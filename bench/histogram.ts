@@ -1,7 +1,4 @@
-/**
- * Measures what one observation of a histogram costs besides the loop around it, and checks that it allocates no
- * memory.
- */
+/** Measures the cost of one histogram observation, minus loop overhead, and checks that it does not allocate. */
 import { exponentialBounds, Histogram } from '../src/platform/base/index.ts'
 
 const COUNT = 50_000_000

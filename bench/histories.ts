@@ -1,16 +1,13 @@
-/**
- * Writes recorded histories of any length. The stores in them are correct: each call takes effect at one moment between
- * its beginning and its end.
- */
+/** Generates linearizable operation histories of any length, as input for the checker benchmark. */
 import { closeSync, openSync, writeSync } from 'node:fs'
 
-/** One call of a client. `perform` returns the store's answer at the moment when the call takes effect. */
+/** One client operation. `perform` applies it at its linearization point and returns the result. */
 type Call = { readonly f: string; readonly key?: string; readonly asked: unknown; perform(): unknown }
 
 const CLIENTS = 10
 const BUFFERED_LINES = 5_000
 
-/** Returns a number from 0 to below `limit`. The numbers are the same in each run. */
+/** Returns a pseudo-random integer in [0, limit), from a fixed seed. */
 export type Draw = (limit: number) => number
 
 function drawing(): Draw {
@@ -21,7 +18,7 @@ function drawing(): Draw {
   }
 }
 
-/** Ten clients call at the same time. The order of their steps is random. */
+/** Writes a history of ten concurrent clients with random interleaving. */
 export function writeHistory(file: string, operations: number, next: (draw: Draw, n: number) => Call): void {
   const fd = openSync(file, 'w')
   const draw = drawing()
@@ -52,7 +49,7 @@ export function writeHistory(file: string, operations: number, next: (draw: Draw
   closeSync(fd)
 }
 
-/** Makes calls to a map of registers. Every value is written only once, and half of the calls are reads. */
+/** Generates operations on a map of registers: half reads, half writes of unique values. */
 export function registers(keys: number): (draw: Draw, n: number) => Call {
   const state = new Map<string, number>()
   return (draw, n) => {
@@ -70,10 +67,7 @@ export function registers(keys: number): (draw: Draw, n: number) => Call {
   }
 }
 
-/**
- * The number of keys that are in use at the same time, and the number of writes after which a key is replaced by a new
- * one.
- */
+/** The number of keys in use at once, and the number of writes after which a key is retired. */
 const BUSY_KEYS = 10
 const WRITES_PER_KEY = 32
 

@@ -1,7 +1,4 @@
-/**
- * Runs `skein lab check FILE --model MODEL` once, and tells the parent process how long it took and how much memory it
- * used.
- */
+/** Runs `skein lab check FILE --model MODEL` once, and reports its time and memory to the parent process. */
 import { runCommandLine } from '../src/cli/index.ts'
 import type { Judged } from './lab-check.ts'
 

@@ -1,7 +1,6 @@
 /**
- * `npm run bench -- lab-check` measures how fast `skein lab check` judges long histories, from the file to the verdict,
- * each in a process of its own. Neither Debian nor npm has another checker for such histories, so there is nothing to
- * compare with.
+ * `npm run bench -- lab-check` measures how fast `skein lab check` checks long histories, each in its own process.
+ * There is no baseline, because neither Debian nor npm has a comparable checker.
  */
 import { fork } from 'node:child_process'
 import { appendFileSync, statSync } from 'node:fs'
@@ -58,8 +57,7 @@ export async function benchLabCheck(operations: number): Promise<void> {
         row(name, count, ...sizes, (cpuMs / 1_000).toFixed(1), (peakKib / 1_024).toFixed(0), said)
       }
       tell(what, await judge(file, model, 0))
-      // The same history with a wrong answer at its end must be refused, because a fast check that finds nothing would
-      // be useless.
+      // The same history with an anomaly appended must be rejected, to prove that the checker did its work.
       appendFileSync(file, wrongEnd(model))
       tell('  with a wrong end', await judge(file, model, 1))
     }
@@ -68,10 +66,7 @@ export async function benchLabCheck(operations: number): Promise<void> {
   }
 }
 
-/**
- * Returns a wrong end: a register that goes back to an older value, or a transaction that sees only one of another
- * one's two writes.
- */
+/** An anomaly to append: a stale register read, or a transaction that sees only half of another's writes. */
 function wrongEnd(model: string): string {
   const write = model === 'append' ? 'append' : 'w'
   const seen = model === 'append' ? [1] : 1

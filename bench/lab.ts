@@ -1,8 +1,7 @@
 /**
- * Measures the speed of the lab on one core: five servers, ten clients with ten operations a simulated second each, all
- * kinds of faults, and all checks of clients' histories and of consensus. Rates are based on the processor time of the
- * simulating thread, so that other work on the machine does not count, and also on the elapsed time. The first seed of
- * a process is shown separately, because its code is still being compiled.
+ * Measures simulator speed on one core: five servers, ten clients at ten operations per simulated second, all fault
+ * kinds, all history checkers and consensus invariants. Rates are given per CPU time of the thread and per wall time.
+ * The first seed is shown separately, because the JIT is cold.
  */
 import {
   type Case,
@@ -44,8 +43,7 @@ const WARMING_SEEDS = 3
 const MEASURED_SEEDS = 5
 
 /**
- * The tuning is that of the scenario `kv`. In a run of a minute, the log is compacted, segments are replaced, snapshots
- * are sent and replicas are compared.
+ * Tuned like the scenario `kv`, so that one minute covers log compaction, segment rotation, snapshots and hash checks.
  */
 const SERVER = {
   tuning: { checkpointBytes: 8_192, checkpointDelayMs: 300, segmentBytes: 65_536, keepEntries: 64 },
@@ -80,8 +78,8 @@ export async function benchLab(isQuick: boolean): Promise<void> {
 }
 
 /**
- * Runs a campaign with fixed seeds in one thread, and counts the processor time of the whole process, in which V8 also
- * compiles and collects garbage. If two builds print the same trace, they have done the same work.
+ * Runs fixed seeds in one thread and measures process CPU time, including JIT and GC. Two builds that print the same
+ * trace hash did the same work.
  */
 export async function benchScenarios(rounds: number, names: readonly string[]): Promise<void> {
   const scenarios = names.length > 0 ? names : SCENARIOS.map(({ name }) => name)
@@ -144,9 +142,7 @@ async function runSeed(seed: number, durationMs: number, onKind?: (kind: TraceKi
   return run
 }
 
-/**
- * Runs one client. Its n-th operation begins within the n-th tenth of a second, or as soon as the one before has ended.
- */
+/** Runs one client. Its n-th operation starts in the n-th 100 ms slot, or when the previous one completes. */
 async function work(stage: Stage, history: HistoryRecorder, name: string): Promise<void> {
   const { seed, simulation, cluster } = stage
   const draws = drawsOf(seed, 'client', name)
@@ -167,7 +163,7 @@ async function work(stage: Stage, history: HistoryRecorder, name: string): Promi
   client.close()
 }
 
-/** Counts the kinds of events in a run that is not measured. */
+/** Counts trace events by kind, in a separate unmeasured run. */
 async function countKinds(seed: number, durationMs: number): Promise<void> {
   const counts = new Map<TraceKind, number>()
   const run = await runSeed(seed, durationMs, (kind) => void counts.set(kind, (counts.get(kind) ?? 0) + 1))

@@ -1,11 +1,8 @@
-/**
- * How the keys of a benchmark are divided over Raft groups: into spaces of their own, or into the parts of a
- * wide space.
- */
+/** How a benchmark spreads keys over Raft groups: as separate spaces, or as shards of one space. */
 import type { Client } from '../src/client/index.ts'
 
 export type Layout = {
-  /** Says for people what is measured with so many groups. */
+  /** The layout's description in the report. */
   readonly words: string
   make(client: Client, groups: number): Promise<void>
   put(client: Client, group: number, key: string, value: string): Promise<unknown>
@@ -30,5 +27,5 @@ export const WIDE: Layout = {
 }
 
 const spaceOf = (group: number): string => `space-${group + 1}`
-/** Folders with larger numbers come later in the order of keys. */
+/** Partition keys sort in the order of their group numbers. */
 const folderOf = (group: number): string => `${1_000 + group}/`

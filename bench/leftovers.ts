@@ -1,7 +1,4 @@
-/**
- * Cleans up after benchmarks. At the end of this process, even if a signal ends it, the processes that it has started
- * are killed and its directories are removed.
- */
+/** Kills a benchmark's child processes and removes its directories on exit, including on a signal. */
 import type { ChildProcess, StdioOptions } from 'node:child_process'
 import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -22,19 +19,18 @@ for (const signal of SIGNALS) process.once(signal, () => process.exit(128 + cons
 export function startProcess(command: string, args: readonly string[], stdio: StdioOptions): ChildProcess {
   const child = spawn(command, args, { stdio })
   children.add(child)
-  // Without a listener, an error would end the benchmark. The code that waits for the process has a listener of its
-  // own.
+  // An unhandled `error` event would crash the benchmark. Callers that wait for the process listen separately.
   child.once('error', () => children.delete(child))
   child.once('exit', () => children.delete(child))
   return child
 }
 
-/** Returns the ids of the processes that are running. */
+/** The pids of the running child processes. */
 export function childPids(): readonly number[] {
   return [...children].map(({ pid }) => pid).filter((pid) => pid !== undefined)
 }
 
-/** Sends SIGKILL, and resolves when the process has ended. */
+/** Sends SIGKILL and waits for the process to exit. */
 export async function killProcess(child: ChildProcess): Promise<void> {
   if (!children.has(child)) return
   await new Promise<void>((resolve) => {

@@ -1,14 +1,11 @@
-/**
- * Tells how much processor time a benchmark has used, and how much other programs have taken meanwhile. The numbers
- * come from Linux' proc file system.
- */
+/** Reads from Linux's /proc how much CPU time a benchmark and other programs have used. */
 import { readFileSync } from 'node:fs'
 import { childPids } from './leftovers.ts'
 
-/** The kernel counts processor time in hundredths of a second. */
+/** The kernel counts CPU time in ticks of 10 ms. */
 const TICK_MS = 10
 
-/** Returns the processor time that a process, and the children that it has waited for, have used so far. */
+/** The CPU time of a process and its reaped children so far. */
 export function spentMs(pid: number): number {
   // The second field is the program's name in brackets. The times are fields 14 to 17.
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? []
@@ -17,14 +14,14 @@ export function spentMs(pid: number): number {
 
 type Look = { readonly allMs: number; readonly idleMs: number; readonly ownMs: number }
 
-/** Returns a function that tells which part of the processors (0 to 1) other programs have used since then. */
+/** Returns a function that gives the CPU share (0 to 1) that other programs have used since this call. */
 export function othersShare(): () => number {
   const first = look()
   return () => {
     const now = look()
     const allMs = now.allMs - first.allMs
     const leftMs = now.idleMs - first.idleMs + now.ownMs - first.ownMs
-    // The counters are read one after another and change in between, so the result may lie slightly outside.
+    // The counters are not read atomically, so clamp the result.
     return allMs === 0 ? 0 : Math.min(1, Math.max(0, 1 - leftMs / allMs))
   }
 }

@@ -1,25 +1,24 @@
 /**
- * `npm run bench` compares Skein with etcd, in one run on this machine. `--quick` runs a twentieth of each load. It
- * shows that the benchmark works, and its figures mean nothing. A word chooses another benchmark:
- * - `mvcc [KEYS]`: the versioned store alone.
+ * `npm run bench` compares Skein with etcd on this machine. `--quick` is a smoke test with a twentieth of each load. An
+ * argument selects another benchmark:
+ * - `mvcc [KEYS]`: the MVCC store alone.
  * - `operations [ROW...]`: restart, failover, memory, watchers, leases and more.
- * - `lab`: the speed of the simulator.
- * - `lab scenarios [ROUNDS [NAME...]]`: how many seeds a campaign runs in an hour of processor time.
- * - `lab-check [OPERATIONS]`: the speed of judging long histories.
+ * - `lab`: simulator speed.
+ * - `lab scenarios [ROUNDS [NAME...]]`: simulation seeds per CPU hour.
+ * - `lab-check [OPERATIONS]`: checker speed on long histories.
  * - `histogram`: the cost of an observation for /metrics.
- * - `counting [KEYS]`: the cost of counting keys, compared with etcd.
- * - `applications [JOBS [DIRECTORY]]`: queues, locks, sessions, limits and counters, compared with Redis and BullMQ.
- *   The servers are those of the built checkout in the directory, if one is given.
- * - `devices`: a device of an available space, compared with tinybase and yjs.
- * - `files [sizes | listing | others | loss] [NAMES]`: files, compared with OpenStack Swift. A listing is taken from so
- *   many names.
- * - `listings [NAMES]`: listings among a million names in a bucket.
- * - `versions [COUNT]`: listings of a name with a million versions, and of a million deleted names.
- * - `scaling [WRITES]`: what more servers bring.
- * - `wide [servers [COUNT...] | skein | redis | large [MIB] | scans]`: what they bring to one wide space, and how it
- *   compares with a Redis Cluster.
- * - `available [COUNTERS]`: an available space, compared with a strong one and Redis.
- * - `beside DIRECTORY`: this version, compared with the one whose built checkout is in that directory.
+ * - `counting [KEYS]`: counting keys, against etcd.
+ * - `applications [JOBS [DIRECTORY]]`: queues, locks, sessions, rate limits and counters, against Redis and BullMQ,
+ *   optionally with the servers built in DIRECTORY.
+ * - `devices`: offline sync, against tinybase and yjs.
+ * - `files [sizes | listing | others | loss] [NAMES]`: object storage, against OpenStack Swift. NAMES is the object
+ *   count for `listing`.
+ * - `listings [NAMES]`: listings in a bucket of a million objects.
+ * - `versions [COUNT]`: listings of a million versions or delete markers.
+ * - `scaling [WRITES]`: throughput by server count.
+ * - `wide [servers [COUNT...] | skein | redis | large [MIB] | scans]`: a sharded space, against Redis Cluster.
+ * - `available [COUNTERS]`: an available space, against a strong one and Redis.
+ * - `beside DIRECTORY`: this version against the one built in DIRECTORY.
  */
 import { benchApplications } from './applications/index.ts'
 import { benchAvailable } from './available.ts'

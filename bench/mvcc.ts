@@ -1,11 +1,7 @@
 /**
- * Measures the versioned store on the lmdb engine, alone and on one thread. It loads keys in random order, then
- * measures puts of new versions, point reads, ranges, a count of everything, and compaction. It also shows that memory
- * does not grow with the number of keys.
- *
- * Rates are per second of the main thread's processor time, including garbage collection and passing data to LMDB, so
- * that other work on the machine does not count. Only Linux tells this time. Elsewhere the elapsed time is used, which
- * the output shows as well.
+ * Benchmarks the MVCC store on lmdb, in one thread: a random-order load, updates, point reads, ranges, a full count and
+ * compaction. It also shows that memory does not grow with the key count. Rates are per second of main-thread CPU time,
+ * including GC (wall time outside Linux), and per wall time.
  */
 import { readFileSync } from 'node:fs'
 import { EMPTY, groupId, logIndex, spaceId } from '../src/platform/base/index.ts'
@@ -35,10 +31,7 @@ type Bench = {
   readonly relief: () => Promise<void>
 }
 
-/**
- * This step has no common divisor with any number of keys that is used here. So it visits every number once, and
- * neighbours are far apart.
- */
+/** Coprime with every key count used here, so stepping by it visits each key once, in scattered order. */
 const STEP = 7_368_787
 
 function key(number: number): Uint8Array {
@@ -92,7 +85,7 @@ async function open(directory: string): Promise<Bench> {
   return { engine, store: openStore(engine, SPACE), relief }
 }
 
-/** Returns a function that gives the rates of `count` operations since this call. */
+/** Returns a function that formats the rate of `count` operations since this call. */
 function stopwatch(): (count: number) => string {
   const processor = processorMs()
   const began = performance.now()
@@ -100,7 +93,7 @@ function stopwatch(): (count: number) => string {
   return (count) => `${rate(count, processorMs() - processor)} (by the clock ${rate(count, performance.now() - began)})`
 }
 
-/** Applies puts in batches, and waits for the disk if the engine asks for it. */
+/** Applies puts in batches, honouring the engine's backpressure. */
 async function puts(
   { engine, store, relief }: Bench,
   count: number,
@@ -118,7 +111,7 @@ async function puts(
   }
 }
 
-/** Reads one range like the server. Returns the response and the time of the longest step. */
+/** Reads a range in time slices, as the server does. Returns the response and the longest slice. */
 function read(store: MvccStore, request: RangeRequest): { readonly body: Uint8Array; readonly longestMs: number } {
   const cursor = store.read(request)
   let longestMs = 0
@@ -200,7 +193,7 @@ async function change(bench: Bench, keys: number): Promise<void> {
   console.log(`puts of 256 bytes to random keys: ${rates(count)}`)
 }
 
-/** Compacts the store and removes the hidden versions, like a server. */
+/** Compacts the store and deletes the old versions, as a server does. */
 async function compact(bench: Bench, keys: number): Promise<void> {
   const { engine, store, relief } = bench
   const value = new Uint8Array(100).fill(120)

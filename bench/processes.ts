@@ -1,4 +1,4 @@
-/** Runs clusters as real processes for the benchmarks: Skein by its own command, and etcd from Debian's package. */
+/** Runs Skein and Debian's etcd as clusters of real processes for the benchmarks. */
 import type { ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
@@ -13,28 +13,26 @@ export type Cluster = {
   readonly name: string
   readonly endpoints: readonly string[]
   readonly pids: readonly number[]
-  /** The directory that has the data of all servers. */
+  /** The data directory of all servers. */
   readonly directory: string
-  /** Sends SIGKILL, and resolves when the process has ended. */
+  /** Sends SIGKILL and waits for the process to exit. */
   kill(index: number): Promise<void>
-  /** Starts the server again with its data, and resolves when it says that it is healthy. */
+  /** Restarts the server with its data and waits until it is healthy. */
   start(index: number): Promise<void>
   /** Saves a snapshot of one server to a file, with the system's own command. */
   saveSnapshot(index: number, file: string): Promise<void>
   stop(): Promise<void>
 }
 
-/** The command of this version. */
+/** The path of this build's CLI. */
 export const SKEIN: string = fileURLToPath(new URL('../src/cli/main.js', import.meta.url))
 
-/** Returns the processor time that the cluster's processes have used so far. */
+/** The total CPU time of the cluster's processes so far. */
 export function cpuMs(cluster: Cluster): number {
   return cluster.pids.reduce((sum, pid) => sum + spentMs(pid), 0)
 }
 
-/**
- * `cli` is the command of the version to run. The default is this version. `more` are further options of each server.
- */
+/** `cli` is the CLI of the version to run, by default this one. `more` are extra server flags. */
 export async function startSkein(count: number, cli: string = SKEIN, more: readonly string[] = []): Promise<Cluster> {
   const directory = makeDirectory('skein-bench-')
   const keyFile = join(directory, 'cluster-key')
@@ -139,7 +137,7 @@ async function ready(
     },
     kill: (index) => killProcess(children[index] as ChildProcess),
     async start(index) {
-      // A benchmark that has exceeded its time limit may still be running. It must not start anything new.
+      // A benchmark that has timed out may still be running, and must not start anything new.
       if (isStopped) throw new Error(`${name} is stopped`)
       children[index] = start(index)
       await untilHealthy([endpoints[index] as string])

@@ -1,7 +1,7 @@
-/** Reads processor time, so that other work on the machine does not count in measurements of one thread. */
+/** Reads thread CPU time, so that other load on the machine does not affect single-threaded benchmarks. */
 import { readFileSync } from 'node:fs'
 
-/** Returns the processor time of the main thread, or the elapsed time if the system does not tell it. */
+/** The main thread's CPU time, or wall time if the OS does not report it. */
 export function processorMs(): number {
   try {
     return Number(readFileSync(`/proc/self/task/${process.pid}/schedstat`, 'latin1').split(' ')[0]) / 1e6

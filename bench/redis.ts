@@ -1,4 +1,4 @@
-/** Starts Debian's redis-server for benchmarks, as one process that writes every command to disk before it answers. */
+/** Starts one Debian redis-server for benchmarks, with `appendfsync always`. */
 import { Redis } from 'ioredis'
 import { freePorts } from '../src/platform/world/node/index.ts'
 import { killProcess, makeDirectory, removeDirectory, startProcess } from './leftovers.ts'
@@ -33,7 +33,7 @@ export async function startRedis(): Promise<RedisServer> {
     removeDirectory(directory)
   }
   const client = new Redis(port, '127.0.0.1', { retryStrategy: () => 50, maxRetriesPerRequest: 200 })
-  // The server may not listen yet, and the client reports every attempt that fails.
+  // Ignore connection errors while the server starts.
   client.on('error', () => undefined)
   try {
     await client.ping()

@@ -1,7 +1,6 @@
 /**
- * Measures how many writes a second a cluster can take if each server has a processor of its own. The real code of the
- * servers runs in the lab, in simulated time. Each byte that a server receives there keeps its processor busy for a
- * while, and later messages have to wait.
+ * Simulates write throughput with a dedicated CPU per server. Real server code runs in virtual time; each received byte
+ * costs the server a fixed CPU time, which delays later messages.
  */
 import { connectClient } from '../src/client/index.ts'
 import { createSimCluster, createSimulation } from '../src/lab/index.ts'
@@ -10,7 +9,7 @@ import type { Layout } from './layouts.ts'
 
 /** The number of concurrent writes in each space, which is enough to keep the servers busy. */
 const WIDTH = 24
-/** In this time servers connect, and the leaders of new spaces are distributed over the servers. */
+/** Time for servers to connect and for the leaders of new spaces to rebalance. */
 const SETTLE_MS = 5_000
 const WARM_MS = 100
 const MEASURED_MS = 200
@@ -18,7 +17,7 @@ const MEASURED_MS = 200
 /** Returns the number of acknowledged writes a second, with as many groups as servers. */
 export async function simulateWrites(layout: Layout, count: number, msPerByte: number, value: string): Promise<number> {
   const names = Array.from({ length: count }, (_, i) => `S${i + 1}`)
-  /** The bytes that each server has received in its present turn. */
+  /** The bytes that each server has received in its current event-loop turn. */
   const receivedBytes = new Map(names.map((name) => [name, 0]))
   let isBusy = false
   const simulation = createSimulation({

@@ -1,8 +1,7 @@
 /**
- * `npm run bench -- scaling` measures what more servers bring, with as many spaces as servers and with Skein's own
- * placement. `-- wide servers` does the same with one wide space that has as many parts. Real processes show what a
- * write costs each server in bytes and processor time. They share this machine, so the number of writes a second that
- * servers with their own processors could take is simulated (scaling-simulated.ts).
+ * `npm run bench -- scaling` measures scale-out with one space per server; `-- wide servers` uses one shard per server
+ * instead. Real processes give the bytes and CPU time per write. They share one machine, so throughput with dedicated
+ * CPUs is simulated (scaling-simulated.ts).
  */
 import { connectClient } from '../src/client/index.ts'
 import { openNodeWorld } from '../src/platform/world/node/index.ts'
@@ -16,18 +15,15 @@ import { simulateWrites } from './scaling-simulated.ts'
 export const SIZES: readonly number[] = [3, 6, 9, 12]
 const VALUE = 'v'.repeat(1_000)
 const FEW_WRITES = 2_000
-/**
- * So many servers on one machine are sometimes silent for a second, and an election in between would cost all of
- * them time.
- */
+/** A long election timeout: many servers on one machine can stall for a second, and elections would skew results. */
 const PATIENT = ['--election-timeout-ms', '5000'] as const
-/** The number of writes in each space that only warm up the servers. */
+/** Warm-up writes per space. */
 const WARMING_WRITES = 300
 /** The number of concurrent writes in each space. */
 const WIDTH = 8
-/** After this time everything that was written is on the disks of all copies. */
+/** Time for all writes to reach the disks of all replicas. */
 const REST_MS = 3_000
-/** The costs of the writes for each server. */
+/** The cost of the writes, per server. */
 type Costs = { readonly storedBytes: number[]; readonly receivedBytes: number[]; readonly processorMs: number[] }
 
 /** Measures clusters with these numbers of servers. */
@@ -37,7 +33,7 @@ export async function benchScaling(layout: Layout, writes: number, sizes: readon
   console.log('        a write, at the server with the most          all   simulated         other')
   console.log(row(['servers', 'stored, B', 'received, B', 'processor, µs', 'µs', 'writes/s', 'programs, %']))
   let msPerByte: number | undefined
-  // What a received byte costs three servers is needed for each row.
+  // Always measure three servers first: every row needs their CPU cost per received byte.
   for (const count of sizes[0] === SIZES[0] ? sizes : [SIZES[0] as number, ...sizes]) {
     const share = othersShare()
     const { storedBytes, receivedBytes, processorMs } = await measure(layout, count, writes)

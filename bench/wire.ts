@@ -1,7 +1,7 @@
 /**
- * Measures the speed of gRPC by a unary call with a small message and a constant answer: (1) between two state machines
- * in one thread, (2) by h2load against Skein's port, and (3) by h2load against node:http2 with the same answers. (2)
- * and (3) take turns, so that other work on the machine affects both.
+ * Measures unary gRPC throughput with a small message and a constant response: (1) between two state machines in one
+ * thread, (2) with h2load against Skein's listener, and (3) with h2load against node:http2. (2) and (3) alternate, so
+ * that noise affects both.
  *
  * node dist/bench/wire.js [REQUESTS]
  */

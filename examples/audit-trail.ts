@@ -1,6 +1,6 @@
 /**
- * An audit trail that its administrator cannot change unnoticed. The auditor runs a notary, which signs every entry, and
- * the customer keeps the proof of one. The administrator rules the cluster, and writes the trail anew with another past.
+ * A tamper-evident audit log. The auditor runs a notary that signs every entry, and the customer keeps an inclusion
+ * proof. The administrator, who controls the cluster, rewrites the log and is caught.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -17,7 +17,7 @@ import { endpoints } from './endpoints.ts'
 const space = 'example-audit'
 const client = Skein.connect({ endpoints })
 const trail = client.space(space)
-// A proof shows hashes of other entries. The salt keeps anybody from guessing what is in them.
+// A proof reveals hashes of other entries. The salt prevents guessing their content.
 const entries = ['ann may pay 100', 'bob may pay 100', 'eve has left'].map((what) => `${what} (${randomUUID()})`)
 
 async function write(list: readonly string[]): Promise<number[]> {
@@ -41,7 +41,7 @@ const change = { key: 'entry/1', value: entries[1], revision: revisions[1] ?? 0 
 const proof = await openNotary({ url, key }).prove(change)
 console.log(`customer: has a proof of ${JSON.stringify(change.value?.slice(0, 15))}`)
 
-// The administrator writes the same entries at the same revisions, except for one.
+// The administrator rewrites the log at the same revisions, changing one entry.
 await client.spaces.delete(space)
 await write(entries.with(1, 'bob may pay 900'))
 console.log(`administrator: the trail says "${new TextDecoder().decode((await trail.get('entry/1'))?.value)}"`)

@@ -1,6 +1,6 @@
 /**
- * Transfers money between accounts. No money is ever lost, however many transfers run at the same time and whatever
- * fails.
+ * Transfers money between accounts with optimistic transactions. The total is preserved under any concurrency or
+ * failure.
  */
 import { codecs, Skein } from 'skein'
 import { endpoints } from './endpoints.ts'
@@ -21,7 +21,7 @@ async function transfer(from: string, to: string, amount: number): Promise<boole
       .if(balances.when(from).unchangedSince(payer), balances.when(to).unchangedSince(payee))
       .do(balances.op.put(from, payer.value - amount), balances.op.put(to, payee.value + amount))
       .commit()
-    // If another transfer was faster, this one tries again with the new balances.
+    // On a conflict with another transfer, retry with the new balances.
     if (succeeded) return true
   }
 }

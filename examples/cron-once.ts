@@ -1,6 +1,4 @@
-/**
- * A periodic task in a fleet. Every machine runs this code. Each tick becomes one job, and only one machine does it.
- */
+/** A distributed cron job. Every machine runs this code, but each tick creates one job that only one machine runs. */
 import { codecs, Skein } from 'skein/client'
 import { endpoints } from './endpoints.ts'
 

@@ -1,4 +1,6 @@
-/** An application's own server lets the devices of its people read and write, here the phones of Ann and Bob. */
+/**
+ * Offline sync through an application's own server, which authorises its users' devices: here Ann's and Bob's phones.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -14,7 +16,7 @@ await using client = Skein.connect({ endpoints })
 const existing = await client.spaces.list()
 if (existing.every(({ name }) => name !== SPACE)) await client.spaces.create(SPACE, { kind: 'available' })
 
-// A real application knows the person by a session. This one believes what a header says.
+// A real application would authenticate the user by a session. This one trusts a header.
 const devices = serveDevices(client.space(SPACE, { kind: 'available' }), {
   allow({ headers: { 'x-person': person } }) {
     return typeof person === 'string' ? { person, write: [`user/${person}/`, 'team/'] } : undefined

@@ -1,4 +1,4 @@
-/** A web application with an embedded server of Skein, so that it needs no other process. This one uses Hono. */
+/** A Hono web application with an embedded Skein server, so that it needs no other process. */
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -34,7 +34,7 @@ for (let i = 0; i < 3; i++) console.log(await (await fetch(`${site}/visits/home`
 await fetch(`${site}/notes/today`, { method: 'PUT', body: 'buy milk' })
 console.log(await (await fetch(`${site}/notes/today`)).text())
 
-// A real application would go on. This example ends here.
+// A real application would keep running.
 http.close()
 await server.stop()
 rmSync(dataDirectory, { recursive: true })

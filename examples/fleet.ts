@@ -1,7 +1,7 @@
 /**
- * A shop that can run in any number of instances. They share sessions, a rate limit, settings that can change at any
- * time, a queue that sends mails, and a report that only one of them makes. `test/docs/fleet.long.test.ts` crashes instances
- * in the simulator and kills real servers: no order is lost, and none is confirmed twice.
+ * A shop that scales to any number of instances. They share sessions, a rate limit, live settings, a mail queue and a
+ * cron job. `test/fleet.long.test.ts` crashes instances in the simulator and kills real servers: no order is lost or
+ * confirmed twice.
  */
 import { Hono } from 'hono'
 import { type Client, codecs, Skein, type Worker } from 'skein/client'
@@ -39,7 +39,7 @@ export async function openShop(instance: string, client: Client): Promise<Shop> 
     if (!allowed)
       return context.text('too many requests', 429, { 'retry-after': String(Math.ceil(retryAfterMs / 1_000)) })
     if (session === undefined) return context.text('please log in', 401)
-    // This call costs nothing as long as the session has most of its time left.
+    // `touch` is free while the session has most of its TTL left.
     await sessions.touch(id, SESSION_SECONDS)
     context.set('session', session.value)
     return next()
@@ -53,7 +53,7 @@ export async function openShop(instance: string, client: Client): Promise<Shop> 
   app.put('/shop/orders/:id', async (context) => {
     const id = context.req.param('id')
     const { user } = context.get('session')
-    // Order and mail are stored together or not at all, even if the customer sends the order several times.
+    // The order and its mail job are stored atomically, and only once even if the customer retries.
     const { succeeded } = await client
       .txn()
       .if(orders.when(id).missing())
@@ -65,8 +65,8 @@ export async function openShop(instance: string, client: Client): Promise<Shop> 
     return context.text(succeeded ? 'ordered' : 'ordered before')
   })
 
-  // What the function returns is written in the transaction that ends the job. So a mail is noted once, even if two
-  // instances had the job.
+  // The returned write commits atomically with the job's completion, so a mail is recorded once even if two instances
+  // ran the job.
   const worker: Worker = mails.work(
     async (job) => sent.op.put(`${job.value.about}/${job.token}`, `${instance} to ${job.value.to}`),
     { concurrency: 5, ttlSeconds: 5 },

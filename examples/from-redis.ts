@@ -1,6 +1,6 @@
 /**
- * Runs `skein import redis` with settings from the environment: it copies the keys with PREFIX at REDIS_URL to Skein,
- * and keeps what the application has written there since. Arguments such as --dry-run are passed on.
+ * Runs `skein import redis` with settings from the environment: copies the keys with PREFIX from REDIS_URL to Skein,
+ * without overwriting existing keys. Arguments such as --dry-run are passed on.
  */
 import { runCommandLine } from '../src/cli/index.ts'
 import { endpoints } from './endpoints.ts'

@@ -1,14 +1,14 @@
 /**
- * Generals who must all attack or all retreat, while one of them lies. Each lieutenant gets the commander's order,
- * tells the others what it heard, and does what most say. This program tries every lie that the liar could tell. Three
- * generals can be led astray, four cannot (Lamport, Shostak and Pease, "The Byzantine Generals Problem", 1982).
+ * The Byzantine generals problem: all must attack or all retreat, while one is a traitor. Each lieutenant relays the
+ * commander's order to the others and follows the majority. This program tries every possible lie: three generals can
+ * be misled, four cannot (Lamport, Shostak and Pease, "The Byzantine Generals Problem", 1982).
  */
 type Order = 'attack' | 'retreat'
 
 const ORDERS: readonly Order[] = ['attack', 'retreat']
 const COMMANDER = 0
 
-/** Returns what each lieutenant does. `lie` is asked for every message that the liar sends. */
+/** Returns each lieutenant's decision. `lie` supplies every message that the traitor sends. */
 function decide(generals: number, liar: number, lie: (to: number, about: number) => Order): Order[] {
   const lieutenants = Array.from({ length: generals - 1 }, (_, i) => i + 1)
   const heard = (by: number): Order => (liar === COMMANDER ? lie(by, COMMANDER) : 'attack')
@@ -16,12 +16,12 @@ function decide(generals: number, liar: number, lie: (to: number, about: number)
     const others = lieutenants.filter((other) => other !== self)
     const told = others.map((other) => (other === liar ? lie(self, other) : heard(other)))
     const votes = [heard(self), ...told].filter((order) => order === 'attack').length
-    // Without a majority they retreat, which all of them have agreed on before.
+    // Without a majority, the agreed default is to retreat.
     return votes > (generals - 1) / 2 ? 'attack' : 'retreat'
   })
 }
 
-/** Returns the first lie after which honest lieutenants differ, or disobey an honest commander. */
+/** Returns the first lie that makes honest lieutenants disagree, or disobey an honest commander. */
 function find(generals: number): string | undefined {
   for (let liar = 0; liar < generals; liar++) {
     for (let lies = 0; lies < 2 ** generals; lies++) {

@@ -1,4 +1,4 @@
-/** Any free worker takes the next job. Each job leaves its result exactly once, even if a worker is lost. */
+/** A job queue with competing workers. Each job's result is written exactly once, even if a worker crashes. */
 import { codecs, Skein } from 'skein'
 import { endpoints } from './endpoints.ts'
 
@@ -15,7 +15,7 @@ async function worker(name: string): Promise<void> {
   const queue = own.queue('example-mails', codecs.json<Mail>())
   for (let job = await queue.tryTake(); job !== undefined; job = await queue.tryTake()) {
     try {
-      // One transaction writes the result and ends the job. So a worker that was paused for too long writes nothing.
+      // One transaction writes the result and completes the job, so a worker whose lease expired writes nothing.
       await job.complete(sent.op.put(job.value.to, name))
     } catch (error) {
       // The job belongs to another worker now.

@@ -1,7 +1,7 @@
 /**
- * Workers that crash in the middle of a job: first with a mistake, then repaired. The code uses Skein as in production,
- * and the lab supplies the cluster. If a worker is lost, its job is given to another one. So the result of a job must
- * be written in the same transaction that ends it.
+ * Simulates workers that crash mid-job, first with a bug and then fixed. A crashed worker's job is redelivered, so its
+ * result must be written in the transaction that completes it. The code uses Skein as in production; the lab supplies
+ * the cluster.
  */
 import { codecs, Skein } from 'skein'
 import { lab, type Scene } from 'skein/lab'

@@ -1,11 +1,11 @@
 /**
- * A lock service: first with a mistake, then repaired. The lock is granted for 300 ms at a time, and a write of its
- * holder may take longer. Only a storage that compares the numbers of the locks keeps the writes in order.
+ * Simulates a lock service, first with a bug and then fixed. A lock lasts 300 ms, but its holder's write may take
+ * longer. Only storage that checks fencing tokens keeps the writes in order.
  */
 import { createServer } from 'node:http'
 import { lab, type Scene } from 'skein/lab'
 
-/** Grants the lock with the next number, if nobody has it. */
+/** Grants the lock, if it is free, with the next fencing token. */
 function lockService(): void {
   let token = 0
   let freeAt = 0
@@ -17,7 +17,7 @@ function lockService(): void {
   }).listen(80)
 }
 
-/** With `isFenced`, it refuses writes with an older number than it has seen. `taken` are the accepted ones. */
+/** With `isFenced`, rejects writes with a stale fencing token. `taken` records the accepted tokens. */
 const storage = (isFenced: boolean, taken: number[]) => (): void => {
   createServer((request, response) => {
     const token = Number(request.url?.slice(1))

@@ -1,7 +1,7 @@
 /**
- * Paxos: a register on three servers that needs no leader, right and with four famous mistakes. A client that changes
- * the value first asks a majority to promise that it will refuse older attempts, and hears the newest value that any of
- * them has accepted. Then it asks a majority to accept what it makes of that value.
+ * A leaderless Paxos register on three servers, correct and with four classic bugs. In the prepare phase, a client gets
+ * a majority to promise to reject lower ballots and learns the latest accepted value. In the accept phase, it asks a
+ * majority to accept the updated value.
  */
 import { createServer } from 'node:http'
 import { lab, type Scene } from 'skein/lab'
@@ -20,7 +20,7 @@ type Answer = State & { isGiven: boolean }
 const SERVERS = ['s1', 's2', 's3']
 const EMPTY: State = { promised: 0, ballot: 0, value: 0 }
 
-/** `disk` outlives a crash of the process. */
+/** `disk` survives a crash of the process. */
 const server = (disk: State, mistake?: Mistake) => (): void => {
   const state = mistake === 'a crash takes what was promised' ? { ...EMPTY } : disk
   const answer = (text: string): string => {
@@ -36,9 +36,7 @@ const server = (disk: State, mistake?: Mistake) => (): void => {
   }).listen(80)
 }
 
-/**
- * Each client counts attempts of its own. The last digit is its number, so that no two clients have the same ballot.
- */
+/** A ballot's last digit is the client's number, so that ballots are unique. */
 function client(number: number, mistake?: Mistake): (change: (was: number) => number) => Promise<number> {
   let ballot = number
   const majority = async (message: Message): Promise<Answer[]> => {
@@ -53,7 +51,7 @@ function client(number: number, mistake?: Mistake): (change: (was: number) => nu
     await Promise.any(SERVERS.map(ask))
     return given.slice(0, 2)
   }
-  /** Nothing is lost if no majority promises, so the client tries again at once, above the ballots that it was told. */
+  /** A failed prepare is safe to retry at once, with a ballot above those that the servers reported. */
   const prepare = async (tries: number): Promise<{ attempt: number; promises: Answer[] }> => {
     const attempt = (ballot += 10)
     return majority({ ballot: attempt }).then(

@@ -1,13 +1,13 @@
 /**
- * A cache in front of a database: first with a mistake, then repaired. A read and a write may run at the same time, and
- * the answer to the read may arrive last. The cache would then go back to the old value, unless it compares versions.
+ * Simulates a cache in front of a database, first with a bug and then fixed. If a read's response arrives after that of
+ * a concurrent write, the cache reverts to the stale value unless it compares versions.
  */
 import { createServer } from 'node:http'
 import { lab, type Scene } from 'skein/lab'
 
 type Entry = { version: number; value: string }
 
-/** Answers with its value. If the address contains a new value, that is stored first. */
+/** Returns the stored value, after storing the new one if the URL contains one. */
 function database(): void {
   let entry: Entry = { version: 0, value: 'nothing' }
   createServer((request, response) => {
@@ -19,7 +19,7 @@ function database(): void {
 
 const ask = async (value = ''): Promise<Entry> => (await fetch(`http://database/${value}`)).json() as Promise<Entry>
 
-/** Keeps an answer for 5 ms. */
+/** Caches a value for 5 ms. */
 function cache(comparesVersions: boolean): { read: () => Promise<string>; write: (value: string) => Promise<void> } {
   let known: Entry = { version: -1, value: '' }
   let freshUntil = 0

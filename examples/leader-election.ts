@@ -1,7 +1,4 @@
-/**
- * One of several workers leads. If it ends for any reason, another one takes over. A worker stops its work when it
- * loses the leadership.
- */
+/** Leader election among workers, with failover. A worker stops working when it loses leadership. */
 import { codecs, Skein } from 'skein'
 import { endpoints } from './endpoints.ts'
 
@@ -10,7 +7,7 @@ async function worker(name: string, rounds: number): Promise<void> {
   const leadership = await client.election('example/workers').campaign(name, { ttlSeconds: 5 })
   console.log(`${name} leads, with token ${leadership.token}`)
   for (let i = 0; i < rounds && !leadership.signal.aborted; i++) {
-    // The work is a transaction with the condition `held`, so a leader that was paused for too long changes nothing.
+    // The transaction is fenced by `held`, so a deposed leader changes nothing.
     await client
       .txn()
       .if(leadership.held)

@@ -1,4 +1,4 @@
-/** A configuration that every process reads at its start and then follows. It misses no change and needs no restart. */
+/** Live configuration: each process reads it at startup and then watches it, without missing a change. */
 import { codecs, Skein } from 'skein'
 import { endpoints } from './endpoints.ts'
 
@@ -9,13 +9,12 @@ const settings = client.with({ codec: codecs.json<Config>(), prefix: 'config/' }
 await settings.put('web', { greeting: 'hello', limit: 10 })
 
 async function application(name: string, until: (config: Config) => boolean): Promise<void> {
-  // This reads one key, and also tells the revision at which it was read.
+  // Reads one key as a scan, which also reports the revision of the read.
   const scan = settings.scan({ from: 'web', to: 'web\0' })
   const [first] = await scan.all()
   let config = first?.value ?? { greeting: 'default', limit: 1 }
   console.log(`${name} begins with ${config.greeting}, ${config.limit}`)
-  // The watch begins with the next revision after that, so it misses nothing. (The revision of the last change may have
-  // been compacted already.)
+  // Watch from just after the read's revision, to miss nothing. The key's own revision may already be compacted.
   for await (const { events } of settings.watch({ key: 'web', startRevision: (scan.revision ?? 0) + 1 })) {
     for (const { type, entry } of events) {
       if (type === 'put') config = entry.value

@@ -1,13 +1,11 @@
 /**
- * A lock alone does not protect anything. Its holder may be paused (by garbage collection, a stopped process or a slow
- * disk), and meanwhile its lease may expire and another client may get the lock. It is wrong to write only because one
- * had the lock. The right way is to send the lock's fencing token with each write, and to refuse writes with an older
- * token than the storage has seen.
+ * Why locks need fencing tokens. A holder may pause (GC, SIGSTOP, a slow disk) while its lease expires and another
+ * client takes the lock. So send the fencing token with each write, and let the storage reject stale tokens.
  */
 import { Skein } from 'skein'
 import { endpoints } from './endpoints.ts'
 
-/** The thing that the lock protects, such as a file server or a database. It is outside of Skein. */
+/** The external resource that the lock protects, such as a file server or a database. */
 class Storage {
   content = ''
   private newest = 0
@@ -26,11 +24,11 @@ async function pausedWhileHolding(storage: Storage, write: (content: string, tok
   await using slow = Skein.connect({ endpoints })
   await using quick = Skein.connect({ endpoints })
   const first = await slow.lock('example/file', { ttlSeconds: 5 })
-  // The holder is paused here: its lease ends, and it does not notice.
+  // The holder pauses here, and does not notice that its lease expires.
   await quick.revokeLease(first.lease)
   const second = await quick.lock('example/file', { ttlSeconds: 5 })
   write('what bob wrote under his lock', second.token)
-  // The first holder continues where it was interrupted.
+  // The first holder resumes.
   write('what ann wrote, too late', first.token)
   await second.release()
   console.log(`the file has ${JSON.stringify(storage.content)}`)

@@ -1,11 +1,10 @@
 /**
- * A store for `express-session` that has its sessions in two others while an application changes from one to the other.
- * A session is found in either, and moves to the `home` of the instance that is asked. So instances with different
- * homes can run side by side:
+ * An `express-session` store for migrating between two stores. It finds a session in either and moves it to this
+ * instance's `home`, so instances with different homes can run side by side:
  *
  * 1. `home: redis, away: skein` on all instances. Nothing moves yet.
- * 2. `home: skein, away: redis`, instance by instance. Nobody is logged out meanwhile.
- * 3. After the longest time that a session may last, the store of Skein alone.
+ * 2. `home: skein, away: redis`, one instance at a time. No user is logged out.
+ * 3. After the maximum session lifetime, Skein's store alone.
  */
 import session from 'express-session'
 
@@ -35,7 +34,7 @@ export class MovingSessions extends session.Store {
     else this.#home.touch(id, data, done)
   }
 
-  /** Whoever logs out is out in both. */
+  /** Logging out deletes the session from both stores. */
   override destroy(id: string, done?: (error?: unknown) => void): void {
     this.#away.destroy(id, (error) =>
       error === undefined || error === null ? this.#home.destroy(id, done) : done?.(error),
@@ -46,9 +45,9 @@ export class MovingSessions extends session.Store {
     const here = await read(this.#home, id)
     if (here !== null) return here
     const there = await read(this.#away, id)
-    // Another instance may have moved it here between the two reads.
+    // Another instance may have moved the session here between the two reads.
     if (there === null) return read(this.#home, id)
-    // It is written before it is deleted, so an instance that asks meanwhile finds it.
+    // Write before deleting, so that a concurrent read finds the session.
     await new Promise<void>((resolve, reject) => {
       this.#home.set(id, there, (error: unknown) => (error ? reject(error) : resolve()))
     })

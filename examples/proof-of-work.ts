@@ -1,16 +1,13 @@
 /**
- * A register for strangers. Nobody knows who takes part, and one person can appear under a thousand names, so votes
- * cannot be counted. Instead, whoever adds a page has to find a number that makes the page's hash small, and the
- * history with the most work in it counts. To change an old page, somebody must do its work again, and that of all
- * later pages, faster than everybody else.
+ * A proof-of-work ledger. With anonymous participants, voting is open to Sybil attacks. Instead, each page (block)
+ * needs a nonce that makes its hash small, and the chain with the most work wins. Changing an old page means redoing
+ * its work and that of all later pages, faster than everyone else.
  */
 import { createHash } from 'node:crypto'
 
 type Page = { readonly before: string; readonly text: string; readonly number: number }
 
-/**
- * A hash must begin with so many zeros. Each more makes a page 16 times as much work, and checking it stays one hash.
- */
+/** The difficulty: leading hex zeros of a hash. Each one multiplies the work by 16, but verifying stays one hash. */
 const ZEROS = 4
 
 const hashOf = ({ before, text, number }: Page): string =>
@@ -36,9 +33,9 @@ console.log(`3 pages took ${tries} hashes, and checking them takes 3: ${isRight(
 const changed = pages.with(1, { ...(pages[1] as Page), text: 'ann gives bob 9' })
 console.log(`with a changed page: ${isRight(changed) ? 'right' : 'wrong'}`)
 
-/** How often somebody with this share of all computers overtakes the others, who are `behind` pages ahead. */
+/** The probability that an attacker with this share of the hash power catches up from `behind` pages back. */
 function overtakes(share: number, behind: number): number {
-  // Whoever is far enough behind never catches up. The chance of one step is the relation of the two shares.
+  // Gambler's ruin: the chance of gaining one page is the ratio of the two shares.
   return share >= 0.5 ? 1 : (share / (1 - share)) ** behind
 }
 for (const share of [0.1, 0.3, 0.5]) {

@@ -1,4 +1,4 @@
-/** Allows a limited number of calls in a minute, for all processes together. */
+/** A rate limit shared by all processes. */
 import { Skein } from 'skein/client'
 import { endpoints } from './endpoints.ts'
 

@@ -1,4 +1,4 @@
-/** Instances announce themselves with a lease, so one that dies disappears from the list that callers follow. */
+/** Service discovery: instances register with a lease, so a dead one drops out of the list that callers watch. */
 import { once } from 'node:events'
 import { codecs, Skein } from 'skein'
 import { endpoints } from './endpoints.ts'
@@ -20,7 +20,7 @@ async function announce(name: string, address: string): Promise<{ leave(): Promi
       const next = AbortSignal.any([lease.signal, leaving.signal])
       if (!next.aborted) await once(next, 'abort')
       if (leaving.signal.aborted) return lease.revoke()
-      // The lease has expired during a long network failure, so the instance announces itself again.
+      // The lease expired during a long network failure, so register again.
       lease = await register().catch(() => lease)
     }
   })()

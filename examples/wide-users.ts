@@ -1,6 +1,6 @@
 /**
- * Everything about a user is in one folder of a wide space: the profile, the orders, and an index that finds orders by
- * what they are for. An order and its place in the index change in one transaction, so that they always fit.
+ * A sharded space with the user as partition key, covering the profile, the orders and a secondary index. An order and
+ * its index entry change in one transaction, so they stay consistent.
  */
 import { Skein } from 'skein/client'
 import { endpoints } from './endpoints.ts'
@@ -21,7 +21,7 @@ async function order(user: string, number: number, thing: string): Promise<boole
   return succeeded
 }
 
-/** Returns the numbers of a user's orders for this thing. The index answers it without reading any order. */
+/** Looks up a user's order numbers for an item in the index, without reading the orders. */
 async function ordersFor(user: string, thing: string): Promise<readonly string[]> {
   const prefix = `${user}/by-thing/${thing}/`
   const found = await users.scan({ prefix, keysOnly: true }).all()
@@ -35,7 +35,7 @@ await order('zoe', 1, 'book')
 console.log('ann has ordered books with', (await ordersFor('ann', 'book')).join(' and '))
 console.log('number 3 again:', await order('ann', 3, 'pen'))
 
-// Both users are in different parts. A scan reads all parts in the order of keys.
+// The two users are in different shards. A scan reads all shards in key order.
 for await (const { key, value } of users.scan()) if (key.includes('/orders/')) console.log(key, value)
 
 await client.spaces.delete(name)

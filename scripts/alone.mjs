@@ -1,15 +1,12 @@
-// Lets one build at a time write into a folder. The others wait for it. The lock is the one of data directories: it ends with its
-// process, however that ends, so that no file has to be deleted by hand after a crash.
+// A build lock, so that only one build at a time writes to a folder. It is the lock that data directories use: it is
+// released when its process exits, so a crash leaves no stale lock.
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 
 const LOOK_MS = 200
 
-/**
- * Resolves once no other process is alone in the folder, with a function that lets the next one begin. `root` is the checkout. `told` is
- * called if it has to wait.
- */
+/** Locks `folder` and returns the release function. `root` is the checkout; `told` is called if it must wait. */
 export async function beAlone(root, folder, told = () => undefined) {
   const lockByNames = await loadLock(root)
   mkdirSync(folder, { recursive: true })

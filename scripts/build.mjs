@@ -1,8 +1,8 @@
-// Compiles everything if anything has changed since the last build, first removing outputs whose source is gone, so
-// that a deleted test never runs on. `--force` compiles in any case.
+// Builds the project if anything has changed, or always with `--force`. It first removes outputs whose source is gone,
+// so that deleted tests stop running.
 //
-// npm runs it as `prepack` (`--install`) and as `prepare` (`--for-npm`): without them a package made from a fresh clone,
-// or installed from a Git repository, would have no code in it.
+// npm runs it as `prepack` (`--install`) and `prepare` (`--for-npm`); otherwise a package from a fresh clone or a Git
+// URL would contain no code.
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
@@ -14,7 +14,7 @@ const dist = join(root, 'dist')
 const stamp = join(dist, '.built')
 const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
 
-/** Folders count too: they change when a file comes or goes. */
+/** Folders count too: their mtime changes when a file is added or removed. */
 function isNewer(path, than) {
   const stats = statSync(path)
   if (stats.mtimeMs >= than) return true
@@ -38,7 +38,7 @@ function isFresh() {
   return !inputs.map((name) => join(root, name)).some((path) => existsSync(path) && isNewer(path, built))
 }
 
-/** Whether each source has its output. */
+/** Whether every source file has been compiled. */
 function isWhole() {
   return ['src', 'test', 'bench', 'examples'].every((folder) =>
     readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
@@ -52,18 +52,18 @@ function hasPackages() {
 }
 
 /**
- * `npm ci --omit=dev` in this checkout leaves them out on purpose. `npm install ../skein` elsewhere, and any global
- * installation, wants the package.
+ * `npm ci --omit=dev` in this checkout omits dev dependencies on purpose. `npm install ../skein` elsewhere, or a global
+ * install, needs a build.
  */
 function areLeftOutOnPurpose() {
   const { INIT_CWD: startedIn, npm_config_global: isGlobal } = process.env
   return isGlobal !== 'true' && startedIn !== undefined && !relative(root, startedIn).startsWith('..')
 }
 
-/** The options undo what npm hands down from the command that it runs, such as `npm pack --dry-run`. */
+/** The options override flags inherited from the outer npm command, such as `npm pack --dry-run`. */
 function installPackages() {
   const options = ['--include=dev', '--no-dry-run', '--no-global', '--no-package-lock-only', '--no-save', '--no-audit']
-  // The output of `npm pack` is the name of a file, so that of the installation goes to stderr.
+  // `npm pack` prints a file name on stdout, so send the installation's output to stderr.
   spawnSync('npm', ['install', ...options], { cwd: root, stdio: ['ignore', 2, 2], shell: process.platform === 'win32' })
 }
 
@@ -76,8 +76,8 @@ if (!hasPackages()) {
   }
 }
 /**
- * The library for what cannot load modules, which is jest on most versions of Node.js; Node.js itself takes the modules, also
- * for `require`. `skein` and its parts such as `skein/client` are one file, so that all speak of the same classes.
+ * The CommonJS build, for jest, which cannot load ES modules on most Node.js versions. Node.js itself uses the ES
+ * modules, even for `require`. All entry points share one bundle, so that they share class identity.
  */
 function buildCommonJs(buildSync) {
   const from = join(dist, 'src')
@@ -105,7 +105,7 @@ function buildCommonJs(buildSync) {
       js: "const fileUrl = require('node:url').pathToFileURL(__filename).href, nodeUtil = require('node:util')",
     },
   })
-  // Browsers have no modules of Node.js, so pages that are bundled from CommonJS get files of their own.
+  // Browsers lack Node.js built-ins, so CommonJS bundlers get separate browser builds.
   for (const [entry, outfile] of [
     ['edge-web.js', 'edge-web.cjs'],
     ['proof.js', 'proof-web.cjs'],
@@ -126,7 +126,7 @@ function buildCommonJs(buildSync) {
   writeFileSync(join(from, 'server-thread.js'), "import './server/embedded/server-thread.js'\n")
 }
 
-/** What applications do with queues, locks and counters, as opposed to looking at them. The parts are those of `src/client`. */
+/** The `src/client` modules that operate queues, locks and counters. The console only inspects them and omits these. */
 const WORK = [
   ...['hold', 'job-waits', 'limit', 'push', 'repeat', 'session', 'taking', 'work'].map((name) => `queue/${name}`),
   ...['barrier', 'election', 'lock'].map((name) => `locks/${name}`),
@@ -154,13 +154,13 @@ async function buildConsole(build) {
       format: 'iife',
       target: 'es2022',
       logLevel: 'warning',
-      // esbuild reads no tsconfig.json for files that a plugin has found.
+      // esbuild ignores tsconfig.json for files that a plugin resolves.
       jsx: 'automatic',
       jsxImportSource: 'preact',
       plugins: [{ name: 'unused', setup: (build) => leaveOutUnused(build, to === 'console') }],
     })
 
-  /** A module of which the page uses nothing is left out, although it may do something when it is loaded. */
+  /** Tree-shakes unused modules, even if they have side effects. */
   function leaveOutUnused({ onResolve }, onlyLooks) {
     const standFor = (stand, ...modules) =>
       modules.map((name) => [join(root, 'src', 'client', `${name}.ts`), join(root, 'web', 'console', `${stand}.ts`)])
@@ -178,8 +178,8 @@ async function buildConsole(build) {
 }
 
 /**
- * The command as a few files instead of three hundred modules: each call of `skein` and each start of a server would spend
- * more than a third of its processor time on loading them. The tests and the library use the modules.
+ * Bundles the CLI: loading its three hundred modules would take over a third of its startup CPU time. Tests and the
+ * library use the unbundled modules.
  */
 async function bundleCommand(build) {
   const folder = join(root, 'src', 'cli')
@@ -198,7 +198,7 @@ async function bundleCommand(build) {
     plugins: [{ name: 'places', setup: keepPlaces }],
   })
 
-  /** Files beside a module, such as the code of a thread, are found from where the module was. */
+  /** Rewrites `import.meta.url` to the module's original location, so that sibling files such as workers are found. */
   function keepPlaces({ onLoad }) {
     onLoad({ filter: /\.ts$/ }, ({ path }) => {
       const place = `new URL(${JSON.stringify(relative(folder, path))}, import.meta.url).href`
@@ -207,12 +207,12 @@ async function bundleCommand(build) {
   }
 }
 
-/** Two builds at once would write into the same files. The lock ends with this process. */
+/** Concurrent builds would write the same files. The lock is released when this process exits. */
 async function waitForOthers() {
   try {
     await beAlone(root, join(dist, '.lock'), () => console.error('Another build is running: waiting for it'))
   } catch {
-    // Some shared folders of virtual machines cannot hold a lock, nor can Windows. If the lock's source is broken, tsc says so.
+    // Windows and some VM shared folders do not support the lock. If its source is broken, tsc reports that.
   }
 }
 
@@ -220,7 +220,7 @@ if (isFresh()) process.exit(0)
 await waitForOthers()
 // Another process may have built the same sources meanwhile.
 if (isFresh()) process.exit(0)
-// Whoever looks during the build shall wait for its end.
+// Remove the stamp, so that other processes wait for this build.
 rmSync(stamp, { force: true })
 if (existsSync(dist)) {
   for (const file of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
@@ -228,17 +228,17 @@ if (existsSync(dist)) {
     if (source !== file && !existsSync(join(root, source))) rmSync(join(dist, file))
   }
 }
-// Sources that change during the build are newer than it.
+// Stamp with the start time, so that sources edited during the build count as changed.
 const began = new Date()
-// tsc notes what it has compiled, and compiles only what has changed since. It does not see that an output was deleted.
+// tsc's incremental state, which does not notice deleted outputs.
 const notes = join(dist, '.tsbuildinfo')
 if (process.argv.includes('--force') || !isWhole()) rmSync(notes, { force: true })
-// Checking types takes three times as long as compiling: `npm run typecheck` does it.
+// Type checking takes three times as long as compiling, and is left to `npm run typecheck`.
 const options = ['-p', join(root, 'tsconfig.json'), '--noCheck', '--incremental', '--tsBuildInfoFile', notes]
 const { status } = spawnSync(process.execPath, [tsc, ...options], { stdio: 'inherit' })
 if (status === 0) {
   const { build, buildSync } = await import('esbuild')
-  // The pages of `skein lab show` and `skein lab run` load nothing: the script of each is one file.
+  // The pages of `skein lab show` and `skein lab run` are self-contained, with one bundled script each.
   buildSync({
     entryPoints: {
       viewer: join(root, 'web', 'viewer', 'main.ts'),

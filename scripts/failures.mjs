@@ -1,18 +1,17 @@
-// A reporter for node's test runner that says at the very end what failed, where, and how many tests there were: a log of
-// thousands of lines is read from its end.
+// A node:test reporter that prints failures, their locations and the totals at the end of a long log.
 import { relative } from 'node:path'
 import { placeOf } from './place.mjs'
 
-/** Of a file whose process failed though no test of it did, this many last lines of its stderr are told. */
+/** Lines of stderr to show for a test process that failed without a failing test. */
 const LAST_LINES = 12
 
-/** Why a process that ran a file of tests failed: the runner itself only says 'test failed'. */
+/** How a test process exited. The runner itself only says 'test failed'. */
 function endOf({ exitCode, signal }) {
   if (typeof signal === 'string') return `its process was ended by ${signal}`
   return typeof exitCode === 'number' ? `its process ended with exit code ${exitCode}` : ''
 }
 
-/** A test that a helper made is told with the test file that names it, or else with the line that failed there. */
+/** Locates a test defined through a helper by its name in a test file, or else by the failing stack frame. */
 function whereOf({ name, file, line, details }) {
   const place = `${relative('', file ?? '?')}:${line ?? '?'}`
   if (!place.includes('.testkit.')) return place
@@ -24,12 +23,12 @@ export default async function* failures(source) {
   const failed = []
   const counts = new Map()
   const stderr = new Map()
-  // What a test leaves behind and fails later is no test's failure for the runner, but a remark without a file.
+  // The runner reports errors from leaked async work only as diagnostics without a file, not as failures.
   const late = []
   for await (const { type, data } of source) {
-    // A suite or file fails because of a test in it, which is told itself.
+    // Skip suites and files that failed only because of a subtest, which is reported itself.
     if (type === 'test:fail' && data.details?.error?.failureType !== 'subtestsFailed') failed.push(data)
-    // The runner does not tell that a process was ended if a test in it had failed before. Its further tests never ran.
+    // The runner does not report a killed process if one of its tests had already failed, although the rest never ran.
     const { failureType, signal } = data?.details?.error ?? {}
     if (type === 'test:complete' && failureType === 'subtestsFailed' && typeof signal === 'string') failed.push(data)
     if (type === 'test:stderr') {

@@ -1,18 +1,18 @@
-// Finds the test files that can share a process. Starting one costs up to a second of processor time, because each loads and compiles
-// the same modules, so a run of many tests takes half the time if only those files have a process of their own that need it.
+// Groups test files that can share a process. Each process spends up to a second of CPU time loading the same modules,
+// so sharing halves the duration of a large run.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-/** As many processes as keep all processors busy until the end, and as few as let each use its compiled code for many files. */
+/** Enough processes to keep all cores busy, and few enough to reuse JIT-compiled code across files. */
 const MOST_GROUPS = 6
-/** A few files run sooner side by side than one after the other. */
+/** A few files finish sooner in parallel than in one process. */
 const FEWEST_GROUPS = 3
 const FILES_FOR_A_GROUP = 10
 
 /**
- * What the other files of a process would notice: waiting while a file is loaded, hooks for all tests, and changes of globals. Real
- * servers and other programs share nothing either, because their tests wait for real time.
+ * Patterns that force a file into its own process: top-level await, global hooks, changes to globals, and real servers
+ * or child processes, whose tests wait for real time.
  */
 const NOTICED = [
   /^(?:const .* = )?await /m,
@@ -23,7 +23,7 @@ const NOTICED = [
   /\b(?:startCluster|Skein\.start)\b|\bstartServer\b[^]*\bopenNodeWorld\b/,
 ]
 
-/** These folders hold tests of what changes Node.js itself or drives real processes, and long stories are stopped later. */
+/** Tests that patch Node.js or drive real processes, and long tests, which have a longer timeout. */
 const APART = /\/src\/lab\/(?:sandbox|real)\/|\.long\.test\.js$/
 
 function canShare(path) {
@@ -35,12 +35,12 @@ function canShare(path) {
   return !NOTICED.some((pattern) => pattern.test(text)) && helpers.every(canShare)
 }
 
-/** These stories take minutes. A run that began them last would wait for one of them while most processors are idle. */
+/** These tests take minutes. Starting them last would leave most cores idle at the end of the run. */
 const LONGEST = /\/(?:upgrade|deploy-scaling|package|bad-cases|patroni|kills)\.long\.test\.js$/
 
 /**
- * What to run instead of these files. Those that can share a process are imported by a few others, and so is each of the longest
- * alone. Node.js runs files in the order of their paths, and the new ones come first: `dist/groups-` stands before `dist/src`.
+ * Returns the files to run: generated modules that import the groups and each of the longest tests, then the rest.
+ * Node.js runs files in path order, so the generated ones start first: `dist/groups-` sorts before `dist/src`.
  */
 export function group(files, dist) {
   if (files.length <= FEWEST_GROUPS) return files
@@ -55,7 +55,7 @@ export function group(files, dist) {
     return path
   }
   const count = Math.min(MOST_GROUPS, Math.max(FEWEST_GROUPS, Math.ceil(shared.length / FILES_FOR_A_GROUP)))
-  // Neighbours take similar time, so they are dealt out like cards.
+  // Adjacent files take similar time, so distribute them round-robin.
   const hands = Array.from({ length: count }, (_, i) =>
     shared.filter((_file, at) => at % count === i).map(pathToFileURL),
   )

@@ -1,11 +1,11 @@
-// Where a test is written. Node.js only knows who called `test`, which is a helper for the stories of many files.
+// Finds a test's source location. Node.js only knows the caller of `test`, which is often a shared helper.
 import { readFileSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 
-/** File and line of the first test whose name stands in the sources, such as `src/raft/core.test.ts:12`. */
+/** The file and line of the first test with this name, such as `src/raft/core.test.ts:12`. */
 export function placeOf(name) {
   for (const folder of ['src', 'test']) {
     for (const file of readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })) {

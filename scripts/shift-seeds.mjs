@@ -1,6 +1,6 @@
-// Gives every simulation of a test run another seed: `SKEIN_SHIFT=7 npm test -- server/` runs stories whose seeds are written in the
-// tests as if others stood there. A test that then fails holds only by luck, or has found a rare mistake.
-// The simulator itself must not read the environment, so this module stands between it and the draws that it makes from a seed.
+// Reseeds every simulation in a test run, including those with hard-coded seeds: `SKEIN_SHIFT=7 npm test -- server/`. A
+// test that then fails passed by luck, or has found a rare bug. The simulator must not read the environment, so this
+// loader hook wraps its random source.
 import { register } from 'node:module'
 
 const shift = process.env.SKEIN_SHIFT ?? ''

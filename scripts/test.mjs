@@ -1,10 +1,10 @@
-// Runs compiled tests with node's test runner, as an explicit list: `node --test` does not take globs on Node 20.
-// Files called `*.long.test.ts` hold long stories and campaigns. They run with --long, which leaves out all others.
-// Words narrow the list: `npm test -- raft log` runs the files whose path contains one of the words, long ones too.
-// Many files share a few processes; `groups.mjs` says which.
-// `watch-tests.mjs` ends a process that does not end by itself, for example because a failed test left a server open.
-// SKEIN_TEST_CONCURRENCY sets how many files run at once. The default is one more than there are processors, because tests of
-// real servers often wait for a timeout or a disk.
+// Runs the compiled tests with node's test runner, as an explicit list, because Node 20 takes no globs. `--long` runs
+// only the `*.long.test.ts` files. `npm test -- raft log` runs the files whose path contains one of the words,
+// including long ones.
+//
+// `groups.mjs` groups files into shared processes, and `watch-tests.mjs` kills a process that hangs.
+// SKEIN_TEST_CONCURRENCY sets how many run at once. The default is the core count plus one, because tests of real
+// servers often wait for a timeout or a disk.
 import { spawn } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
@@ -29,7 +29,7 @@ if (files.length === 0) {
 // A process with many files may take long on a busy machine. `watch-tests.mjs` limits each single test.
 const longestMs = 60 * 60_000
 const concurrency = process.env.SKEIN_TEST_CONCURRENCY ?? String(availableParallelism() + 1)
-// The command names itself by how it was called: the same in every test, whoever runs them.
+// The CLI names itself by how it was invoked. Pin that name, however the tests are started.
 const { npm_lifecycle_event: _, ...environment } = { ...process.env, SKEIN_COMMAND: 'skein' }
 const child = spawn(
   process.execPath,

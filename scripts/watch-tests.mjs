@@ -1,6 +1,5 @@
-// Ends a process of tests if one of them does not end, or leaves something open, and says which: the runner of Node.js 24 would wait
-// for such a process forever. A thread of its own watches, because a test that never lets go of the processor stops all timers of
-// its thread.
+// A watchdog that kills a test process if a test hangs or leaks a handle, and names the test; Node.js 24 would wait
+// forever. It runs in its own thread, because a busy loop blocks the test thread's timers.
 import { writeSync } from 'node:fs'
 import { afterEach, beforeEach } from 'node:test'
 import { Worker, isMainThread, parentPort, workerData } from 'node:worker_threads'
@@ -8,18 +7,18 @@ import { placeOf } from './place.mjs'
 
 const WATCHES = 'watches tests'
 const MINUTE_MS = 60_000
-/** Processes that the tests start, and threads of their servers, load this module too and are not watched. */
+/** Child processes and worker threads of tests also load this module, and are not watched. */
 const [, file = ''] = process.argv
 const isWatched =
   isMainThread && process.env.NODE_TEST_CONTEXT !== undefined && /\.test\.js$|\/groups-[^/]+\//.test(file)
 
 if (isWatched) {
   const given = Number(process.env.SKEIN_TEST_LIMIT_MS ?? Infinity)
-  // Only long stories have tests that take minutes.
+  // Shared processes contain no long tests, so they get a shorter limit.
   const longestMs = Math.min(given, (file.includes('/shared-') ? 4 : 15) * MINUTE_MS)
   const watcher = new Worker(new URL(import.meta.url), { workerData: WATCHES, execArgv: [] })
   watcher.unref()
-  /** Tests after which more was open than before, until as much was closed again. */
+  /** Tests that increased the number of open handles, until that number falls again. */
   const leaving = []
   beforeEach(({ name }) => watcher.postMessage({ what: 'this test did not end', name, longestMs }))
   afterEach(({ name }) => {

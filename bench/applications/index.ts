@@ -1,10 +1,7 @@
 /**
- * `npm run bench -- applications` compares what applications often do, on Skein and on Redis with BullMQ, in one run.
- * Skein has three servers that agree on each write. Redis is a single server, which need not agree with anybody. Both
- * have a write on disk before they answer.
- *
- * Both are warm, because a server's code is compiled only after some 6,000 writes. In each row they take turns, and the
- * median counts.
+ * `npm run bench -- applications` compares common application workloads on three Skein servers and on one Redis with
+ * BullMQ. Both fsync each write before responding. Both are warmed up first, because the JIT needs some 6,000 writes.
+ * Each row alternates between them and reports the median.
  */
 import { join } from 'node:path'
 import { othersShare } from '../machine.ts'
@@ -28,8 +25,7 @@ async function compare(sides: Sides, load: Load, turns: number): Promise<void> {
   for (const { what, unit, measure } of rowsOf(load)) {
     const figures = { skein: [] as number[], redis: [] as number[] }
     for (let turn = 0; turn < turns; turn++) {
-      // Both are first in turn, because the second one finds the machine busy with what the first one has still
-      // to write.
+      // Alternate the order: the system that runs second competes with the first one's pending disk writes.
       const order = turn % 2 === 0 ? NAMES : NAMES.toReversed()
       for (const name of order) figures[name].push(await measure(sides[name], name))
     }
@@ -42,9 +38,7 @@ async function compare(sides: Sides, load: Load, turns: number): Promise<void> {
   }
 }
 
-/**
- * `jobs` is the number of jobs in each turn. `directory` has another version of the servers; the client is this one.
- */
+/** `jobs` is the job count per round. `directory` selects another build of the servers, but not of the client. */
 export async function benchApplications(jobs: number, isQuick: boolean, directory?: string): Promise<void> {
   const load = isQuick ? { jobs: 100, calls: 20, backlog: 200 } : { jobs, calls: 200, backlog: 20_000 }
   const share = othersShare()

@@ -1,4 +1,6 @@
-/** The same with Redis: BullMQ for queues, `rate-limiter-flexible` for limits, and the usual commands for the rest. */
+/**
+ * The application workloads on Redis: BullMQ for queues, `rate-limiter-flexible` for limits, plain commands otherwise.
+ */
 import { Queue, Worker } from 'bullmq'
 import { Redis } from 'ioredis'
 import { RateLimiterRedis } from 'rate-limiter-flexible'

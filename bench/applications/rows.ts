@@ -1,22 +1,20 @@
-/**
- * The measurements of this benchmark: how many jobs and requests are done in a second, and how long single calls take.
- */
+/** The rows of the applications benchmark: job and request throughput, and single-call latency. */
 import { inParallel, medianOf, pause } from '../operations/row.ts'
 import type { Side } from './side.ts'
 
 export type Sides = { readonly skein: Side; readonly redis: Side }
-/** The amount of work in each turn. `backlog` is the number of waiting jobs in the row that measures a long queue. */
+/** The work per round. `backlog` is the number of waiting jobs in the long-queue row. */
 export type Load = { readonly jobs: number; readonly calls: number; readonly backlog: number }
 export type Row = {
   readonly what: string
   readonly unit: 'a second' | 'ms'
-  /** `name` tells which side this is, so that a row can keep something for it from one turn to the next. */
+  /** `name` identifies the system, so that a row can keep state for it between rounds. */
   readonly measure: (side: Side, name: keyof Sides) => Promise<number>
 }
 
-/** The number of requests, or of pushes, that run at the same time. */
+/** The number of concurrent requests or pushes. */
 const AT_ONCE = 50
-/** Workers are idle after this time. */
+/** Time to wait for workers to become idle. */
 const SETTLING_MS = 300
 const BETWEEN_JOBS_MS = 25
 
@@ -29,9 +27,8 @@ type Flow = {
 }
 
 /**
- * Measures how many jobs are pushed and done in a second. The measurement ends when the same number of jobs has begun
- * as was pushed, and all calls are answered. `pushed` and `begun` are the numbers of jobs that were pushed and begun
- * here, so that a caller with other waiting jobs can count these.
+ * Measures job throughput, until all pushes are acknowledged and as many jobs have started. Also returns how many jobs
+ * were `pushed` and `begun`, so that the caller can track its backlog.
  */
 export async function flow(
   side: Side,
@@ -47,7 +44,7 @@ export async function flow(
   const stop = await side.work(queue, workers, () => {
     if (++begun >= wanted.jobs) wanted.reached()
   })
-  // The first jobs of a worker are not measured, because real workers run for days.
+  // Warm-up jobs are not measured, because real workers run for days.
   const first = workers * 2
   await inParallel(first, AT_ONCE, async (i) => side.push(queue, i))
   await until(first)
@@ -58,7 +55,7 @@ export async function flow(
   return { perSecond, pushed: first + jobs, begun }
 }
 
-/** Measures jobs that do nothing, while `backlog` other jobs are waiting. */
+/** Measures the throughput of no-op jobs with `backlog` other jobs waiting. */
 function jobsRow(workers: number, jobs: number, backlog: number): Row {
   const queue = `jobs-${workers}-${backlog}`
   const waiting = { skein: 0, redis: 0 }
@@ -75,7 +72,7 @@ function jobsRow(workers: number, jobs: number, backlog: number): Row {
   }
 }
 
-/** Measures the time from the push of a job until one of these idle workers begins it. */
+/** Measures the latency from pushing a job until an idle worker starts it. */
 async function untilBegunMs(side: Side, workers: number, jobs: number): Promise<number> {
   const pushedMs: number[] = []
   const tookMs: number[] = []
@@ -89,7 +86,7 @@ async function untilBegunMs(side: Side, workers: number, jobs: number): Promise<
   return medianOf(tookMs)
 }
 
-/** Returns the median time of a call. The calls come one after the other. */
+/** Returns the median latency of sequential calls. */
 async function callMs(calls: number, call: () => Promise<unknown>): Promise<number> {
   const tookMs: number[] = []
   for (let i = 0; i < calls; i++) {
@@ -100,7 +97,7 @@ async function callMs(calls: number, call: () => Promise<unknown>): Promise<numb
   return medianOf(tookMs)
 }
 
-/** The time of the lock is also shown as a number of puts, so the row with the put comes first. */
+/** The put row comes first, because lock latency is also shown as a multiple of it. */
 export function rowsOf({ jobs, calls, backlog }: Load): readonly Row[] {
   const ms = (what: string, measure: Row['measure']): Row => ({ what, unit: 'ms', measure })
   const hundred = async (call: () => Promise<unknown>): Promise<unknown> =>
@@ -134,7 +131,7 @@ export function rowsOf({ jobs, calls, backlog }: Load): readonly Row[] {
 
 export const LOCK = 'lock and release'
 
-/** Measures requests of a hundred users. Ten workers do the jobs that these push. */
+/** Measures web requests from 100 users, while ten workers process the jobs that they push. */
 export async function requestFlow(
   side: Side,
   jobs: number,

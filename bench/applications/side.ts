@@ -1,22 +1,15 @@
-/** The operations that are measured on both Skein and Redis, so that the same code measures them. */
+/** The operations that the benchmark runs on both Skein and Redis. */
 export type Side = {
   /**
-   * Starts this number of workers, each with a connection of its own. `onJob` gets the value of each job that begins.
-   * The returned function ends the workers, and resolves when they have no job in hand.
+   * Starts workers, each on its own connection. `onJob` gets each job's value. The returned function stops the workers
+   * and waits for their running jobs.
    */
   readonly work: (queue: string, workers: number, onJob: (value: number) => void) => Promise<() => Promise<void>>
   readonly push: (queue: string, value: number) => Promise<unknown>
-  /**
-   * Does what a web application does for the request of a logged-in user: it reads the session, checks the user's rate
-   * limit, pushes a job, and writes the session.
-   */
+  /** A typical web request: reads the session, checks the rate limit, pushes a job and writes the session. */
   readonly request: (queue: string, user: string, value: number) => Promise<unknown>
-  /**
-   * Does the same for a request that changes nothing in its session, and only lets it last longer. Each side does that
-   * in as few calls as its libraries allow.
-   */
+  /** Like `request`, but only extends the session's TTL, in as few calls as each system's libraries allow. */
   readonly shortRequest: Side['request']
-  /** Writes one key. */
   readonly put: () => Promise<unknown>
   readonly lockAndRelease: () => Promise<unknown>
   /** Takes a lock, writes a key if the lock is still held, and releases it. */
@@ -25,7 +18,7 @@ export type Side = {
   readonly close: () => void
 }
 
-/** The limit is so high that no request is refused. */
+/** A rate limit high enough that no request is rejected. */
 export const LIMIT = { calls: 1_000_000, seconds: 60 } as const
 export const SESSION_SECONDS = 86_400
 export const LOCK_SECONDS = 15

@@ -1,4 +1,4 @@
-/** What applications do, with Skein's own functions. */
+/** The application workloads on Skein. */
 import { promisify } from 'node:util'
 import session from 'express-session'
 import type { Client } from '../../src/index.ts'

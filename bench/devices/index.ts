@@ -1,7 +1,6 @@
 /**
- * `npm run bench -- devices` compares `skein/edge` with tinybase, its nearest peer, and yjs, the best known library for
- * data on devices, in one run. Skein has three servers with every write on disk. The others have one, which keeps
- * everything in memory.
+ * `npm run bench -- devices` compares `skein/edge` with the offline-sync libraries tinybase and yjs. Skein has three
+ * servers and persists every write; the others have one in-memory server.
  */
 import { fileURLToPath } from 'node:url'
 import { setFlagsFromString } from 'node:v8'

@@ -1,23 +1,23 @@
-/** What is measured of each library for data on devices. All devices are in this process. */
+/** The interface through which each offline-sync library is benchmarked. All devices run in this process. */
 export interface Side {
   readonly name: string
-  /** What a page imports: storage in the browser, and the connection. */
+  /** The imports that a web page needs for browser storage and sync, to measure bundle size. */
   readonly bundled: string
-  /** Opens a device that has nothing yet. It is known to the others once it is connected. */
+  /** Opens and connects an empty device. */
   open(): Promise<BenchDevice>
-  /** Writes short texts that every later device gets. */
+  /** Writes short texts that every device opened later receives. */
   fill(count: number): Promise<void>
   close(): Promise<void>
 }
 
 export interface BenchDevice {
-  /** How many texts it shows. */
+  /** The number of texts visible on the device. */
   count(): number
-  /** What it has received so far, without the framing of the connection. */
+  /** Bytes received so far, excluding transport framing. */
   readonly receivedBytes: number
-  /** Writes while there is no connection, and then connects again. */
+  /** Writes while offline, then reconnects. */
   writeOffline(from: number, count: number): Promise<void>
-  /** Resolves when it shows this many. */
+  /** Resolves when the device has this many texts. */
   until(count: number): Promise<void>
   close(): Promise<void>
 }
@@ -25,7 +25,7 @@ export interface BenchDevice {
 export const nameOf = (number: number): string => `notes/${number}`
 export const textOf = (number: number): string => `The text of note ${number}, as long as a title`
 
-/** Looks at each turn, because not every library tells of changes in the same way. */
+/** Polls on every event-loop turn, because the libraries' change notifications differ. */
 export async function untilTrue(isTrue: () => boolean): Promise<void> {
   while (!isTrue()) await new Promise((resolve) => void setImmediate(resolve))
 }

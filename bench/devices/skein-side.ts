@@ -1,4 +1,4 @@
-/** Devices of `skein/edge` with three servers. Their stores are in memory, as those of the other libraries here. */
+/** `skein/edge` devices with three servers. Device storage is in memory, as for the other libraries. */
 import type { Client } from '../../src/index.ts'
 import { Skein } from '../../src/index.ts'
 import { createMemoryStore, type Edge, openOn } from '../../src/client/offline/index.ts'

@@ -1,7 +1,4 @@
-/**
- * Stores of tinybase, which its own server connects by WebSockets. The server keeps no data, so one client
- * always stays.
- */
+/** tinybase stores, synced through its WebSocket server. The server keeps no data, so one client stays connected. */
 import { createMergeableStore, type MergeableStore } from 'tinybase'
 import { createWsSynchronizer } from 'tinybase/synchronizers/synchronizer-ws-client'
 import { createWsServer } from 'tinybase/synchronizers/synchronizer-ws-server'

@@ -1,4 +1,4 @@
-/** Documents of yjs. A server of a few lines keeps one, and passes changes on: yjs has none of its own. */
+/** yjs documents, synced through a minimal relay server, because yjs has none of its own. */
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { WebSocket, WebSocketServer } from 'ws'
@@ -7,7 +7,7 @@ import type { BenchDevice, Side } from './side.ts'
 import { nameOf, textOf, untilTrue } from './side.ts'
 
 const MAP = 'notes'
-/** The first byte of a message: what a device has, or changes. */
+/** A message's first byte: a state vector or an update. */
 const KIND = { has: 0, changes: 1 } as const
 
 export async function portOf(sockets: WebSocketServer): Promise<number> {
@@ -17,7 +17,7 @@ export async function portOf(sockets: WebSocketServer): Promise<number> {
 
 const message = (kind: number, bytes: Uint8Array): Uint8Array => Buffer.concat([new Uint8Array([kind]), bytes])
 
-/** Exchanges changes with the other side, from what each of them has. */
+/** Syncs the document with the peer on `socket`. */
 function exchange(doc: Y.Doc, socket: WebSocket): void {
   doc.on('update', (update: Uint8Array, origin: unknown) => {
     if (origin !== socket && socket.readyState === WebSocket.OPEN) socket.send(message(KIND.changes, update))

@@ -1,12 +1,12 @@
-/** What the benchmark stores. */
+/** Object content for the object storage benchmark. */
 
 export const MIB = 1_048_576
-/** The size of the objects that are put and read while other writes are timed. */
+/** The size of the background-traffic objects, while the latency of other writes is measured. */
 export const TRAFFIC_BYTES: number = 8 * MIB
-/** The most bytes that can be drawn at once. */
+/** The size limit of one `getRandomValues` call. */
 const DRAWN_BYTES = 65_536
 
-/** Returns bytes that no file system makes smaller. */
+/** Returns incompressible bytes. */
 export function contentOf(sizeBytes: number): Uint8Array {
   const bytes = new Uint8Array(sizeBytes)
   for (let at = 0; at < sizeBytes; at += DRAWN_BYTES) crypto.getRandomValues(bytes.subarray(at, at + DRAWN_BYTES))

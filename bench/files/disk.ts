@@ -1,11 +1,11 @@
-/** Tells how much of the disk files take. */
+/** Measures disk usage. */
 import type { Stats } from 'node:fs'
 import { lstatSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 
 const BLOCK_BYTES = 512
 
-/** Returns the bytes that the files below a directory take on the disk. Those that vanish meanwhile do not count. */
+/** The disk usage of the files below a directory. Ignores files deleted during the walk. */
 export function usedBytes(
   directory: string,
   sizeOf: (file: Stats, name: string) => number = ({ blocks }) => blocks * BLOCK_BYTES,

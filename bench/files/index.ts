@@ -1,7 +1,7 @@
 /**
- * `npm run bench -- files [PART...] [NAMES]` compares files with Debian's OpenStack Swift, if that is installed, in one
- * run on this machine. Both have four servers and three copies of each object. Without a part all of them run: `sizes`,
- * `listing`, `others` and `loss`.
+ * `npm run bench -- files [PART...] [NAMES]` compares object storage with Debian's OpenStack Swift, if installed. Both
+ * run four local servers with three replicas per object. By default all parts run: `sizes`, `listing`, `others` and
+ * `loss`.
  */
 import { othersShare } from '../machine.ts'
 import type { Figure } from './loads.ts'
@@ -13,14 +13,14 @@ import type { Side } from './side.ts'
 import { startSkeinSide } from './skein-side.ts'
 import { hasSwift, startSwiftSide } from './swift-side.ts'
 
-/** Swift takes so long for a new name that it does not get more of them. */
+/** Swift creates objects so slowly that its listing benchmark is capped at this many. */
 const MOST_SWIFT_NAMES = 3_000
 const USUAL_NAMES = 3_000
 
 type Step = (side: Side, s3: S3) => Promise<readonly Figure[]>
 type Part = { readonly name: string; readonly ours: Step; readonly theirs?: Step }
 
-/** `names` is the number of names in the bucket from which a thousand are listed. */
+/** `names` is the number of objects in the bucket, of which 1,000 are listed. */
 const partsOf = (names: number, isQuick: boolean): readonly Part[] => {
   const sizes: Step = (side, s3) => measureSizes(side, s3, isQuick)
   return [
@@ -53,7 +53,7 @@ async function measure(start: () => Promise<Side>, steps: readonly Step[]): Prom
   }
 }
 
-/** `words` are names of parts, and perhaps the number of names in the bucket from which a thousand are listed. */
+/** `words` are the benchmark parts to run, and optionally the object count for the listing benchmark. */
 export async function benchFiles(words: readonly string[], isQuick: boolean): Promise<void> {
   const names = Number(words.find((word) => /^\d+$/.test(word)) ?? USUAL_NAMES)
   const all = partsOf(names, isQuick)

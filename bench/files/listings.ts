@@ -1,7 +1,6 @@
 /**
- * `npm run bench -- listings [NAMES]` lists a thousand entries among a million names, in one folder and in as many
- * folders. Three servers have the names. It also tells how much memory the servers needed, and for how long one of them
- * could do nothing else.
+ * `npm run bench -- listings [NAMES]` lists 1,000 entries out of a million objects on three servers, with various
+ * delimiters. It also reports peak server memory and the longest event-loop stall.
  */
 import { Skein } from '../../src/index.ts'
 import { othersShare } from '../machine.ts'
@@ -15,10 +14,7 @@ const SERVERS = 3
 const PAGES = 30
 const FOLDER = 1_000
 
-/**
- * With `/` there are folders of a thousand names each. With `-` each name has a folder of its own, and with `|` all
- * share one.
- */
+/** The delimiter `/` gives folders of 1,000 objects, `-` one folder per object, and `|` a flat listing. */
 const nameOf = (i: number): string =>
   `all/${String(Math.floor(i / FOLDER)).padStart(6, '0')}/${String(i % FOLDER).padStart(3, '0')}-x`
 
@@ -45,7 +41,7 @@ export async function benchListings(names: number): Promise<void> {
     console.log(
       `${''.padEnd(44)}${['median ms', 'longest ms', 'cpu ms', 'turn ms'].map((one) => one.padStart(11)).join('')}`,
     )
-    // A server is slower until its code is compiled.
+    // Warm up the JIT.
     for (let i = 0; i < PAGES; i++) await listThousand(s3, KINDS[i % KINDS.length] as Kind, '')
     for (const kind of KINDS) {
       const turns = await turnsOf(cluster)
@@ -74,7 +70,7 @@ export async function benchListings(names: number): Promise<void> {
   }
 }
 
-/** Asks for further pages until there are a thousand entries, because a page can have fewer. */
+/** Paginates until there are 1,000 entries, because a page may be short. */
 async function listThousand(
   s3: ReturnType<typeof connectS3>,
   { prefix, delimiter }: Kind,
@@ -94,7 +90,7 @@ async function listThousand(
   } while (token !== undefined && entries < FOLDER)
 }
 
-/** How many turns of the event loop took up to so many seconds, by server. */
+/** Each server's histogram of event-loop turn durations, in seconds. */
 type Turns = readonly ReadonlyMap<string, number>[]
 
 const turnsOf = async (cluster: Cluster): Promise<Turns> =>
@@ -110,7 +106,7 @@ const turnsOf = async (cluster: Cluster): Promise<Turns> =>
     }),
   )
 
-/** Returns the limit below which all turns since then were. */
+/** The histogram bucket bound of the longest event-loop turn since `before`. */
 function longestSince(before: Turns, now: Turns): string {
   const limits = now.map((turns, i) => {
     const since = (le: string): number => (turns.get(le) ?? 0) - (before[i]?.get(le) ?? 0)

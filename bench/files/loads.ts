@@ -1,4 +1,4 @@
-/** The loads that both systems get: puts and gets of three sizes, and listings. */
+/** The workloads for both object stores: puts and gets of three sizes, and listings. */
 import type { Stats } from 'node:fs'
 import { inParallel, pause, quantile } from '../operations/row.ts'
 import { contentOf, MIB } from './content.ts'
@@ -22,10 +22,10 @@ const SIZES: readonly Size[] = [
   { title: '1 MiB', sizeBytes: MIB, count: 100, width: 8 },
   { title: '64 MiB', sizeBytes: 64 * MIB, count: 6, width: 2 },
 ]
-/** So many listings are timed. */
+/** The number of timed listings. */
 const LISTINGS = 30
 
-/** Puts and gets objects of each size. The first tenth only warms the servers up. */
+/** Puts and gets objects of each size. The first tenth is warm-up. */
 export async function measureSizes(side: Side, s3: S3, isQuick: boolean): Promise<readonly Figure[]> {
   const figures: Figure[] = []
   for (const { title, sizeBytes, count, width } of SIZES) {
@@ -53,7 +53,7 @@ export async function measureSizes(side: Side, s3: S3, isQuick: boolean): Promis
   return figures
 }
 
-/** Lists 1,000 names from different places among `names` ones. */
+/** Lists 1,000 of `names` objects, from varying start keys. */
 export async function measureListing(side: Side, s3: S3, names: number): Promise<readonly Figure[]> {
   const empty = new Uint8Array(1)
   const nameOf = (i: number): string => `list/${String(i).padStart(9, '0')}`
@@ -70,13 +70,11 @@ export async function measureListing(side: Side, s3: S3, names: number): Promise
   return [{ what: 'listing of 1,000 names, median, ms', value: quantile(tookMs, 0.5), digits: 1 }]
 }
 
-/**
- * Loses a server with its disk, and returns how long it takes until the others have three copies of every large object.
- */
+/** Destroys a server and its disk, and measures the time until every large object has three replicas again. */
 export async function measureLoss(side: Side, s3: S3): Promise<readonly Figure[]> {
   const held = (): readonly number[] => side.contentOf.map((directory) => usedBytes(directory, wholeBytes))
   if (held().every((bytes) => bytes === 0)) {
-    // This part is measured alone, so no other one has put anything.
+    // The loss benchmark is running alone, so no earlier one has stored objects.
     const body = contentOf(64 * MIB)
     await inParallel(LOST_OBJECTS, 2, async (i) => s3.put(`lost/${i}`, body))
   }
@@ -104,10 +102,10 @@ export async function measureLoss(side: Side, s3: S3): Promise<readonly Figure[]
 
 const LOSS_LIMIT_MS = 180_000
 const LOST_OBJECTS = 16
-/** Smaller files are not content, or are kept elsewhere by one of the systems. */
+/** Smaller files are not object data, or are stored elsewhere by one of the systems. */
 const LEAST_BYTES = 65_536
 
-/** Returns the length of a file with content that is whole. Both systems write under other names until then. */
+/** The size of a complete data file, otherwise 0. Both systems write incomplete files under temporary names. */
 const wholeBytes = ({ size }: Stats, name: string): number =>
   size < LEAST_BYTES || name.startsWith('.') || name.endsWith('.new') ? 0 : size
 

@@ -1,6 +1,6 @@
 /**
- * Makes the names and versions of many objects without sending the objects: it writes what listings read straight into
- * the space for files, many records in each transaction. A million puts over HTTP would take hours on a small machine.
+ * Creates many objects and versions by writing their metadata directly into the object metadata space, in batched
+ * transactions. A million S3 puts would take hours on a small machine.
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,10 +15,10 @@ import type { PlainHead } from '../../src/objects/metadata/index.ts'
 const PER_TXN = 128
 const WIDTH = 16
 
-/** `directory` has the cluster's key. */
+/** `directory` contains the cluster key. */
 export type Filled = { readonly endpoints: readonly string[]; readonly directory: string }
 
-/** What a listing tells of an object. */
+/** The metadata of each synthetic object. */
 export const HEAD: PlainHead = {
   sizeBytes: 1,
   etag: '93b885adfe0da089cdf634904fd59f71',
@@ -58,7 +58,7 @@ export async function fillRecords(
   }
 }
 
-/** On a busy machine some answers do not come in time. The same records can be written again. */
+/** Retries on an unknown outcome, which a busy machine causes. The writes are idempotent. */
 async function untilKnown(write: () => Promise<unknown>): Promise<void> {
   for (let isKnown = false; !isKnown;)
     isKnown = await write().then(

@@ -1,4 +1,4 @@
-/** Measures how long writes of another space take while files are put and read as fast as possible. */
+/** Measures write latency in another space while objects are put and read at full speed. */
 import { fileURLToPath } from 'node:url'
 import { Skein } from '../../src/index.ts'
 import { killProcess, startProcess } from '../leftovers.ts'
@@ -9,7 +9,7 @@ import type { Figure } from './loads.ts'
 import type { S3Target } from './s3.ts'
 
 const TRAFFIC = fileURLToPath(new URL('traffic.js', import.meta.url))
-/** These puts run before anything is measured, because a server is slower until its code is compiled. */
+/** Unmeasured puts that warm up the JIT. */
 const WARM_UP_PUTS = 5_000
 
 export async function measureOthers(target: S3Target, isQuick: boolean): Promise<readonly Figure[]> {

@@ -1,7 +1,4 @@
-/**
- * Speaks S3 with the systems that are compared. Connections are kept, and bodies are not signed, so that the client
- * takes as little as possible of the processors that it shares with the servers.
- */
+/** A minimal S3 client. It uses keep-alive and unsigned payloads, to take little CPU time from the servers. */
 import { Agent, request as ask } from 'node:http'
 import { signedFields, type Signer } from '../../src/objects/s3/index.ts'
 
@@ -9,17 +6,17 @@ export type S3 = {
   readonly put: (name: string, body: Uint8Array) => Promise<void>
   /** Reads the whole object. Rejects if it has another length. */
   readonly get: (name: string, sizeBytes: number) => Promise<void>
-  /** Returns how many of the bucket's names the answer has. */
+  /** Returns the number of keys in one page of a listing. */
   readonly list: (after: string, most: number) => Promise<number>
-  /** Lists with these parameters. */
+  /** Requests one ListObjectsV2 page. */
   readonly page: (parameters: Readonly<Record<string, string>>) => Promise<S3Page>
-  /** Returns how many versions and markers a page of them has. */
+  /** Returns the number of versions and delete markers in one ListObjectVersions page. */
   readonly versions: (parameters: Readonly<Record<string, string>>) => Promise<number>
   readonly makeBucket: () => Promise<void>
   readonly close: () => void
 }
 
-/** `entries` counts names and folders. `next` is the token for the next page, if there is one. */
+/** `entries` counts objects and common prefixes. `next` is the continuation token, if any. */
 export type S3Page = { readonly entries: number; readonly next: string | undefined }
 
 export type S3Target = { readonly endpoints: readonly string[]; readonly signer: Signer }
@@ -27,7 +24,7 @@ export type S3Target = { readonly endpoints: readonly string[]; readonly signer:
 type Answer = { readonly sizeBytes: number; readonly text: string }
 
 export const BUCKET = 'bench'
-/** A server that has sent nothing for so long counts as failed. */
+/** The idle timeout of a request. */
 const PATIENCE_MS = 60_000
 
 const queryOf = (parameters: Readonly<Record<string, string>>): string =>
@@ -35,7 +32,7 @@ const queryOf = (parameters: Readonly<Record<string, string>>): string =>
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
     .join('&')
 
-/** Requests go to the endpoints in turn. */
+/** Sends requests to the endpoints round-robin. */
 export function connectS3({ endpoints, signer }: S3Target): S3 {
   const agent = new Agent({ keepAlive: true })
   let turn = 0

@@ -1,23 +1,17 @@
-/**
- * A system that is compared: Skein, or its peer. Both have four servers on this machine, and three copies of
- * each object.
- */
+/** An object store under test, Skein or Swift: four local servers with three replicas per object. */
 import type { S3Target } from './s3.ts'
 
 export type Side = S3Target & {
   readonly name: string
-  /** Returns the processor time that all servers have used so far. */
+  /** The total CPU time of all servers so far. */
   readonly cpuMs: () => number
   /** The directories in which each server keeps objects of more than 64 KiB. */
   readonly contentOf: readonly string[]
   /** Everything that the servers store is below this directory. */
   readonly directory: string
-  /** Makes the names of so many objects without sending each of them. Left out if the system has no way to do that. */
+  /** Creates object metadata in bulk without uploads. Omitted if the system cannot do that. */
   readonly fill?: (names: number, nameOf: (i: number) => string) => Promise<void>
-  /**
-   * Ends the last server for good, with its disk. After this nothing has to be done by hand until all objects have
-   * three copies again.
-   */
+  /** Destroys the last server and its disk. The system then restores three replicas with no further action. */
   readonly lose: () => Promise<void>
   readonly stop: () => Promise<void>
 }

@@ -1,4 +1,4 @@
-/** Four servers of Skein. Whoever wants to use files asks each of them in turn. */
+/** Four Skein servers for the object storage benchmark. */
 import { join } from 'node:path'
 import { Skein } from '../../src/index.ts'
 import { cpuMs, startSkein } from '../processes.ts'
@@ -6,9 +6,7 @@ import { fillNames } from './names.ts'
 import { BUCKET } from './s3.ts'
 import { SERVERS, type Side } from './side.ts'
 
-/**
- * A server that is gone for so long gets its copies replaced. Users wait ten minutes unless they choose another time.
- */
+/** A server that is down this long has its replicas replaced. The default is ten minutes. */
 const REPLACE_AFTER = '1s'
 
 export async function startSkeinSide(): Promise<Side> {

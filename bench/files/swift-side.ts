@@ -1,7 +1,7 @@
 /**
- * OpenStack Swift from Debian's packages, with its own S3 API. Each of the four servers is a proxy with the storage of
- * one disk, and all share one memcached, in which the proxies look for what they know of the bucket. The services that
- * repair things run only once a server is lost, so nothing slows Swift down before.
+ * OpenStack Swift from Debian's packages, with its S3 API. Each of four servers runs a proxy and one disk's storage
+ * services, and all share one memcached. Replicators start only after a server is lost, so they do not slow the other
+ * benchmarks.
  */
 import type { ChildProcess } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -16,7 +16,7 @@ import { COPIES, SERVERS, type Side } from './side.ts'
 
 const STORAGE = ['account', 'container', 'object'] as const
 type Kind = (typeof STORAGE)[number]
-/** Swift spreads objects over 2 to this power of partitions. Its guide wants about a hundred for each disk. */
+/** Swift uses 2^n ring partitions. Its guide recommends about 100 per disk. */
 const PARTITION_POWER = 9
 const START_LIMIT_MS = 240_000
 const KEY = { id: 'test:tester', secret: 'testing' } as const
@@ -33,7 +33,7 @@ type Settings = { readonly directory: string; readonly ports: Ports }
 const deviceOf = (server: number): string => `d${server + 1}`
 const confOf = ({ directory }: Settings, name: string): string => join(directory, `${name}.conf`)
 
-/** Whether Debian's packages are installed that this needs. */
+/** Whether Swift, rsync and memcached are installed. */
 export const hasSwift = async (): Promise<boolean> =>
   run('sh', ['-c', 'command -v swift-proxy-server swift-object-server rsync memcached']).then(
     () => true,
@@ -114,7 +114,7 @@ user_test_tester = ${KEY.secret} .admin
 use = egg:swift#copy
 `
 
-/** Says which device has which partitions. */
+/** Builds Swift's rings, which assign partitions to devices. */
 async function makeRings({ directory, ports }: Settings): Promise<void> {
   await Promise.all(
     STORAGE.map(async (kind) => {
@@ -183,10 +183,7 @@ export async function startSwiftSide(): Promise<Side> {
   }
 }
 
-/**
- * Does what an operator does about a lost disk: its partitions go to the others, whose services then copy what
- * is missing.
- */
+/** Repairs a lost disk as a Swift operator would: rebalances the ring and starts the replicators. */
 async function repair(
   settings: Settings,
   start: (command: string, args: readonly string[]) => ChildProcess,

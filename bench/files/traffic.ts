@@ -1,7 +1,6 @@
 /**
- * Puts and gets files as fast as the servers take them, until it is ended. It is a process of its own, so that it
- * delays no other client. Its argument says where to send them. It prints one byte for each object that it has put
- * and read.
+ * Background load: puts and gets objects at full speed until killed, in its own process so that it delays no other
+ * client. The argument is the target as JSON. It prints one byte per object put and read.
  */
 import { inParallel } from '../operations/row.ts'
 import type { S3Target } from './s3.ts'
@@ -9,7 +8,7 @@ import { connectS3 } from './s3.ts'
 import { contentOf, TRAFFIC_BYTES } from './content.ts'
 
 const WIDTH = 6
-/** The objects are replaced again and again. */
+/** The number of objects, which are overwritten repeatedly. */
 const OBJECTS = 24
 
 const s3 = connectS3(JSON.parse(process.argv[2] ?? '') as S3Target)

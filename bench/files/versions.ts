@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- versions [COUNT]` lists pages of a name with a million versions, and of a million names that were
- * deleted. Each is compared with a thousand of them. Then a hundred clients write one name at once.
+ * `npm run bench -- versions [COUNT]` lists pages of an object with a million versions, and of a million delete
+ * markers, each compared with a thousand. Then 100 clients write one key concurrently.
  */
 import { latin1, utf8 } from '../../src/platform/base/index.ts'
 import { Skein } from '../../src/index.ts'
@@ -16,7 +16,7 @@ import { BUCKET, connectS3 } from './s3.ts'
 const SERVERS = 3
 const PAGES = 30
 const PAGE = 1_000
-/** One version of each name is the current one. */
+/** A page of noncurrent versions, plus the current one. */
 const FEW = PAGE + 1
 const WRITERS = 100
 const RACES = 5
@@ -42,7 +42,7 @@ async function writeMarkers(cluster: Cluster, folder: string, count: number): Pr
   await fillRecords(cluster, count, (i) => [markerKey(BUCKET, latin1(utf8(deletedName(folder, i)))), head])
 }
 
-/** Lists the page that begins behind this part of everything. */
+/** `list` fetches the page that starts at the fraction `part` of all entries. */
 type Listing = { readonly what: string; readonly list: (s3: S3, part: number) => Promise<number> }
 
 const versionsOf = (name: string, count: number): Listing => ({
@@ -73,7 +73,7 @@ async function measure(cluster: Cluster, s3: S3, { what, list }: Listing): Promi
   console.log(what.padEnd(44) + figures.map((one) => one.toFixed(1).padStart(11)).join(''))
 }
 
-/** Each write gets a version of its own, so all of them follow each other. */
+/** Concurrent writes to one key, which are serialised because each creates a version. */
 async function race(s3: S3): Promise<void> {
   const tookS: number[] = []
   for (let i = 0; i < RACES; i++) {
@@ -110,7 +110,7 @@ export async function benchVersions(count: number): Promise<void> {
       markersIn('deleted-few', FEW),
       markersIn('deleted-many', count),
     ]
-    // A server is slower until its code is compiled.
+    // Warm up the JIT.
     for (let i = 0; i < PAGES; i++) await listings[i % listings.length]?.list(s3, 0)
     for (const listing of listings) await measure(cluster, s3, listing)
     await race(s3)

@@ -1,6 +1,6 @@
 /**
- * Compares reads that trust the servers' clocks with ordinary ones, and how long writes stop when the leader is lost
- * after one or the other. Both take turns, so that other programs disturb both alike.
+ * Compares lease reads with ReadIndex reads: their cost, and the failover time after each. Rounds alternate, so that
+ * noise affects both alike.
  */
 import type { Client } from '../../src/client/index.ts'
 import type { Cluster } from '../processes.ts'
@@ -12,12 +12,12 @@ import { inParallel, medianOf, pause } from './row.ts'
 const ROUNDS = 10
 const FAILOVERS = 12
 const SPACE = 'clocks'
-/** How many reads are in flight, and how many there are in a turn. */
+/** Concurrency, and reads per round. */
 const LOADS: readonly Load[] = [
   { inFlight: 1, count: 500 },
   { inFlight: 100, count: 5_000 },
 ]
-/** Heartbeats that ask for promises have been answered after this time. */
+/** Time for followers to grant the leader lease. */
 const PROMISED_MS = 300
 
 type Load = { readonly inFlight: number; readonly count: number }
@@ -35,7 +35,7 @@ async function readMany(
     await client.get('key', { trustClocks })
     return tookMs.push(performance.now() - began)
   }
-  // The first reads also ask for promises.
+  // Warm-up reads, which also acquire the leader lease.
   await inParallel(count / 10, inFlight, read)
   tookMs.length = 0
   const before = cpuMs(cluster)
@@ -100,7 +100,7 @@ async function loseLeaders(
   ])
 }
 
-/** The first read asks for promises if it trusts clocks, and the second one finds them. */
+/** With `trustClocks`, the first read acquires the leader lease and the second uses it. */
 async function readTwice(client: Client, trustClocks: boolean): Promise<void> {
   for (let i = 0; i < 2; i++) {
     await client.get('key', { trustClocks })

@@ -1,4 +1,4 @@
-/** Measures reads of an application from its embedded server, through the client. */
+/** Measures read throughput from an embedded server, through the client. */
 import { join } from 'node:path'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 import type { Figure, Row } from './row.ts'

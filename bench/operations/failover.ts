@@ -1,7 +1,4 @@
-/**
- * Kills the leader again and again. Measures how long it takes until a client that knows all servers gets a write
- * acknowledged.
- */
+/** Measures failover time: kills the leader repeatedly, and times the next acknowledged write. */
 import type { Client } from '../../src/client/index.ts'
 import type { Cluster } from '../processes.ts'
 import type { Bench, Row } from './row.ts'
@@ -29,9 +26,8 @@ export const failover: Row = {
 }
 
 /**
- * Kills the leader, and starts it again. Returns how long it took in between until a write was acknowledged. `before`
- * does something with the client while the leader still lives. `space` has the leader and the key; the default is
- * `default`.
+ * Kills the leader of `space` (default: `default`) and later restarts it. Returns the time until the next acknowledged
+ * write. `before` runs just before the kill.
  */
 export async function loseLeader(
   cluster: Cluster,

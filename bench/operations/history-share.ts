@@ -1,6 +1,6 @@
 /**
- * Measures what servers do for the history that they keep of themselves. Each says how long its thread was busy, and how much of that was the
- * history. Times in which other programs had the processor are in both, so the ratio is right on a busy machine as well.
+ * Measures the overhead of recording event history and metrics, as a share of event-loop busy time. Both numbers
+ * include preemption, so the ratio holds on a busy machine too.
  */
 import { askForText } from '../../src/client/index.ts'
 import { readScrape } from '../../src/ops/health/index.ts'
@@ -9,7 +9,7 @@ import type { Cluster } from '../processes.ts'
 
 const TASKS: ReadonlySet<string> = new Set(['keep-figures', 'count-outages', 'compare-past'])
 
-/** How many seconds the threads of all servers were busy since they began. */
+/** The event-loop busy time of all servers since they started. */
 export type BusySeconds = { readonly all: number; readonly history: number }
 
 export async function busySeconds({ endpoints }: Cluster): Promise<BusySeconds> {

@@ -1,4 +1,4 @@
-/** Measures what servers take that nobody asks anything. */
+/** Measures the memory and CPU use of idle servers. */
 import type { Client } from '../../src/client/index.ts'
 import type { Cluster } from '../processes.ts'
 import { cpuMs } from '../processes.ts'
@@ -9,11 +9,11 @@ import { inParallel, memoryMib, pause } from './row.ts'
 const IDLE_MS = 10_000
 const SPACES = 100
 const MOST_SPACES = 995
-/** Spaces that are made at the same time. */
+/** The number of spaces created concurrently. */
 const TOGETHER = 10
-/** A busy machine makes hundreds of spaces slowly. */
+/** Creating hundreds of spaces is slow on a busy machine. */
 const FILL_MS = 600_000
-/** By then the leaders are spread over the servers, and the compiler has seen idle work. */
+/** Time for leaders to rebalance and for the JIT to compile the idle path. */
 const REST_MS = 40_000
 const MEASURED_MS = 30_000
 
@@ -35,21 +35,21 @@ export const idle: Row = {
   },
 }
 
-/** Returns what one server takes for a while, in percent of a core. */
+/** Measures one server's CPU use, in percent of a core. */
 async function processorShare(cluster: Cluster, isQuick: boolean): Promise<number> {
   const [beforeMs, beganMs] = [cpuMs(cluster), performance.now()]
   await pause(isQuick ? 500 : MEASURED_MS)
   return ((cpuMs(cluster) - beforeMs) / cluster.pids.length / (performance.now() - beganMs)) * 100
 }
 
-/** Fills a cluster with so many spaces that nobody uses. */
+/** Creates this many unused spaces. */
 type Fill = (client: Client, spaces: number) => Promise<void>
 
 const withSpaces: Fill = async (client, spaces) => {
   await inParallel(spaces, TOGETHER, async (i) => client.spaces.create(`idle-${i}`, { timeoutMs: FILL_MS }))
 }
 
-/** A cluster takes 500 spaces, and 500 parts of wide ones, which begin with at most 100 parts. */
+/** A cluster allows 500 spaces and 500 shards, and a sharded space starts with at most 100 shards. */
 const WIDE = 5
 const PARTS = 100
 const withParts: Fill = async (client, spaces) => {
@@ -59,7 +59,7 @@ const withParts: Fill = async (client, spaces) => {
 }
 
 export const idleSpaces: Row = idleWith('idle-spaces', 3, SPACES, withSpaces, 300)
-/** One server leads all of them, which is more than each of three would do. It takes some minutes. */
+/** One server leads all groups, which is more work than in a cluster of three. Takes several minutes. */
 export const idleThousand: Row = idleWith('idle-thousand', 1, MOST_SPACES, withParts, 1_800)
 
 function idleWith(name: string, servers: number, spaces: number, fill: Fill, limitSeconds: number): Row {
@@ -71,7 +71,7 @@ function idleWith(name: string, servers: number, spaces: number, fill: Fill, lim
     async measure({ start, connect, isQuick }) {
       const cluster = await start(servers)
       const client = connect(cluster)
-      /** Returns what a server takes, and what its history of itself takes of it, in percent of a core. */
+      /** A server's CPU use, in total and for recording history, in percent of a core. */
       const share = async (): Promise<{ readonly all: number; readonly history: number }> => {
         await pause(isQuick ? 500 : REST_MS)
         const before = await busySeconds(cluster)

@@ -1,8 +1,7 @@
 /**
- * `npm run bench -- operations [ROW...]` measures what an operator waits for and pays for, on Skein and, if it is
- * installed, on Debian's etcd, through the same client. Each row has servers of its own and a time limit, and its
- * figures are printed as soon as they are known. The exit code is 1 if a row fails or if Skein misses a required
- * figure.
+ * `npm run bench -- operations [ROW...]` measures operational costs such as restart and failover time, on Skein and, if
+ * installed, Debian's etcd, with the same client. Each row has its own servers and time limit. Exits with 1 if a row
+ * fails or Skein misses a target.
  */
 import { run } from '../h2load.ts'
 import { startEtcd, startSkein } from '../processes.ts'

@@ -1,7 +1,4 @@
-/**
- * Measures how long puts take while a server does something large at the same time. Puts begin at a fixed rate, even if
- * earlier ones have not ended, so that a stall counts for every put that it delays.
- */
+/** Measures put latency during heavy background work. The load is open-loop, to avoid coordinated omission. */
 import { join } from 'node:path'
 import type { Client } from '../../src/client/index.ts'
 import type { Figure, Row } from './row.ts'
@@ -16,10 +13,10 @@ const VERSIONS = 50
 const FEWEST_PUTS = 100
 /** This is long, because a slow put should be measured and not fail. */
 const PATIENCE_MS = 60_000
-/** These puts run before anything is measured, because a server is slower until its code is compiled. */
+/** Unmeasured puts that warm up the JIT. */
 const WARM_UP_PUTS = 10_000
 
-/** Returns the sorted times, in milliseconds, of all puts that begin before `work` has ended. */
+/** Returns the sorted latencies, in milliseconds, of the puts that start before `work` completes. */
 export async function putsDuring(client: Client, work: Promise<unknown>): Promise<readonly number[]> {
   const tookMs: number[] = []
   const putting: Promise<void>[] = []
@@ -98,8 +95,7 @@ export const compaction: Row = {
       const revision = (await client.range({ key: 'timed/0' })).header?.revision ?? 0
       await client.compact(revision, { physical: true, timeoutMs: 120_000 })
       const tookMs = performance.now() - began
-      // The measurement continues for a while, to include the work that a compaction leaves behind, and to have enough
-      // puts.
+      // Measure for at least a second, to include the work that follows a compaction and to get enough samples.
       await pause(Math.max(0, 1_000 - tookMs))
       return tookMs
     }

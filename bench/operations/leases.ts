@@ -1,4 +1,4 @@
-/** Measures what it costs the servers if one client keeps many leases alive. */
+/** Measures the servers' CPU use while one client keeps many leases alive. */
 import { cpuMs } from '../processes.ts'
 import type { Row } from './row.ts'
 import { inParallel, pause } from './row.ts'

@@ -1,7 +1,4 @@
-/**
- * Kills a server with many keys and starts it again. Measures how long it takes until it answers, and how much memory
- * it needs.
- */
+/** Measures restart time and memory of a killed server with many keys. */
 import { cpuMs } from '../processes.ts'
 import type { Row } from './row.ts'
 import { keyOf, load, memoryMib, VALUE } from './row.ts'
@@ -31,15 +28,14 @@ export const restart: Row = {
     const spentMs = cpuMs(one)
     if (last.kvs[0]?.value.length !== VALUE.length) throw new Error('the last key is not there')
     let count = 0
-    // The keys are counted in parts, because a server has a time limit for each range, which a busy machine could
-    // exceed.
+    // Count in several ranges: on a busy machine, one large range could exceed the server's time limit.
     for (let from = 0; from < keys; from += KEYS_PER_COUNT)
       count += (await again.range({ key: keyOf(from), rangeEnd: keyOf(from + KEYS_PER_COUNT), countOnly: true })).count
     if (count !== keys) throw new Error(`${count} keys after the restart, ${keys} were written`)
     return [
       { what: 'all keys loaded, s', value: loadedMs / 1_000, digits: 1 },
       { what: 'restart until it answers, s', value: servingMs / 1_000, digits: 2, below: 10 },
-      // This would be the longest time until it answers if no other program needed the processors.
+      // An upper bound on the restart time on an otherwise idle machine.
       { what: 'processor time that this took it, s', value: spentMs / 1_000, digits: 2 },
       {
         what: 'most memory since, all keys counted once, MiB',

@@ -1,4 +1,4 @@
-/** The types of the rows of `npm run bench -- operations`, and functions that they share. */
+/** Types and helpers for the rows of `npm run bench -- operations`. */
 import { readFileSync } from 'node:fs'
 import type { Client } from '../../src/client/index.ts'
 import type { EmbeddedServer, StartOptions } from '../../src/index.ts'
@@ -11,30 +11,30 @@ export type Figure = {
   readonly value: number
   /** The number of decimal places. The default is 0. */
   readonly digits?: number
-  /** Skein must stay below this value. */
+  /** The target: Skein must stay below this value. */
   readonly below?: number
 }
 
-/** What a row may use. Everything that it starts or opens is ended after it, even if it fails. */
+/** A row's environment. Everything started through it is cleaned up afterwards, even on failure. */
 export type Bench = {
-  /** `more` are further options of each server, for rows without a peer. */
+  /** `more` are extra server flags, for Skein-only rows. */
   readonly start: (count: number, more?: readonly string[]) => Promise<Cluster>
-  /** Starts a server of Skein in this process. */
+  /** Starts a Skein server in this process. */
   readonly embed: (options: StartOptions) => Promise<EmbeddedServer>
   readonly connect: (cluster: Pick<Cluster, 'endpoints'>) => Client
-  /** A directory for files, which is removed afterwards. */
+  /** A temporary directory. */
   readonly directory: string
-  /** If this is true, the row runs with a tenth of its load and time, or less, to show that it works. */
+  /** Smoke test: the row runs with at most a tenth of its load and duration. */
   readonly isQuick: boolean
 }
 
 export type Row = {
   readonly name: string
-  /** Describes the row for people who read the results. */
+  /** The row's description in the report. */
   readonly about: string
-  /** After this time the row fails. */
+  /** The row fails after this time. */
   readonly limitSeconds: number
-  /** False if etcd has no such function. */
+  /** False if etcd lacks the feature. */
   readonly hasPeer: boolean
   readonly measure: (bench: Bench) => Promise<readonly Figure[]>
 }
@@ -47,7 +47,7 @@ export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => void setTimeout(resolve, ms))
 }
 
-/** Runs `work` for each index from 0 to `count - 1`, in this order, with up to `width` of them at the same time. */
+/** Runs `work` for the indexes 0 to `count - 1` in order, with concurrency `width`. */
 export async function inParallel(
   count: number,
   width: number,
@@ -60,7 +60,7 @@ export async function inParallel(
   await Promise.all(Array.from({ length: width }, one))
 }
 
-/** Returns a key that `load` writes. The keys sort like their numbers. */
+/** The n-th key that `load` writes. Keys sort in numeric order. */
 export function keyOf(number: number): string {
   return `load/${String(number).padStart(10, '0')}`
 }
@@ -80,10 +80,7 @@ export async function load(client: Client, keys: number, value: string = VALUE, 
   })
 }
 
-/**
- * Repeats a write that fails, because on a busy machine some take longer than a client waits. Use it only for writes
- * that may be done twice.
- */
+/** Retries a write, which may time out on a busy machine. Use only for idempotent writes. */
 async function again(write: () => Promise<unknown>): Promise<unknown> {
   for (let tries = 1; ; tries++) {
     try {
@@ -94,13 +91,13 @@ async function again(write: () => Promise<unknown>): Promise<unknown> {
   }
 }
 
-/** Returns the resident memory of a process in MiB: the present value (`VmRSS`) or the highest so far (`VmHWM`). */
+/** A process's current (`VmRSS`) or peak (`VmHWM`) resident memory, in MiB. */
 export function memoryMib(pid: number, field: 'VmRSS' | 'VmHWM' = 'VmRSS'): number {
   const [, kib] = new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? []
   return Number(kib) / 1024
 }
 
-/** Returns the place of the server that leads the space, or `default` if none is given. */
+/** The index of the server that leads `space`, or `default` if none is given. */
 export async function leaderOf(cluster: Cluster, client: Client, space?: string): Promise<number> {
   for (let tries = 0; tries < 100; tries++) {
     const leader = space && (await client.spaces.list()).find(({ name }) => name === space)?.leader

@@ -1,7 +1,4 @@
-/**
- * Runs one row against one system. Everything that the row has started is ended with it, even if it exceeds its time
- * limit.
- */
+/** Runs one benchmark row against one system, and cleans up after it even if it times out. */
 import type { Client } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
 import { Skein } from '../../src/index.ts'
@@ -11,19 +8,19 @@ import { othersShare } from '../machine.ts'
 import type { Cluster } from '../processes.ts'
 import type { Bench, Figure, Row } from './row.ts'
 
-/** How often the processor time of other programs is checked. */
+/** How often the CPU use of other programs is sampled. */
 const LOOK_MS = 1_000
-/** At least this part of each second counts for the time limit, however busy the machine is. */
+/** At least this fraction of each second counts towards the time limit, however busy the machine is. */
 const LEAST_SHARE = 0.05
 
-/** Returns the row's figures, or a text that says why there are none. */
+/** Returns the row's results, or an error message. */
 export async function runRow(row: Row, start: Bench['start'], isQuick: boolean): Promise<readonly Figure[] | string> {
   const directory = makeDirectory('skein-bench-row-')
   const servers: Promise<Pick<Cluster, 'stop'>>[] = []
   const clients: Client[] = []
   let isOver = false
   const begin = <T>(what: () => T): T => {
-    // A row that has exceeded its time limit may still be running. It must not start anything new.
+    // A row that has timed out may still be running, and must not start anything new.
     if (isOver) throw new Error(`${row.name} is over`)
     return what()
   }
@@ -54,7 +51,7 @@ export async function runRow(row: Row, start: Bench['start'], isQuick: boolean):
   let limit: (() => void) | undefined
   const late = new Promise<string>((resolve) => {
     limit = afterOwnSeconds(row.limitSeconds, () => resolve(`not within ${row.limitSeconds} s`))
-    // A call of this row may fail when nobody waits for it. The error must fail this row and not a later one.
+    // An unhandled rejection must fail this row, not a later one.
     process.removeAllListeners('unhandledRejection')
     process.on('unhandledRejection', (error) => resolve(String(error)))
   })
@@ -75,10 +72,7 @@ export async function runRow(row: Row, start: Bench['start'], isQuick: boolean):
   }
 }
 
-/**
- * Calls `then` after this many seconds. If other programs take most of the machine, only the remaining part of each
- * second counts. Returns a function that cancels it.
- */
+/** Calls `then` after `seconds`, discounting the CPU share of other programs. Returns a cancel function. */
 function afterOwnSeconds(seconds: number, then: () => void): () => void {
   let leftMs = seconds * 1_000
   let lookedMs = performance.now()

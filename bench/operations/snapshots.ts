@@ -1,4 +1,4 @@
-/** Saves all keys of a server to a file and makes a new server from it, with the system's own commands. */
+/** Measures backup and restore of one server, using each system's own CLI. */
 import { once } from 'node:events'
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,7 +13,7 @@ const MOST_MIB = 300
 
 type Spent = { readonly seconds: number; readonly memoryMib: number }
 
-/** Runs a command to its end, and notes the most memory that it had. */
+/** Runs a command to completion, and measures its duration and peak memory. */
 async function spend(command: string, args: readonly string[]): Promise<Spent> {
   const began = performance.now()
   const child = startProcess(command, args, ['ignore', 'ignore', 'inherit'])
@@ -22,7 +22,7 @@ async function spend(command: string, args: readonly string[]): Promise<Spent> {
     try {
       most = Math.max(most, memoryMib(child.pid ?? 0, 'VmHWM') || 0)
     } catch {
-      // It has just ended.
+      // The process has just exited.
     }
   }, LOOK_MS)
   const [code] = (await once(child, 'exit')) as [number | null]

@@ -1,7 +1,6 @@
 /**
- * Compares a cluster whose third copy gets small writes a moment later with one whose copies all get them at once: what
- * a write costs, and how long writes stop if the leader is lost in their middle. Both take turns, so that other
- * programs disturb both alike.
+ * Compares lazy replication to followers outside the quorum with immediate replication: write cost, and failover time
+ * under load. Rounds alternate, so that noise affects both alike.
  */
 import type { Client } from '../../src/client/index.ts'
 import type { Cluster } from '../processes.ts'
@@ -14,12 +13,12 @@ const ROUNDS = 10
 const FAILOVERS = 10
 const SPACE = 'spares'
 const WARMING_WRITES = 20_000
-/** How many writes are in flight, and how many there are in a turn. */
+/** Concurrency, and writes per round. */
 const LOADS = [
   { inFlight: 1, count: 1_000 },
   { inFlight: 10, count: 4_000 },
 ] as const
-/** A restarted server has caught up, and the leader knows again which follower is the quicker one. */
+/** Time for a restarted server to catch up, and for the leader to learn which follower is faster. */
 const WRITING_MS = 300
 const WAYS = [
   { way: 'at once', delayMs: 0 },
@@ -118,7 +117,7 @@ async function loseLeaders(
   ])
 }
 
-/** It ends at the latest when the client is closed. */
+/** Stops at the latest when the client is closed. */
 async function writeUntilFailure(client: Client): Promise<void> {
   try {
     for (;;) await client.put('key', VALUE)

@@ -1,4 +1,4 @@
-/** Measures how fast many watchers of one prefix are informed. */
+/** Measures event throughput to many watchers of one prefix. */
 import type { Row } from './row.ts'
 import { inParallel, VALUE } from './row.ts'
 

@@ -1,29 +1,21 @@
-/**
- * Measures a wide space and a Redis Cluster with the same load: writes, the pause while keys move, and the loss of
- * a server.
- */
+/** Runs one load on a sharded space and a Redis Cluster: throughput, the pause during resharding, and failover. */
 import { othersShare, spentMs } from '../machine.ts'
 import { inParallel, pause, quantile } from '../operations/row.ts'
 import type { Share, Side } from './side.ts'
 import { keyOf, untilAnswered } from './side.ts'
 
 const WRITES = 12_000
-/** These are there before keys move. */
+/** The number of keys loaded before resharding. */
 const KEYS = 36_000
 const MOVES = 5
 const WIDTH = 48
-/**
- * While keys move or a server is lost, this many writes begin each second, whether or not earlier ones were answered.
- */
+/** Open-loop writes per second during resharding and failover. */
 const RATE = 300
-/**
- * If so many writes wait for an answer, the next ones begin later. Otherwise a machine that is too slow would
- * never recover.
- */
+/** The limit on in-flight writes. Without it, an overloaded machine would never recover. */
 const MOST_OPEN = 300
-/** The load begins this long before keys move or a server is killed. */
+/** The load starts this long before resharding or a kill. */
 const BEFORE_MS = 1_000
-/** It goes on for this long after them. */
+/** The load continues this long after resharding or a kill. */
 const AFTER_MOVE_MS = 500
 const AFTER_MS = 3_000
 

@@ -1,7 +1,6 @@
 /**
- * `npm run bench -- wide` measures what more servers bring to one wide space, and compares such a space on six servers
- * with a Redis Cluster of six. Redis is expected to be faster: a master answers before its replica has the write, and
- * can lose it.
+ * `npm run bench -- wide` measures how one sharded space scales, and compares it on six servers with a Redis Cluster.
+ * Redis should be faster: it replicates asynchronously, and can lose acknowledged writes.
  */
 import { WIDE } from '../layouts.ts'
 import { benchScaling, SIZES } from '../scaling.ts'
@@ -15,10 +14,7 @@ const SCALING_WRITES = 4_800
 const SCANNED = 100_000
 const LARGE_MIB = 100
 
-/**
- * Measures only one thing if its name is given. `amounts` are the numbers of servers for `servers`, and the size in MiB
- * for `large`.
- */
+/** `only` selects one benchmark. `amounts` are server counts for `servers`, or the size in MiB for `large`. */
 export async function benchWide(isQuick: boolean, only?: string, amounts: readonly number[] = []): Promise<void> {
   const all: Readonly<Record<string, () => Promise<void>>> = {
     servers: async () =>

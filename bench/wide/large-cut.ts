@@ -1,4 +1,4 @@
-/** How long it takes to cut a large part, and how many bytes go from server to server for that. */
+/** Measures the duration and network traffic of splitting a large shard. */
 import { othersShare } from '../machine.ts'
 import { inParallel, pause } from '../operations/row.ts'
 import { costsOf, sum } from '../scaling.ts'
@@ -8,10 +8,10 @@ const MIB = 1024 ** 2
 const VALUE = 'v'.repeat(10_240)
 const PER_TXN = 20
 const WIDTH = 8
-/** After this time everything that was written is on the disks of all copies. */
+/** Time for all writes to reach the disks of all replicas. */
 const REST_MS = 5_000
 
-/** The part has two folders of this size, and the new part gets one. */
+/** The shard holds two partitions of `mib` each, and the child shard takes one. */
 export async function benchLargeCut(mib: number): Promise<void> {
   const { client, cluster, stop } = await connectOurs(3)
   try {

@@ -1,7 +1,4 @@
-/**
- * Starts Debian's redis-server for benchmarks as a cluster of three masters with a replica each. Every server writes
- * each command to disk before it answers. A master does not wait for its replica.
- */
+/** Starts a Redis Cluster of three masters with one asynchronous replica each, all with `appendfsync always`. */
 import { join } from 'node:path'
 import { Cluster, Redis } from 'ioredis'
 import { freePorts } from '../../src/platform/world/node/index.ts'
@@ -17,7 +14,7 @@ const MOVED_SLOTS = 1_365
 export type RedisCluster = {
   readonly client: Cluster
   readonly pids: readonly number[]
-  /** Returns a twelfth of all keys. `move` hands them from one master to another one, while both serve clients. */
+  /** Picks a twelfth of all keys. `move` reshards them to another master while both serve clients. */
   readonly nextKeys: () => Promise<{ readonly keys: ReadonlySet<string>; readonly move: () => Promise<void> }>
   /** Kills the master that has this key. */
   readonly killMasterOf: (key: string) => Promise<void>
@@ -68,7 +65,7 @@ export async function startRedisCluster(): Promise<RedisCluster> {
     await run('redis-cli', ['--cluster', 'create', ...all, '--cluster-replicas', '1', '--cluster-yes'])
     await untilAll(['cluster', 'info'], /cluster_state:ok[^]*cluster_known_nodes:6/)
     client = new Cluster([{ host: HOST, port: chosen[0] ?? 0 }])
-    // The client reports each connection that a killed server has ended.
+    // Ignore connection errors from killed servers.
     client.on('error', () => undefined)
     let moves = 0
     return {
@@ -80,7 +77,7 @@ export async function startRedisCluster(): Promise<RedisCluster> {
         const [from = '', to = ''] = await Promise.all(
           [source, target].map(async (port) => ask(port, 'cluster', 'myid')),
         )
-        // The command moves the first slots of a master.
+        // `redis-cli --cluster reshard` moves a master's lowest slots.
         const slots = slotsOf(await nodes(), source).slice(0, MOVED_SLOTS)
         const keys = await keysIn(source, slots)
         return {
@@ -108,10 +105,10 @@ export async function startRedisCluster(): Promise<RedisCluster> {
   }
 }
 
-/** Reads from the lines of `cluster nodes` which slots the server at this port has, in ascending order. */
+/** Parses the slots of the node at `port` from `cluster nodes`, in ascending order. */
 function slotsOf(lines: readonly string[], port: number): readonly number[] {
   const line = lines.find((one) => one.includes(`:${port}@`)) ?? ''
-  // Slots that are being moved stand in brackets behind the others.
+  // Skip migrating slots, which are listed last, in brackets.
   const ranges = line
     .split(' ')
     .slice(8)

@@ -1,4 +1,4 @@
-/** The same keys in a Redis Cluster. */
+/** The Redis Cluster side of the sharding benchmark. */
 import { inParallel } from '../operations/row.ts'
 import type { Side } from './side.ts'
 import { VALUE } from './side.ts'

@@ -1,11 +1,10 @@
-/** Scans of a wide space with few and with many parts. */
+/** Measures a full ordered scan of a sharded space, with few and with many shards. */
 import { inParallel } from '../operations/row.ts'
 import { connectOurs } from './skein-side.ts'
 
 const SCANNED_PARTS = [1, 16] as const
 const WIDTH = 48
 
-/** Reads all keys of one wide space in their order, with few and with many parts. */
 export async function benchScans(keys: number): Promise<void> {
   const { client, stop } = await connectOurs()
   try {

@@ -1,4 +1,4 @@
-/** A wide space on six servers of Skein. */
+/** The Skein side of the sharding benchmark: one sharded space on six servers. */
 import type { Client, SpaceInfo } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
@@ -9,7 +9,7 @@ import { folderOf, FOLDERS, FOLDERS_PER_PART, MOST_MOVES, PARTS, SERVERS, untilA
 
 const PER_TXN = 50
 const LOOK_MS = 500
-/** If no copy moves in so many looks one after the other, all are where they stay. */
+/** Rebalancing counts as complete after this many consecutive polls with no moving replica. */
 const RESTFUL_LOOKS = 6
 
 export type Ours = {
@@ -34,13 +34,10 @@ export async function connectOurs(servers: number = SERVERS): Promise<Ours> {
   return { client, cluster, stop }
 }
 
-/** On a busy machine no server may lead for a moment. */
+/** Retried, because a busy machine may briefly have no leader. */
 const listed = async (client: Client): Promise<readonly SpaceInfo[]> => untilAnswered(async () => client.spaces.list())
 
-/**
- * Cuts the part that has the key, and resolves once the new part has its keys. Waits if copies of the part are
- * still moving.
- */
+/** Splits the shard at `at` and waits for the split to complete. Retries while the shard's replicas are moving. */
 export async function cut(client: Client, space: string, at: string): Promise<void> {
   const endMs = performance.now() + 120_000
   for (;;) {
@@ -62,7 +59,7 @@ export async function startOurs(): Promise<Side> {
   await client.spaces.createWide('wide', { cuts })
   const space = client.space('wide', { kind: 'wide' })
   let moves = 0
-  /** Copies begin to move some seconds after a cut. */
+  /** Rebalancing starts a few seconds after a split. */
   const settled = async (): Promise<void> => {
     const isMoving = ({ copies }: SpaceInfo): boolean => copies.some(({ state }) => state !== undefined)
     for (let looks = 0; looks < RESTFUL_LOOKS; looks++) {
@@ -75,7 +72,7 @@ export async function startOurs(): Promise<Side> {
     pids: cluster.pids,
     put: async (key) => space.put(key, VALUE),
     async load(keys) {
-      // A transaction has keys of one folder.
+      // A transaction must stay within one partition key.
       const txns = Array.from({ length: FOLDERS }, (_, folder) => {
         const all = keys.filter((key) => key.startsWith(folderOf(folder)))
         return Array.from({ length: Math.ceil(all.length / PER_TXN) }, (_, n) =>
@@ -93,7 +90,7 @@ export async function startOurs(): Promise<Side> {
     has: async (key) => (await space.get(key)) !== undefined,
     async nextShare() {
       if (moves === MOST_MOVES) throw new Error('each part has only one folder left')
-      // The parts take turns, and each gives its last folder.
+      // The shards take turns, each splitting off its last partition.
       const [part, round] = [moves % PARTS, Math.floor(moves / PARTS)]
       moves++
       const folder = folderOf((part + 1) * FOLDERS_PER_PART - 1 - round)

@@ -1,7 +1,4 @@
-/**
- * The code that a browser's worker runs in `browser.test.ts`, which bundles it. It runs one case of a scenario without
- * anything of Node.js.
- */
+/** The web worker that `browser.test.ts` bundles. It runs one simulation case without Node.js. */
 import { type Case, runScenario, scenarioOf } from '../../src/lab/index.ts'
 
 export type Order = { readonly scenario: string; readonly given: Case }

@@ -1,6 +1,6 @@
 /**
- * Makes the picture of the console in the README: `npm run picture`. It takes ten minutes, because it shows what really
- * happened to three servers in that time. Two of them were killed, and one was restarted.
+ * `npm run picture` takes the README's screenshot of the console. It takes ten minutes, because it records three real
+ * servers through one restart and two kills.
  */
 import { fileURLToPath } from 'node:url'
 import { codecs, connectClient } from '../../src/client/index.ts'
@@ -24,13 +24,13 @@ const client = connectClient(
 )
 const closing = new AbortController()
 
-/** Writes and reads as a shop would, whose customers come in waves. */
+/** Generates a shop-like load of reads and writes that rises and falls. */
 async function work(writer: number): Promise<void> {
   const orders = client.space('orders').with({ codec: codecs.text })
   for (let i = 1; !closing.signal.aborted; i++) {
     const key = `2026/${writer}-${i % 500}`
     const calls = [orders.put(key, JSON.stringify({ book: i, state: 'paid' })), orders.get(key), client.get('theme')]
-    // While two of three servers are dead, calls fail. The picture shows that.
+    // Calls fail while two of three servers are down, which the screenshot shows.
     await Promise.allSettled(calls)
     await pause(90 + 60 * Math.sin(performance.now() / 40_000))
   }

@@ -1,8 +1,7 @@
 /**
- * `npm run bad-cases` does to servers what clients and machines may do, at full size, and measures the servers' memory.
- * The tests play the same cases in small (bad-cases.long.test.ts). Words choose cases: `npm run bad-cases -- backlog
- * idle`. It needs Linux, and an `ulimit -n` of 10,500 for ten thousand connections. It exits with 1 if anything is
- * wrong.
+ * `npm run bad-cases` runs full-size stress cases of misbehaving clients and machines, and measures server memory.
+ * bad-cases.long.test.ts runs them at small scale. Arguments select cases: `npm run bad-cases -- backlog idle`. Needs
+ * Linux, and `ulimit -n` of 10,500 for 10,000 connections. Exits with 1 on any problem.
  */
 import { readFileSync } from 'node:fs'
 import {
@@ -16,7 +15,7 @@ import {
 } from './bad-cases.testkit.ts'
 
 const IDLE = 10_000
-/** The number of other files that a server and this script have open. */
+/** File descriptors that a server and this script need besides the connections. */
 const OTHER_FILES = 500
 
 type Case = {
@@ -37,7 +36,7 @@ const CASES: readonly Case[] = [
   { name: 'idle connections', needs: files, play: () => idleConnections({ count: IDLE, grownMiB: 768 }) },
 ]
 
-/** Returns why the case cannot run, if this machine does not let a process open so many connections. */
+/** Returns a skip reason if the open file limit is too low. */
 function files(): string | undefined {
   const limit = Number(/^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1])
   return limit < IDLE + OTHER_FILES ? `needs ulimit -n of ${IDLE + OTHER_FILES}, and it is ${limit}` : undefined

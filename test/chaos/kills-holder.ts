@@ -1,6 +1,6 @@
 /**
- * A process that takes a lock and releases it, again and again. The test kills or pauses it while it holds the lock. It
- * tells its parent which locks it got, and what it wrote under them.
+ * A process that repeatedly takes and releases a lock, and that the test kills or pauses while it holds it. It reports
+ * its fencing tokens and guarded writes to its parent.
  */
 import { SkeinError, utf8 } from '../../src/platform/base/index.ts'
 import { connectClient } from '../../src/client/index.ts'
@@ -10,10 +10,7 @@ import { pause } from '../support/processes.testkit.ts'
 
 export const LOCK = 'lock'
 export const GUARDED = 'guarded'
-/**
- * The shortest time to live that servers grant at the usual election timeout. If a holder is killed, the others wait
- * this long.
- */
+/** The minimum lease TTL at the default election timeout. After a holder is killed, the others wait this long. */
 const TTL_SECONDS = 2
 const LONGEST_MS = 150
 
@@ -21,7 +18,7 @@ export type HolderReport =
   | { readonly type: 'held'; readonly token: number }
   /** `revision` is that of the write to the guarded key. */
   | { readonly type: 'wrote'; readonly token: number; readonly revision: number }
-  /** The store refused the write, because the lock is not held any more. */
+  /** The write was fenced off, because the lock had been lost. */
   | { readonly type: 'fenced'; readonly token: number }
 
 async function holdForEver(space: string, endpoints: readonly string[]): Promise<never> {
@@ -41,7 +38,7 @@ async function holdForEver(space: string, endpoints: readonly string[]): Promise
       const put = { ...PUT_DEFAULTS, key: utf8(GUARDED), value: utf8(String(token)) }
       try {
         for (let i = 1 + Math.floor(Math.random() * 4); i > 0; i--) {
-          // The holder ignores the signal that the lock is lost, because only the store can tell for certain.
+          // The holder ignores the lock's abort signal, because only the store knows for certain whether it is held.
           await pause(Math.random() * LONGEST_MS)
           const request = { compare: [lock.held.compare], success: [{ type: 'put', put } as const], failure: [] }
           const { succeeded, header } = await client.txn(request)
@@ -60,7 +57,7 @@ async function holdForEver(space: string, endpoints: readonly string[]): Promise
 
 const [space, ...endpoints] = process.argv.slice(2)
 if (process.send !== undefined && space !== undefined) {
-  // The parent has ended, so nobody needs this process any more.
+  // Exit when the parent does.
   process.on('disconnect', () => process.exit(0))
   await holdForEver(space, endpoints)
 }

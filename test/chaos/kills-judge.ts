@@ -1,4 +1,4 @@
-/** Judges what is in the store after the kills, by what the writers were told. The other judges are the lab's. */
+/** Checks the store's final contents against the writers' acknowledgements. The other checkers come from the lab. */
 import { strictText } from '../../src/platform/base/index.ts'
 import {
   type FencedWrite,
@@ -9,10 +9,10 @@ import {
   type WatchSegment,
 } from '../../src/lab/checkers/index.ts'
 
-/** What one server holds at the end, by key. */
+/** One server's final key-value pairs. */
 export type Contents = { readonly endpoint: string; readonly found: ReadonlyMap<string, string> }
 
-/** Checks that every server holds every acknowledged write, and nothing that was certainly refused. */
+/** Checks that every server has every acknowledged write, and no write that was definitely rejected. */
 export function judgeContents(
   contents: readonly Contents[],
   acknowledged: ReadonlyMap<string, string>,
@@ -30,8 +30,8 @@ export function judgeContents(
 }
 
 /**
- * Judges the lock by the store's own history: by the keys of those who stood in line, and by the key that holders write
- * under their tokens.
+ * Checks mutual exclusion from the store's history: the lock's wait queue keys, and the fenced writes to the guarded
+ * key.
  */
 export function judgeLock(line: WatchSegment, guarded: WatchSegment, guardedKey: string): readonly string[] {
   const changes = line.events.map(({ type, kv }): LineChange => {

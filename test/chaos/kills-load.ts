@@ -1,7 +1,6 @@
 /**
- * The load on servers that are killed: writers of unique keys, clients of registers, readers that ask only one server,
- * watchers of every prefix, and processes that hold a lock. It keeps everything that they were told, which is judged at
- * the end.
+ * The workload of the kill test: unique-key writers, register clients, readers pinned to one server, prefix watchers
+ * and lock holder processes. It records every response for the checkers.
  */
 import type { ChildProcess } from 'node:child_process'
 import { fork } from 'node:child_process'
@@ -21,26 +20,23 @@ import type { World } from '../../src/platform/world/index.ts'
 import { GUARDED, type HolderReport, LOCK } from './kills-holder.ts'
 import { pause, type ServerProcesses } from '../support/processes.testkit.ts'
 
-/**
- * The prefixes that are watched: the keys of writers, the registers, the key that the lock guards, and the keys of
- * those who wait for the lock.
- */
+/** The watched prefixes: writers' keys, registers, the key that the lock guards, and the lock's wait queue. */
 export type Prefix = 'w/' | 'r/' | 'guarded' | 'lock/'
 export const PREFIXES: readonly Prefix[] = ['w/', 'r/', GUARDED, `${LOCK}/`]
 
 const REGISTERS = 3
 const REGISTER_PAUSE_MS = 60
-/** A restless watcher closes its watch after at most this many batches, and goes on with another one. */
+/** A restless watcher reopens its watch after at most this many batches. */
 const RESTLESS_BATCHES = 400
 const HOLDER = fileURLToPath(new URL('kills-holder.js', import.meta.url))
 
-/** Where the load goes, and how much of it there is. */
+/** The workload's target space and size. */
 export type LoadOptions = {
   /** Undefined if the load goes to the space `default`. */
   readonly space: string | undefined
   readonly writers: number
   readonly registerClients: number
-  /** Each reader asks only one server. There are never more readers than servers. */
+  /** Each reader is pinned to one server, so the count is capped at the number of servers. */
   readonly readers: number
   readonly holders: number
   /** The longest pause between two writes of a writer. */
@@ -72,11 +68,10 @@ export interface Load {
   readonly acknowledged: ReadonlyMap<string, string>
   readonly refused: ReadonlySet<string>
   readonly unknown: number
-  /** What clients did with registers, without serializable reads. It must be linearizable. */
+  /** Register operations except serializable reads. This history must be linearizable. */
   readonly history: HistoryRecorder
   /**
-   * Serializable reads. Each life of a server counts as a client of its own, because a server may step back when it
-   * starts again.
+   * Serializable reads. Each server incarnation counts as a separate client, because a restarted server may be behind.
    */
   readonly serial: HistoryRecorder
   readonly acknowledgedIn: Readonly<Record<Prefix, AcknowledgedWrite[]>>
@@ -84,16 +79,16 @@ export interface Load {
   readonly holds: readonly Hold[]
   readonly fenced: number
   readonly holderKills: number
-  /** Goes on with new registers, so that the history of each one stays short. */
+  /** Switches to new registers, to keep each one's history short. */
   turnOver(): void
   killHolder(i: number): void
-  /** Pauses a holder (SIGSTOP) for this time, so that it does not know that it has lost the lock. */
+  /** Pauses a lock holder with SIGSTOP, so that it loses the lock without noticing. */
   pauseHolder(i: number, forMs: number): void
-  /** Ends all clients except watchers. */
+  /** Stops all clients except watchers. */
   stop(): Promise<void>
-  /** Resolves once all watchers were told of this revision. */
+  /** Resolves once all watchers have received this revision. */
   watched(revision: number): Promise<void>
-  /** Returns everything that a server tells a watcher of the prefix, from the first revision to `last`. */
+  /** Replays a prefix's watch events from one server, from the first revision to `last`. */
   replay(endpoint: string, prefix: Prefix, last: number): Promise<WatchSegment>
   close(): void
 }
@@ -164,9 +159,9 @@ export function startLoad(
   }
 
   /**
-   * Reads from only one server. Linearizable reads must not return what is no longer true. Serializable reads must not
-   * step back during one life of the server. Only a server that answers from its own copy promises that, and it may
-   * have no copy of a space, so all reads of spaces are linearizable.
+   * Reads from one server. Linearizable reads must not be stale, and serializable reads must be monotonic within a
+   * server incarnation. That holds only for a local replica, which a server may lack for a space, so all reads of
+   * spaces are linearizable.
    */
   const read = async (i: number): Promise<void> => {
     const name = `reader of S${i + 1}`
@@ -198,10 +193,7 @@ export function startLoad(
     }
   }
 
-  /**
-   * Reads a watch until it has told `last`, or this many batches. Returns the revision from which the next watch goes
-   * on.
-   */
+  /** Consumes a watch up to revision `last` or this many batches. Returns the revision to resume from. */
   const follow = async (segment: WatchSegment, watch: Watch, batches: number, last: () => number) => {
     let next = segment.from
     let count = 0
@@ -295,9 +287,8 @@ export function startLoad(
     },
     async watched(revision) {
       state.last = revision
-      // These watches were told `revision` before it was known to be the last one, so they would wait for another
-      // event.
-      // A watch that no server has answered yet only has the revision from which it was opened.
+      // Close watches that passed `revision` before it was known to be the last, or they would wait forever. A watch
+      // that is not established yet only has its start revision.
       for (const [watch, from] of open) if ((watch.nextRevision ?? from) > revision) watch.close()
       await Promise.all(watching)
     },
@@ -310,7 +301,7 @@ export function startLoad(
     },
     close() {
       state.running = false
-      // Otherwise watchers would open one watch after the other, and each would end at once.
+      // Otherwise watchers would keep reopening watches that fail at once.
       state.last = 0
       for (const child of holders) child?.kill('SIGKILL')
       for (const client of clients) client.close()
@@ -318,10 +309,7 @@ export function startLoad(
   }
 }
 
-/**
- * Writes a key under each prefix in one transaction, and returns its revision. Once a watcher is told of it, its watch
- * can end.
- */
+/** Writes a sentinel key under each prefix in one transaction, and returns the revision at which watchers can stop. */
 export async function writeLast(client: Client): Promise<number> {
   const success = PREFIXES.map((prefix) => {
     const put = { key: utf8(`${prefix}~last`), value: utf8('last'), lease: 0n }

@@ -1,7 +1,4 @@
-/**
- * Judges everything that the clients of one load were told, after the last server was killed, and sums it up in
- * numbers.
- */
+/** Runs the checkers on a workload's recorded responses after the last kill, and summarises the results. */
 import { SkeinError, text } from '../../src/platform/base/index.ts'
 import {
   checkLinearizable,
@@ -19,19 +16,19 @@ import { pause } from '../support/processes.testkit.ts'
 const SETTLE_MS = 60_000
 const ASK_MS = 20_000
 
-/** How much was done under load, and what the judges found. */
+/** Operation counts and checker findings. */
 export type LoadReport = {
   readonly holderKills: number
   readonly acknowledged: number
   readonly refused: number
   readonly unknown: number
-  /** How many reads were judged. */
+  /** The number of reads checked. */
   readonly reads: number
   readonly events: number
   readonly holds: number
-  /** Writes that the store refused, because the lock was not held any more. */
+  /** Writes that were fenced off, because the lock had been lost. */
   readonly fenced: number
-  /** What went wrong, one line each. A line begins with the name of the check that found it. The list must be empty. */
+  /** One line per violation, starting with the checker's name. Must be empty. */
   readonly problems: readonly string[]
 }
 
@@ -94,10 +91,7 @@ async function judgeWatchers(
   return { events, problems }
 }
 
-/**
- * Reads all keys of the writers through each server. The reads are linearizable. A server that has a copy answers from
- * it, once that copy is recent enough.
- */
+/** Reads all writers' keys linearizably through each server, which serves them from its own replica if it has one. */
 async function contentsOf(endpoints: readonly string[], load: Load): Promise<readonly Contents[]> {
   const contents: Contents[] = []
   for (const endpoint of endpoints) {

@@ -1,6 +1,6 @@
 /**
- * Kills servers with SIGKILL one after the other, at random moments, and starts them again. At most two are down at
- * once, not counting servers that are hit while they recover.
+ * Kills servers with SIGKILL at random times and restarts them. At most two are down at once, not counting servers that
+ * are still recovering.
  */
 import type { Draws } from '../../src/lab/index.ts'
 import { drawsOf } from '../../src/lab/index.ts'
@@ -11,13 +11,13 @@ export type Turns = {
   readonly seed: number
   /** No server is killed after this time. */
   readonly longestMs?: number
-  /** Does something else before a kill. It may use the numbers from `item` on. */
+  /** Hook before each kill. It may use the random draws from `item` on. */
   readonly before: (draws: Draws, item: number) => void
-  /** Does something else after a kill. `count` is the number of kills until then. */
+  /** Hook after each kill. `count` is the number of kills so far. */
   readonly after?: (draws: Draws, item: number, count: number) => void
 }
 
-/** Returns the number of kills. All servers have been started again then, and may still recover. */
+/** Returns the number of kills. All servers are restarted by then, but may still be recovering. */
 export async function killInTurn(servers: ServerProcesses, turns: Turns): Promise<number> {
   const { kills, seed, longestMs = Number.POSITIVE_INFINITY, before, after } = turns
   const endMs = performance.now() + longestMs
@@ -38,7 +38,7 @@ export async function killInTurn(servers: ServerProcesses, turns: Turns): Promis
     await pause(draws.fraction(item + 7) * 300)
     const back = down.shift() as number
     servers.start(back)
-    // Mostly the server has recovered before the next one is killed. Now and then it may be hit while it recovers.
+    // Usually wait for recovery before the next kill, so that a server is only sometimes killed while recovering.
     if (draws.fraction(item + 8) < 0.8) await servers.healthy(back)
   }
   for (const i of down) servers.start(i)

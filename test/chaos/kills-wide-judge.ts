@@ -1,7 +1,7 @@
 /**
- * Judges what clients of a wide space are told, while they are told it. Each key has one writer, which writes one value
- * after the other, and may delete the key at the end. So the version of a key says which write it shows, and an answer
- * is wrong if that write has another value, or if a later one was known before the question.
+ * An online checker for a sharded space. Each key has one sequential writer, which may finally delete it, so a key's
+ * version identifies a write. A read is wrong if its value differs from that write's, or if a later write was known
+ * before the read started.
  */
 export type Outcome = 'done' | 'refused' | 'unknown'
 
@@ -9,37 +9,36 @@ export type Outcome = 'done' | 'refused' | 'unknown'
 export type Shown = { readonly version: number; readonly value: string } | undefined
 
 export interface WideJudge {
-  /** One line for each thing that is wrong. */
+  /** One line per violation. */
   readonly problems: readonly string[]
-  /** Adds a line to the problems. */
   report(problem: string): void
-  /** How many writes were acknowledged. */
+  /** The number of acknowledged writes. */
   readonly acknowledged: number
-  /** The keys that the judge knows. */
+  /** The keys that the checker has seen. */
   keys(): readonly string[]
   /**
-   * Call it before a write, and the returned function with its outcome. Without a value the key is deleted. After an
-   * unknown outcome, or a deletion, the key must not be written again.
+   * Call before a write (a delete if `value` is undefined), then call the result with the outcome. A key must not be
+   * written again after an unknown outcome or a delete.
    */
   write(key: string, value: string | undefined): (outcome: Outcome) => void
-  /** Call it before a read, and the returned function with the answer. */
+  /** Call before a read, then call the result with the response. */
   read(by: string, key: string): (shown: Shown) => void
-  /** Tells of an event of the watch. */
+  /** Records a watch event. */
   watched(key: string, shown: Shown): void
-  /** The watch begins anew, and its next event of a key may be any. */
+  /** The watch has restarted, so its next event for a key may be any write. */
   watchesAnew(): void
-  /** The keys of which the watch has not told the last acknowledged write. */
+  /** The keys whose last acknowledged write the watch has not delivered yet. */
   untold(): readonly string[]
 }
 
-/** Writes are counted from 1, and 0 means that the key was never written. */
+/** One key's history. Writes are numbered from 1; 0 means never written. */
 type Life = {
-  /** The last one may not have been answered yet. */
+  /** The last write may still be in flight. */
   readonly writes: (string | undefined)[]
   acknowledged: number
-  /** The latest write that a read has shown. */
+  /** The latest write that a read has returned. */
   seen: number
-  /** The last write that the watch has told. Undefined if it may go on anywhere. */
+  /** The last write that the watch delivered. Undefined after a watch restart. */
   told: number | undefined
 }
 
@@ -54,7 +53,7 @@ export function createWideJudge(): WideJudge {
     return life
   }
 
-  /** Returns which write this is, or undefined if there was none like it. */
+  /** The number of the write that produced this entry, or undefined if none did. */
   const writeOf = ({ writes }: Life, shown: Shown): number | undefined => {
     if (shown !== undefined) return writes[shown.version - 1] === shown.value ? shown.version : undefined
     return writes.length > 0 && writes.at(-1) === undefined ? writes.length : 0

@@ -1,7 +1,4 @@
-/**
- * The clients of a wide space whose servers are killed: writers, readers, one that scans everything, and one that
- * watches everything.
- */
+/** The workload of the sharded kill test: writers, readers, a full scan and a watch of all keys. */
 import { SkeinError } from '../../src/platform/base/index.ts'
 import { type Client, connectClient, type WideSpace } from '../../src/client/index.ts'
 import { drawsOf } from '../../src/lab/index.ts'
@@ -10,7 +7,7 @@ import type { Outcome, Shown, WideJudge } from './kills-wide-judge.ts'
 import { pause } from '../support/processes.testkit.ts'
 
 export const SPACE = 'users'
-/** The folders have these numbers, so that parts can be cut between any two of them. */
+/** The number of partition keys. A shard can be split between any two. */
 export const FOLDERS = 100
 export const folderOf = (number: number): string => `${String(number).padStart(2, '0')}/`
 
@@ -19,29 +16,29 @@ const READERS = 2
 const WRITE_PAUSE_MS = 15
 const READ_PAUSE_MS = 40
 const SCAN_PAUSE_MS = 500
-/** A writer goes on with another key after at most so many writes. */
+/** A writer switches to a new key after at most this many writes. */
 const WRITES_OF_A_KEY = 12
 const DELETED_SHARE = 0.3
-/** The watch is closed after so many batches, and goes on from its token. */
+/** The watch is closed after this many batches, and resumed from its token. */
 const BATCHES_OF_A_WATCH = 300
 const REFUSED_PAUSE_MS = 50
-/** With these codes a write may have taken effect, now or later. */
+/** Error codes after which a write's outcome is unknown. */
 const UNCERTAIN: ReadonlySet<string> = new Set(['timed-out', 'outcome-unknown'])
 
 export interface WideLoad {
   readonly client: Client
   readonly scans: number
   readonly events: number
-  /** Ends all clients except the watch. */
+  /** Stops all clients except the watch. */
   stop(): Promise<void>
-  /** Reads everything once more. */
+  /** Runs one more full scan. */
   scan(): Promise<void>
   close(): void
 }
 
 type Members = { readonly world: World; readonly endpoints: readonly string[]; readonly seed: number }
 
-/** Makes the space, and resolves once all clients work. */
+/** Creates the space, and resolves once all clients are running. */
 export async function startWideLoad({ world, endpoints, seed }: Members, judge: WideJudge): Promise<WideLoad> {
   const clients: Client[] = []
   const state = { running: true, watching: true, scans: 0, events: 0 }
@@ -77,7 +74,7 @@ export async function startWideLoad({ world, endpoints, seed }: Members, judge: 
     const draws = drawsOf(seed, 'wide reader', String(number))
     for (let n = 1; state.running; n++) {
       const keys = judge.keys()
-      // New keys are the ones that change.
+      // Read recent keys, because they are the ones being written.
       const key = keys[Math.max(0, keys.length - 1 - draws.integer(2 * n, 2 * WRITERS))]
       if (key !== undefined) {
         const seen = judge.read(`reader ${number}`, key)
@@ -128,7 +125,8 @@ export async function startWideLoad({ world, endpoints, seed }: Members, judge: 
       } catch (error) {
         if (!(error instanceof SkeinError)) throw error
         if (error.code === 'compacted') {
-          // A part deletes ten minutes after a cut what it gave, and a slow machine may take longer.
+          // A parent shard deletes the moved keys ten minutes after a split, and a slow machine may fall that far
+          // behind.
           token = undefined
         } else if (!error.retryable) judge.report(`watch: it ended with ${error.code}: ${error.message}`)
         await pause(REFUSED_PAUSE_MS)
@@ -181,7 +179,7 @@ async function outcomeOf(write: Promise<unknown>, note: (outcome: Outcome) => vo
   return outcome
 }
 
-/** A read without an answer says nothing. */
+/** Ignores a failed read, which proves nothing. */
 async function answered(read: () => Promise<void>): Promise<void> {
   try {
     await read()

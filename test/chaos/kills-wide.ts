@@ -1,7 +1,6 @@
 /**
- * `npm run kills -- --wide --kills 100` does what `kills.ts` does with one wide space: it kills servers with SIGKILL
- * while clients write, read, scan and watch the space, while its parts are cut, and while their copies move. The judge
- * finds each write that is lost, repeated or shown too late.
+ * `npm run kills -- --wide --kills 100` is `kills.ts` for one sharded space: it kills servers while clients write,
+ * read, scan and watch, shards split and replicas move. The checker detects lost, duplicated and stale writes.
  */
 import { SkeinError } from '../../src/platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../src/client/index.ts'
@@ -18,7 +17,7 @@ export type WideKillOptions = {
   readonly seed: number
   readonly servers?: number
   readonly electionTimeoutMs?: number
-  /** Fewer servers are killed if it takes longer than this. */
+  /** A time limit, which may cut the number of kills short. */
   readonly longestMs?: number
 }
 
@@ -29,17 +28,17 @@ export type WideKillReport = {
   readonly acknowledged: number
   readonly events: number
   readonly scans: number
-  /** What went wrong, one line each. The list must be empty. */
+  /** One line per violation. Must be empty. */
   readonly problems: readonly string[]
 }
 
-/** Each cluster is judged after so many kills, because parts are never joined again and a machine has room for few. */
+/** Kills per cluster. Shards are never merged, and one machine can run only a few. */
 const KILLS_OF_A_ROUND = 20
-/** The pauses after a cut or a move that the cluster has agreed to, and after one that it has refused. */
+/** The pauses after an accepted and after a rejected split or move. */
 const CHANGE_PAUSE_MS = 1_500
 const REFUSED_PAUSE_MS = 300
 const KILLS_OF_A_LINE = 5
-/** All cuts must end, and the watch must have told everything, within this time after the last kill. */
+/** The deadline after the last kill for all splits to complete and the watch to catch up. */
 const SETTLE_MS = 120_000
 
 export async function killWide(options: WideKillOptions, tell: (line: string) => void): Promise<WideKillReport> {
@@ -108,7 +107,7 @@ const partsOf = async (client: Client): Promise<readonly SpaceInfo[]> =>
 const isCut = async (client: Client): Promise<boolean> =>
   (await partsOf(client)).every(({ part }) => part?.cutFrom === undefined)
 
-/** Asks for a change. Returns false if there is none to ask for. */
+/** Requests a split or a move. Returns false if none is possible. */
 type Change = (client: Client, draws: Draws, item: number) => Promise<boolean>
 
 const cutPart: Change = async (client, draws, item) => {
@@ -128,7 +127,7 @@ const moveCopy: Change = async (client, draws, item) => {
   return true
 }
 
-/** A part refuses both while it is being cut or its copies move. */
+/** A shard rejects splits and moves while another is in progress. */
 async function agreed(ask: () => Promise<boolean>): Promise<boolean> {
   try {
     return await ask()
@@ -147,7 +146,7 @@ export function wideSummaryOf(report: WideKillReport): string {
   )
 }
 
-/** Prints what happens. Returns whether everything was right. */
+/** Prints progress, and returns whether all checks passed. */
 export async function killWideInRounds({ kills, seed: first, ...options }: WideKillOptions): Promise<boolean> {
   const reports: WideKillReport[] = []
   for (let done = 0, seed = first; done < kills; done += KILLS_OF_A_ROUND, seed++) {

@@ -1,16 +1,14 @@
 /**
- * `npm run kills -- --kills 100` puts load on five real servers. It kills one after another with SIGKILL, at random
- * moments, and starts them again. At most two are down at once, not counting servers that are hit while they recover.
- * Meanwhile it also kills and pauses clients that hold a lock.
+ * `npm run kills -- --kills 100` is a chaos test: it kills five real servers under load with SIGKILL at random times
+ * and restarts them, with at most two down at once (not counting recovering ones). It also kills and pauses lock
+ * holders.
  *
- * At the end it judges what clients were told. Every server must have every acknowledged write, and nothing that was
- * certainly refused. Registers must be linearizable, and no client may read backwards. Watchers must have missed
- * nothing, and have been told nothing twice. Nobody may write under the lock out of turn. Exits with 1 if anything is
- * wrong.
+ * It then checks that every server has all acknowledged writes and no definitely rejected one, that registers are
+ * linearizable and reads monotonic, that watches had no gaps or duplicates, and that the lock was exclusive. Exits with
+ * 1 on any violation.
  *
- * `--servers 6 --spaces 6` puts the load on six spaces instead, moves their copies meanwhile, and judges each space.
- * `--wide` kills servers of one wide space, as `kills-wide.ts` says, and with `--minutes 2` each cluster is judged
- * after two minutes. `--election-timeout-ms 5000` is for a machine that other programs keep busy.
+ * `--servers 6 --spaces 6` loads six spaces and moves their replicas. `--wide` tests a sharded space (`kills-wide.ts`),
+ * where `--minutes 2` limits each cluster to two minutes. Use `--election-timeout-ms 5000` on a busy machine.
  */
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
@@ -25,16 +23,13 @@ import { killInTurn } from './kills-turns.ts'
 import { killWideInRounds } from './kills-wide.ts'
 import { pause, type ServerProcesses, serverProcesses } from '../support/processes.testkit.ts'
 
-/**
- * A cluster is judged after this many kills, and a new one follows, because everything that clients were told is kept
- * in memory until then.
- */
+/** Kills per cluster. Bounded, because all responses stay in memory until they are checked. */
 const KILLS_OF_A_ROUND = 100
 const KILLS_OF_AN_EPOCH = 10
 const HOLDER_PAUSE_MS = 3_500
-/** How often the copy of a space is moved, for each server that is killed. */
+/** Replica moves per kill. */
 const MOVES_OF_A_KILL = 0.4
-/** The first space can only be made once all servers have found each other, which may take this long. */
+/** Timeout for creating the first space, which needs all servers to be connected. */
 const FIRST_MS = 60_000
 
 export type KillReport = LoadReport & { readonly kills: number; readonly moves: number }
@@ -43,18 +38,15 @@ export type KillOptions = {
   readonly kills: number
   readonly seed: number
   readonly servers?: number
-  /** The load goes to this many new spaces. If the number is 0, it goes to the space `default`. */
+  /** The number of new spaces to load. 0 loads the space `default`. */
   readonly spaces?: number
-  /**
-   * Must be longer than usual if other programs keep the machine busy. Otherwise servers elect new leaders all the
-   * time.
-   */
+  /** Raise this on a busy machine, to avoid constant elections. */
   readonly electionTimeoutMs?: number
 }
 
 type Told = (line: string) => void
 
-/** Runs one cluster from its first start until it is judged. */
+/** Runs one cluster from startup to the final checks. */
 export async function killServers(options: KillOptions, report: Told): Promise<KillReport> {
   const { kills, seed, servers: count = 5, spaces = 0, electionTimeoutMs = 1_000 } = options
   const servers = await serverProcesses(count, ['--election-timeout-ms', `${electionTimeoutMs}`])
@@ -69,8 +61,8 @@ export async function killServers(options: KillOptions, report: Told): Promise<K
 }
 
 /**
- * Puts load on servers that have been started, lets `disturb` do what it wants with them, and judges everything that
- * the clients were told. `disturb` must leave all servers running. They are closed at the end.
+ * Runs the workload on started servers while `disturb` injects faults, then runs the checkers and closes the servers.
+ * `disturb` must leave all servers running.
  */
 export async function judgeUnderLoad(
   servers: ServerProcesses,
@@ -111,7 +103,7 @@ async function makeSpaces(world: World, servers: ServerProcesses, loads: readonl
   client.close()
 }
 
-/** Kills servers, and returns how many moves of copies the cluster has agreed to. */
+/** Kills servers, and returns the number of replica moves that the cluster accepted. */
 async function killAll(
   servers: ServerProcesses,
   loads: readonly Load[],
@@ -142,7 +134,7 @@ async function killAll(
   return moves
 }
 
-/** Asks the cluster to move one copy of the space to a server that has none. Returns whether the cluster has agreed. */
+/** Requests a move of one replica to a server that has none. Returns whether it was accepted. */
 async function moveCopy(client: Client, name: string, draws: Draws, item: number): Promise<boolean> {
   try {
     const [home, ...spaces] = await client.spaces.list()

@@ -1,17 +1,17 @@
 /**
- * An instance of the example shop as a process of its own, which can be killed. It orders all the time, as customers
- * do, and tells its parent which orders were acknowledged. Its client may come from the build of another release.
+ * The example shop as a killable process. It places orders continuously and reports acknowledged ones to its parent.
+ * Its client may come from another release's build.
  */
 import { openShop, type Shop } from '../../examples/fleet.ts'
 import type * as Library from '../../src/index.ts'
 import { pause } from '../support/processes.testkit.ts'
 
-/** An order was acknowledged, or there will be no more of them. */
+/** Reports an acknowledged order, or that the instance has stopped ordering. */
 export type InstanceReport = { readonly type: 'ordered'; readonly id: string } | { readonly type: 'closed' }
 
 const tell = (report: InstanceReport): void => void process.send?.(report)
 
-/** Customers try again until somebody says that their order is there. Each time they log in anew. */
+/** Retries an order until it is acknowledged, logging in again each time. */
 async function order(shop: Shop, id: string): Promise<void> {
   for (;;) {
     const login = await shop.app.request('/login/ann', { method: 'POST' })
@@ -38,7 +38,7 @@ async function runInstance(name: string, library: string, endpoints: readonly st
 
 const [name, library, ...endpoints] = process.argv.slice(2)
 if (process.send !== undefined && name !== undefined && library !== undefined) {
-  // The parent has ended, so nobody needs this process any more.
+  // Exit when the parent does.
   process.on('disconnect', () => process.exit(0))
   await runInstance(name, library, endpoints)
 }

@@ -1,4 +1,4 @@
-/** A strict reader of Prometheus' text format 0.0.4. It throws at everything that a scraper would refuse. */
+/** A strict parser of the Prometheus text format 0.0.4. It throws on anything that a scraper would reject. */
 export type Family = {
   readonly name: string
   readonly type: string
@@ -70,8 +70,8 @@ function withoutBound(labels: Sample['labels']): Sample['labels'] {
 }
 
 /**
- * Checks each set of labels of a histogram: its bounds ascend up to +Inf, its counts never fall, it has a sum, and its
- * count is that of the last bucket.
+ * Checks each series of a histogram: bounds ascend to +Inf, buckets are cumulative, a sum exists, and the count equals
+ * the last bucket.
  */
 function checkHistograms({ name, samples }: Family): void {
   const sets = new Map<string, Sample[]>()

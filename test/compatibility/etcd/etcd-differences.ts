@@ -1,20 +1,18 @@
 /**
- * Lists every difference between Skein and Debian's etcd 3.4.23 that `etcd-random.long.test.ts` allows, with its
- * reason. The test counts how often it allows each of them, and fails if it never allows one.
+ * The differences from Debian's etcd 3.4.23 that `etcd-random.long.test.ts` allows, with reasons. The test fails if one
+ * of them never occurs.
  *
- * The test never sends the following, because etcd's answer would say nothing about Skein's:
- * - tokens while authentication is not enabled: 3.4.23 refuses wrong ones, 3.5 does not look at them
- * - a login with an old token: 3.4.23 refuses it, 3.5 does not look at it
- * - tokens from before authentication was disabled: Skein's are signed and stay valid, like etcd's tokens of the
- *   kind JWT
- * - two permissions of a role that begin with the same key: if one is granted again, etcd may keep its earlier form
- *   beside it
- * - a range that ends before it begins, asked by a user with limited rights: whether etcd refuses it depends on the
- *   user's other permissions and on their order (`etcd-backwards.test.ts`)
- * - a watch from the very revision that is compacted: 3.4.23 does not tell a deletion there
- * - a compaction of revisions that etcd has not yet told a watch
- * - a deletion and a put with ignore_value of the same key in one transaction: 3.4.23 can end with a panic
- * - sorting of more than 12 equal keys: etcd keeps no order
+ * The test never sends these, because etcd's response would be no reference for Skein's:
+ * - tokens while auth is disabled: 3.4.23 rejects invalid ones, 3.5 ignores them
+ * - Authenticate with an old token: 3.4.23 rejects it, 3.5 ignores it
+ * - tokens from before auth was disabled: Skein's are signed and stay valid, like etcd's JWT tokens
+ * - two permissions of a role with the same start key: if one is granted again, etcd may keep its old form too
+ * - a reversed range from a user with limited permissions: etcd's response depends on the user's other permissions and
+ *   their order (`etcd-backwards.test.ts`)
+ * - a watch from exactly the compacted revision: 3.4.23 omits a deletion there
+ * - compaction of revisions that etcd has not yet sent to a watch
+ * - a delete and a put with ignore_value of one key in one transaction: 3.4.23 can panic
+ * - sorting more than 12 equal keys: etcd's sort is unstable
  */
 export const DIFFERENCES = {
   'a refusal since 3.5':

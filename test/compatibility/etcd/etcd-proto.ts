@@ -1,7 +1,4 @@
-/**
- * Reads etcd's own .proto files with protobufjs. Tests compare wire's codec with them, and use them to talk with real
- * etcd.
- */
+/** Loads etcd's .proto files with protobufjs, as an oracle for Skein's codec and to talk to a real etcd. */
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import type { ServiceClientConstructor } from '@grpc/grpc-js'
@@ -61,7 +58,7 @@ const RENAMED: Readonly<Record<string, string>> = {
   grantedTtl: 'grantedTTL',
 }
 
-/** Returns one of wire's messages in the form that protobufjs takes. Zero values are left out, except in a oneof. */
+/** Converts a Skein message to protobufjs's form. Zero values are omitted, except in a oneof. */
 export function toPlain(message: object): Plain {
   if ('type' in message && typeof message.type === 'string') {
     if (message.type === 'create' || message.type === 'cancel' || message.type === 'progress')

@@ -1,13 +1,10 @@
-/**
- * Commands for Debian's etcdctl 3.4 about users, roles and permissions. A real etcd and Skein get them in this order,
- * and each command finds what the ones before it have left.
- */
+/** Auth commands for Debian's etcdctl 3.4. They run in order against a real etcd and Skein, and build on each other. */
 import type { Row } from './etcdctl-table.ts'
 
 const ROOT = '--user=root:secret'
 const ANN = '--user=ann:pa55'
 
-/** Skein must answer these as etcd does. */
+/** Skein's output must match etcd's. */
 export const AUTH_ROWS: readonly Row[] = [
   // Authentication is not enabled yet.
   ['put open 1'],
@@ -121,7 +118,7 @@ export const AUTH_ROWS: readonly Row[] = [
   [`${ANN} member add S9 --peer-urls=http://127.0.0.1:1`],
   [`${ANN} member remove 1`],
   [`${ANN} defrag`],
-  // Commands that break the rules for root.
+  // Commands that break etcd's constraints on the root user.
   [`${ROOT} user delete root`],
   [`${ROOT} user revoke-role root root`],
   [`${ROOT} role delete root`],
@@ -147,8 +144,7 @@ export const AUTH_ROWS: readonly Row[] = [
 ]
 
 /**
- * etcd 3.4.23 lets everybody do these. Its later versions, and Skein, ask for a user, for root, or for a right to the
- * keys of the lease.
+ * etcd 3.4.23 allows these to anyone. Later versions and Skein require a user, root, or permission on the lease's keys.
  */
 export const SHUT_SINCE: readonly (readonly [args: string, refusal: RegExp])[] = [
   ['member list', /user name is empty/],

@@ -1,11 +1,10 @@
 /**
- * Commands for Debian's etcdctl 3.4, one in a row. A real etcd cluster and Skein get them in this order, and each
- * command finds what the ones before it have left. Quotes group words. The second column is what the command reads from
- * its standard input.
+ * Commands for Debian's etcdctl 3.4. They run in order against a real etcd cluster and Skein, and build on each other.
+ * Quotes group words. The second column is stdin.
  */
 export type Row = readonly [args: string, stdin?: string]
 
-/** Skein must answer these as etcd does, byte for byte, except for ids, addresses, terms, indexes and sizes. */
+/** Skein's output must match etcd's byte for byte, except for ids, addresses, terms, indexes and sizes. */
 export const SAME: readonly Row[] = [
   // put
   ['put greeting hello'],
@@ -145,7 +144,7 @@ export const SAME: readonly Row[] = [
   ['alarm list'],
   ['alarm list -w json'],
   ['alarm disarm'],
-  // etcdctl refuses these by itself.
+  // etcdctl rejects these without calling the server.
   ['put'],
   ['get'],
   ['del'],
@@ -153,8 +152,7 @@ export const SAME: readonly Row[] = [
 ]
 
 /**
- * Skein must answer these as etcd does too, but all servers of the cluster are endpoints. Rows and members are compared
- * as sets, because ids decide their order.
+ * Commands run with all servers as endpoints. Rows and members are compared as sets, because ids decide their order.
  */
 export const SAME_OF_ALL: readonly string[] = [
   'member list',
@@ -174,7 +172,7 @@ export const SAME_OF_ALL: readonly string[] = [
   'endpoint health --cluster',
   'defrag',
   'defrag -w json',
-  // Each system has hashes of its own, so `clean` takes them out.
+  // The two systems compute different hashes, so `clean` masks them.
   'endpoint hashkv',
   'endpoint hashkv -w json',
   'endpoint hashkv --rev=13',

@@ -1,6 +1,4 @@
-/**
- * Known mistakes in what applications rely on: rate limits, queues and locks while servers change and answers are lost.
- */
+/** Mutants in rate limits, queues and locks, under failover and lost responses. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 export const APPLICATION_MUTANTS: readonly Mutant[] = [

@@ -1,4 +1,4 @@
-/** Known mistakes in available spaces. A comparison of random histories with a model must find each of them. */
+/** Mutants in available spaces (CRDTs). Most must be killed by the model-based test of random histories. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const FOUND_BY = {

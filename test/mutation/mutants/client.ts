@@ -1,4 +1,4 @@
-/** Mistakes in the client: in retries, in watches that continue at another server, in leases and in locks. */
+/** Mutants in the client: retries, watch resumption, leases and locks. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const LINE = 'src/client/locks/line.ts'

@@ -1,4 +1,4 @@
-/** Mistakes in reads by the servers' clocks. */
+/** Mutants in lease reads. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const PROMISES = 'src/raft/promises.ts'
