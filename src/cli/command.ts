@@ -1,4 +1,4 @@
-/** What the table of commands says about each of them. */
+/** The type of an entry in the command table. */
 import type { OptionSpecs, Parsed } from './options.ts'
 import type { Output } from './output.ts'
 
@@ -6,17 +6,17 @@ export type Command = {
   readonly name: string
   readonly group: 'cluster' | 'data' | 'other'
   readonly summary: string
-  /** The words after `skein NAME`. ` | ` separates forms, and the help prints each form on its own line. */
+  /** The usage after `skein NAME`. ` | ` separates forms, which the help prints on separate lines. */
   readonly usage: string
   readonly options: OptionSpecs
-  /** True if the options are written as another program has them. The command gets all words as positionals. */
+  /** True if the flags follow another program's syntax. The command then gets all arguments as positionals. */
   readonly isForeign?: true
-  /** Paragraphs of the help. The help breaks long ones into lines. */
+  /** Help paragraphs, wrapped when printed. */
   readonly details?: readonly string[]
   readonly examples: readonly string[]
-  /** The commands of a command, as in `skein lab run`. Each has its own help and options. */
+  /** Subcommands such as `skein lab run`, each with its own help and options. */
   readonly subcommands?: readonly Subcommand[]
-  /** Loads the subcommands; see `withSubcommands`. */
+  /** Loads the subcommands lazily; see `withSubcommands`. */
   readonly loadSubcommands?: () => Promise<readonly Subcommand[]>
   /** The first positional argument of a subcommand is its name. */
   run(parsed: Parsed, output: Output): Promise<number> | number

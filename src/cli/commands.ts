@@ -40,10 +40,7 @@ import { watchValues } from './data/watch-values.ts'
 import { delWide, getWide, putWide } from './data/wide.ts'
 import { NOTARY_OPTIONS } from './notary/options.ts'
 
-/**
- * Loads the subcommands only if they are needed, because the lab's are half of all code and would slow down every
- * other command.
- */
+/** Loads subcommands on demand: the lab's are half of all code, and would slow down every other command. */
 export async function withSubcommands(command: Command): Promise<Command> {
   return command.loadSubcommands === undefined ? command : { ...command, subcommands: await command.loadSubcommands() }
 }

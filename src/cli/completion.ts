@@ -22,7 +22,6 @@ export function completion(commands: readonly Command[], parsed: Parsed, output:
   return EXIT.ok
 }
 
-/** What the scripts need to know about a command. */
 type Known = Pick<Command, 'name' | 'summary' | 'options' | 'subcommands'>
 
 /** `help` is not in the table of commands, because it has no options. */
@@ -48,7 +47,7 @@ function optionsOf(command: Known): readonly (readonly [name: string, spec: Opti
   )
 }
 
-/** Returns the words that a command accepts as an argument, if they are known. */
+/** Returns the completions for a command's positional argument, if any are known. */
 function wordsOf(command: Known, commands: readonly Known[]): readonly string[] {
   switch (command.name) {
     case 'help':
@@ -171,10 +170,7 @@ function fish(commands: readonly Known[]): string {
 
 const DIRECTORIES = " -x -a '(__fish_complete_directories)'"
 
-/**
- * Quotes a text for all three shells. A quote inside the text cannot stand inside quotes, so it is put between two
- * quoted parts.
- */
+/** Single-quotes text for bash, zsh and fish. An embedded quote becomes `'\''`. */
 function quoted(text: string): string {
   return `'${text.replaceAll("'", String.raw`'\''`)}'`
 }

@@ -36,7 +36,7 @@ export async function runCommandLine(
 async function run(args: readonly string[], output: Output): Promise<number> {
   const [name = 'help', ...rest] = args
   if (name === '--version' || name === '-v' || name === '-V') return run(['version', ...rest], output)
-  // Node.js puts this character in the place of bytes that are not UTF-8, so the real argument is lost.
+  // Node.js decodes invalid UTF-8 in arguments to U+FFFD, so the original bytes are lost.
   if (args.some((word) => word.includes('\uFFFD')))
     usage('an argument is not valid UTF-8: give a key as hex digits with --hex, and a value on standard input')
   if (name === 'help' || name === '--help' || name === '-h') {
@@ -60,10 +60,7 @@ async function run(args: readonly string[], output: Output): Promise<number> {
   return command.run(guarded, output)
 }
 
-/**
- * Hands the words of another program's command line over as they are, unless they ask for help, or for JSON as with
- * every command.
- */
+/** Passes arguments in another program's syntax through as positionals, except for `--help` and `--json`. */
 const foreign = (words: readonly string[]): readonly string[] =>
   words.some((word) => /^--?h(?:elp)?$/.test(word)) ? ['--help'] : ['--', ...words.filter((word) => word !== '--json')]
 

@@ -1,4 +1,4 @@
-/** Reads times on the command line, in the way of etcd, and writes them for people. */
+/** Parses durations in etcd's syntax, and formats them. */
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }
 const HOUR_MS = 3_600_000
 
@@ -13,7 +13,7 @@ export function durationMs(text: string): number | undefined {
   return sum
 }
 
-/** Says how long something took or lasts, in one unit: `3 min`. */
+/** Formats a duration in a single unit, such as `3 min`. */
 export function spanText(ms: number): string {
   if (ms < 1_000) return `${Math.round(ms)} ms`
   if (ms < 120_000) return `${Math.round(ms / 1_000)} s`

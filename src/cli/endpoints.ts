@@ -1,6 +1,6 @@
 /**
- * Finds out which servers a command asks: those of `--endpoints`, else those of `SKEIN_ENDPOINTS`, else the cluster in
- * the directory of `--data`, else the default ports.
+ * Resolves a command's endpoints, in order of precedence: `--endpoints`, `SKEIN_ENDPOINTS`, the cluster in the `--data`
+ * directory, the default ports.
  */
 import { join } from 'node:path'
 import { addressesOf, DEFAULT_PORT, DEFAULT_SERVERS, readClusterFile } from './up/cluster-directory.ts'
@@ -9,10 +9,7 @@ import { DEFAULT_DATA } from './name.ts'
 import type { OptionSpecs, Parsed } from './options.ts'
 import { option } from './options.ts'
 
-/**
- * Returns the directory of `--data`. An empty name is refused, because it most often comes from a variable that is
- * not set.
- */
+/** Returns the `--data` directory. Rejects an empty name, which usually comes from an unset shell variable. */
 export function dataDirectory(parsed: Parsed, otherwise: string = DEFAULT_DATA): string {
   const given = parsed.text('data')
   return given === '' ? usage('--data must name a directory, but it is empty') : (given ?? otherwise)
@@ -25,7 +22,7 @@ export const DATA_OPTION: OptionSpecs = {
 export type Endpoints = {
   readonly addresses: readonly string[]
   readonly from: 'option' | 'environment' | 'data' | 'default'
-  /** The directory whose supervisor may know more about these servers. */
+  /** The local cluster's directory, through which its supervisor can be reached. */
   readonly directory: string | undefined
 }
 

@@ -5,24 +5,23 @@ import { commandName } from './name.ts'
 
 export const EXIT = {
   ok: 0,
-  /** The cluster or this machine refused. The message says why. */
+  /** The cluster or the operating system rejected the operation. */
   refused: 1,
   /** `get` of a key that does not exist. */
   notFound: 2,
   /** The command line is wrong. */
   usage: 3,
-  /** No server could be reached, or none leads. */
+  /** No server is reachable, or there is no leader. */
   unreachable: 4,
   /** A write may or may not have taken effect. */
   unknown: 5,
   /** `skein server` ends with this code if its cluster has removed it. */
   removed: 6,
   /**
-   * `skein backup --files` has saved the spaces, but not the files, because an upgrade must be finished first; or a
-   * restore had none.
+   * `skein backup --files` saved the spaces but no objects because an upgrade is unfinished, or a restore found none.
    */
   withoutFiles: 7,
-  /** `skein backup --files` has saved everything but content that no server could give. */
+  /** `skein backup --files` saved everything except object data that no server could provide. */
   withoutSome: 8,
   /** A bug in Skein. */
   internal: 70,
@@ -39,7 +38,9 @@ const BY_CODE: Partial<Readonly<Record<FailureCode, number>>> = {
   internal: EXIT.internal,
 }
 
-/** What the system may refuse to any command: a file may be deleted or closed between two looks at it. */
+/**
+ * Errno values that any command may hit, because files can be deleted or have their permissions changed at any time.
+ */
 const OF_SYSTEM: Readonly<Record<string, FailureCode>> = {
   EACCES: 'permission-denied',
   EPERM: 'permission-denied',
@@ -49,7 +50,7 @@ const OF_SYSTEM: Readonly<Record<string, FailureCode>> = {
   ENOENT: 'not-found',
 }
 
-/** Returns an error of the system as one of Skein's, so that nobody looks for a bug where a file is missing. */
+/** Converts a system call error to a `SkeinError`, so that a missing file is not reported as a bug. */
 function understood(error: unknown): unknown {
   const { code = '', syscall, message } = error instanceof Error ? (error as NodeJS.ErrnoException) : {}
   if (syscall === undefined || message === undefined || error instanceof SkeinError) return error
@@ -71,21 +72,18 @@ export function usage(message: string): never {
   throw new SkeinError(failure('usage', message))
 }
 
-/** Throws an error. If `hint` is given, it replaces the general hint of the catalogue. */
+/** Throws a `SkeinError`. `hint` overrides the code's default hint. */
 export function refuse(code: FailureCode, message: string, hint?: string): never {
   throw new SkeinError({ ...failure(code, message), ...(hint !== undefined && { hint }) })
 }
 
-/**
- * Matches messages that came through etcd's API. They are written for programs, so people get the meaning of the code
- * as well.
- */
+/** Matches etcd API error messages, which are terse enough to need the code's meaning alongside. */
 const ETCD_TEXT = /^(\S+): (etcdserver: .+)$/
 
-/** The meaning of these codes is too general to help, so people get the message of the server. */
+/** Codes whose generic meaning is unhelpful, so the server's message is shown instead. */
 const SAY_LITTLE: ReadonlySet<FailureCode> = new Set(['invalid-request', 'authentication-failed', 'permission-denied'])
 
-/** Returns two or three lines for a person: what happened, one way to fix it, and where to read more. */
+/** Formats an error for the terminal: what happened, one fix, and where to read more. */
 export function describe(thrown: unknown, command?: string): string {
   const error = understood(thrown)
   if (!(error instanceof SkeinError)) {

@@ -3,10 +3,10 @@ import { concatBytes } from '../platform/base/index.ts'
 import { strictFileText } from '../platform/world/node/index.ts'
 import { refuse } from './exit.ts'
 
-/** No request may be as large as this. */
+/** Larger than any request that a server accepts. */
 const MAX_INPUT_BYTES = 2 * 1024 * 1024
 
-/** At a terminal this first prints `what` it waits for, because otherwise a person would wonder why nothing happens. */
+/** Reads all of stdin. On a terminal it first prints `what` as a prompt, so that the command does not seem to hang. */
 export async function readInput(what: string): Promise<Uint8Array> {
   const { stdin } = process
   if (stdin.isTTY) process.stderr.write(`${what}; end with Ctrl-D\n`)

@@ -1,7 +1,4 @@
-/**
- * `skein space` lists, creates, cuts, resizes, moves and deletes spaces, says where they are led, and who may use
- * available ones.
- */
+/** `skein space`: lists, creates, splits, resizes, moves and deletes spaces, and sets leader zones and permissions. */
 import { createInterface } from 'node:readline/promises'
 import { text } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
@@ -182,10 +179,7 @@ const serversOf = ({ copies }: SpaceInfo): string =>
     })
     .join(', ')
 
-/**
- * Says which keys a part has, as `from "m/" to "t/"`. Whoever may not use the space sees no keys, and then the result
- * is empty unless the part is the only one.
- */
+/** Formats a shard's key range, as `from "m/" to "t/"`. Empty if the user may not see the bounds. */
 function keysOf({ name, part }: SpaceInfo, spaces: readonly SpaceInfo[]): string {
   if (part === undefined) return ''
   const [from, to] = [part.from, part.to].map((key) => key && JSON.stringify(inOneLine(text(key))))
@@ -199,21 +193,19 @@ const CUT_REASONS: Readonly<Record<string, string>> = {
   load: ', which had too many writes',
 }
 
-/**
- * Names the part from which another one is still getting its keys, and says why. Or says why a large part is not cut.
- */
+/** Describes a split in progress (parent shard and reason), or why a large shard cannot be split. */
 function cutOf({ part }: SpaceInfo): string {
   if (part?.cutWhy === 'folder-full') return '(folder-full: one folder has nearly everything)'
   return part?.cutFrom === undefined ? '' : `(comes out of ${part.cutFrom}${CUT_REASONS[part.cutWhy ?? ''] ?? ''})`
 }
 
-/** Returns the rate of writes, which is at least `0.1/s` unless there are none, so that slow writes are visible. */
+/** Formats the write rate. A non-zero rate shows as at least `0.1/s`. */
 function rateOf({ writesPerSecond: rate }: SpaceInfo): string {
   if (rate === undefined) return ''
   return rate === 0 ? '0' : `${rate < 10 ? Math.max(0.1, rate).toFixed(1) : rate.toFixed(0)}/s`
 }
 
-/** Only lists that have parts of wide spaces need this column. */
+/** This column is shown only if the list contains shards. */
 const KEYS: Column = { title: 'KEYS', leaveOut: 1 }
 const COLUMNS: readonly Column[] = [
   { title: 'SPACE', leaveOut: 0 },

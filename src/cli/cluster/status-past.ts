@@ -1,4 +1,4 @@
-/** `skein status --since 1h` says what has happened lately, from what the servers remember. */
+/** `skein status --since 1h`: prints the servers' recent event history. */
 import type { Standing, Told } from '../../ops/health/index.ts'
 import { FIGURES_OF_SLOWNESS, isWritable, keepsNoHistory, storyOf, toldWithSlowness } from '../../ops/health/index.ts'
 import type { CommandSession } from '../client-session.ts'
@@ -12,7 +12,7 @@ import { askPast } from './ask-past.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
-/** Figures by the minute are kept for so long. */
+/** Retention of per-minute metrics. */
 const LONG_MS = 48 * HOUR_MS
 
 export async function showPast(session: CommandSession, output: Output, since: string): Promise<number> {
@@ -42,7 +42,7 @@ export async function showPast(session: CommandSession, output: Output, since: s
   return isWritable(standing) ? EXIT.ok : EXIT.unreachable
 }
 
-/** Returns what lasts: who is away and since when, and what cannot be written. */
+/** Returns the ongoing incidents: servers that are down, and spaces that reject writes. */
 export async function lastingIn(session: CommandSession, { asked }: Standing): Promise<readonly Told[]> {
   const answering = asked.filter(({ status }) => status !== undefined)
   if (answering.length === 0) return []

@@ -1,4 +1,4 @@
-/** The part of `skein status` about the spaces besides `default`. */
+/** The section of `skein status` on spaces other than `default`. */
 import type { SpaceInfo } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { CommandSession } from '../client-session.ts'
@@ -10,15 +10,15 @@ import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
 
 const ASK_MS = 1_000
-/** If more spaces than this are equal, only their number is printed. */
+/** If more spaces than this have converged, only their count is printed. */
 const MOST_NAMED = 5
 
 export type Surveyed = {
   readonly spaces: readonly SpaceInfo[]
   readonly distances: Distances
-  /** The servers in each zone, of those that were started with one. */
+  /** Server names by zone. Servers without `--zone` are omitted. */
   readonly zones: Zones
-  /** Why the spaces are not known, although there may be some. */
+  /** The error, if the spaces could not be listed. */
   readonly problem?: string
 }
 export type Zones = ReadonlyMap<string, readonly string[]>
@@ -42,7 +42,7 @@ export async function surveySpaces({ connect, options, endpoints }: CommandSessi
   }
 }
 
-/** Reads the zones from the copies of the space `default`, which every member has. */
+/** Reads the zones from the replicas of `default`, which every member has. */
 export function zonesIn(spaces: readonly SpaceInfo[]): Zones {
   const zones = new Map<string, readonly string[]>()
   for (const { name, zone } of spaces.find((space) => space.name === 'default')?.copies ?? [])
@@ -66,7 +66,7 @@ export function plainSpace(
   }
 }
 
-/** Returns one line for all spaces that work, and one line for each that does not. */
+/** Returns one summary line, plus a line for each unhealthy space. */
 export function spaceLines(surveyed: Surveyed, output: Output): readonly string[] {
   const { spaces, zones, problem } = surveyed
   const silent = spaces.filter(({ leader, kind }) => leader === undefined && kind !== 'available')
@@ -93,10 +93,7 @@ export function spaceLines(surveyed: Surveyed, output: Output): readonly string[
   ]
 }
 
-/**
- * Returns one line for all available spaces whose copies are equal, and one line for each of the others. If no copy of
- * a space has answered, nobody knows whether they are.
- */
+/** Returns one line for all converged available spaces, and one for each that lags or is unreachable. */
 function distanceLines({ spaces, distances }: Surveyed, output: Output): readonly string[] {
   const silent = spaces.filter(({ name, kind }) => kind === 'available' && !distances.has(name))
   const found = Array.from(distances, ([name, copies]) => ({ name, distance: apart(copies) }))

@@ -1,4 +1,4 @@
-/** Shows what servers do in the background, and what they try in vain. */
+/** The section of `skein status` on long-running and failing background tasks. */
 import type { Standing } from '../../ops/health/index.ts'
 import { spanText } from '../duration.ts'
 import type { Output } from '../output.ts'
@@ -11,7 +11,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'IN THE BACKGROUND', leaveOut: 0 },
 ]
 
-/** Nothing is shown if all servers are at rest, or do only what soon ends. */
+/** Empty if all servers are idle or run only short tasks. */
 export function taskLines({ asked }: Standing, output: Output): readonly string[] {
   const rows = asked.flatMap(({ name, status }) =>
     (status?.tasks ?? []).map(({ name: task, runningMs, failingMs, problem }): Row => {

@@ -1,4 +1,4 @@
-/** `skein status` shows which servers are up, which one leads, and how far each has come. */
+/** `skein status`: shows which servers are up, the leader, and each server's log position. */
 import {
   aboutFollowing,
   busyIn,
@@ -64,7 +64,7 @@ export async function showStatus(session: CommandSession, output: Output): Promi
       output.print(line)
     for (const told of lasting) output.print(toldLine(told, output))
     for (const stranger of strangers) output.print(`${stranger.address}: ${whatIsThere(stranger)}.`)
-    // If no server answers, the lines above say why.
+    // If no server responded, the summary above already gives the reason.
     const { problem, ...known } = surveyed
     const told = standing.asked.some(({ status }) => status !== undefined) && problem !== undefined
     for (const line of spaceLines(told ? surveyed : known, output)) output.print(line)
@@ -258,7 +258,7 @@ export function summary(
   if (stored < majority)
     return `The disks of ${full.join(', ')} are full. ${stored} of ${servers} servers can store and ${majority} are needed: nothing can be written. Free space there.`
   const others = standing.asked.length - servers
-  // These are learners, and servers that join. The latter may not even have started.
+  // Non-voters: learners and joining servers, which may not have started yet.
   const also = others === 0 ? '' : ` ${others} more ${others === 1 ? 'has' : 'have'} no vote.`
   const but =
     full.length === 0 ? '' : `, but ${full.join(', ')} ${full.length === 1 ? 'has a full disk' : 'have full disks'}`
@@ -268,7 +268,7 @@ export function summary(
 const mayFail = (servers: number): string =>
   servers === 0 ? 'no further server may fail' : servers === 1 ? 'one more may fail' : `${servers} more may fail`
 
-/** Ends the sentence about the quorum of `default`, whose own margin is `ofDefault`. */
+/** Completes the quorum sentence with the failure margin. `ofDefault` is the margin of the space `default`. */
 function aboutMargin(ofDefault: number, margin: Margin | undefined): string {
   if (margin === undefined) return `: ${mayFail(ofDefault)}.`
   const { group, servers, groups, isComplete } = margin
@@ -278,7 +278,7 @@ function aboutMargin(ofDefault: number, margin: Margin | undefined): string {
   return `: ${mayFail(servers)}.${groups > 1 ? ' No group is weaker than default.' : ''}`
 }
 
-/** Says that servers are slow, and who leads if another one has said that. */
+/** Reports the servers that timed out, and the leader if another server named it. */
 function busyText(busy: readonly Asked[], leader: string | undefined): string {
   const names = busy.map(({ name, address }) => (name === '?' ? address : name)).join(', ')
   const late = [...new Set(busy.map(({ problem }) => problem ?? 'no answer in time'))].join(', ')
@@ -286,7 +286,7 @@ function busyText(busy: readonly Asked[], leader: string | undefined): string {
   return `No answer in time from ${names} (${late}).${known} ${LET_THEM_WORK}`
 }
 
-/** What to do if no server answers. */
+/** The hint for when no server responds. */
 function wayOut(asked: readonly Asked[], endpoints: Endpoints, speaksTls: boolean): string {
   const processes = asked.map(({ name, process }) => ({ name, state: process }))
   const hints = asked.map(({ problem }) => (problem === undefined ? undefined : tlsHint(problem, speaksTls)))

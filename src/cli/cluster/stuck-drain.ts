@@ -1,13 +1,13 @@
-/** Finds out why copies do not leave a drained server, for `skein drain`. */
+/** Diagnoses a stalled `skein drain`. */
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { FILES_SPACE } from '../../protocol/wire/index.ts'
 import { whatIsFull } from '../data/check-files.ts'
 import { commandName } from '../name.ts'
 
-/** The space for files, under the name that the answer to `drain` gives it. */
+/** True for the object metadata space, as named in the drain response. */
 const isForFiles = ({ name }: SpaceInfo): boolean => name === FILES_SPACE
 
-/** Returns a sentence for people. `left` are the spaces that still have copies on the server. */
+/** Explains the stall in one sentence. `left` are the spaces that still have a replica on the server. */
 export async function whyNothingMoves(
   client: Client,
   server: string,
@@ -26,7 +26,7 @@ export async function whyNothingMoves(
   return `Nothing has left ${server} for a while: ${reasons.length === 0 ? unknown : reasons.join('; ')}.`
 }
 
-/** Returns a warning if files have fewer copies now because no other server has room for them. */
+/** Returns a warning if objects are now under-replicated because the other servers lack capacity. */
 export async function aboutFewerCopies(client: Client, spaces: readonly SpaceInfo[]): Promise<string | undefined> {
   const members = spaces.find(({ name }) => name === 'default')?.copies ?? []
   if (!spaces.some(isForFiles)) return undefined

@@ -1,4 +1,4 @@
-/** `skein auth`, `skein user` and `skein role` control who may read and write what in a space. */
+/** `skein auth`, `skein user` and `skein role`: role-based access control for a space. */
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client, Right } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
@@ -51,11 +51,11 @@ function formOf<Forms extends Readonly<Record<string, string>>>(
   return { form, words: rest }
 }
 
-/** `client` uses the space `default`, and `space` uses the chosen one. */
+/** `client` addresses the space `default`, and `space` the selected space. */
 export async function auth(client: Client, space: Client, parsed: Parsed, output: Output): Promise<number> {
   const { form } = formOf('auth', AUTH_FORMS, parsed.positionals)
   if (form === 'enable') {
-    // This is asked first, because this client may have no user, and is refused once authentication is enabled.
+    // List them first: a client without credentials is rejected once authentication is enabled.
     const open = client === space ? await openSpaces(client) : []
     await space.users.enable()
     if (output.json) output.object({ enabled: true, openSpaces: open })
@@ -76,9 +76,7 @@ export async function auth(client: Client, space: Client, parsed: Parsed, output
   return EXIT.ok
 }
 
-/**
- * Returns the strong spaces besides `default` that need no user. Available and wide spaces have the users of `default`.
- */
+/** Returns the other strong spaces without authentication. Available and sharded spaces use the users of `default`. */
 async function openSpaces(client: Client): Promise<readonly string[]> {
   const open: string[] = []
   for (const { name, kind } of await client.spaces.list()) {
@@ -87,7 +85,7 @@ async function openSpaces(client: Client): Promise<readonly string[]> {
       .space(name)
       .users.status()
       .catch((error: unknown) => {
-        // The space needs a user, and does not know this one.
+        // Being rejected shows that the space has authentication enabled.
         if (error instanceof SkeinError && REFUSED.has(error.code)) return { enabled: true }
         throw error
       })
@@ -182,7 +180,7 @@ export async function role({ users: { roles } }: Client, parsed: Parsed, output:
   return EXIT.ok
 }
 
-/** Names the keys of a right as they were given. */
+/** Describes a permission's key range as it was given on the command line. */
 function inFull([key = '', end]: readonly string[], isPrefix: boolean): string {
   if (!isPrefix) return end === undefined ? key : `${key} to ${end}`
   return key === '' ? 'every key' : `every key that begins with ${key}`
@@ -202,7 +200,7 @@ function show(name: string, permissions: Permissions, output: Output): void {
   const rows = permissions.map(({ right, key, rangeEnd }) => ({
     right,
     key: text(key),
-    // A zero byte as the end stands for all keys from `key` on.
+    // As in etcd, a range end of `\0` means all keys from `key` on.
     ...(rangeEnd.length > 0 && { end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? '' : text(rangeEnd) }),
   }))
   if (output.json) return output.object({ role: name, permissions: rows })

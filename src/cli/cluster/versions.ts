@@ -1,12 +1,10 @@
-/** What `skein status` says about the versions of the servers. */
+/** The section of `skein status` on server versions. */
 import { compareVersions, describeLevel, firstWith, LEVELS } from '../../platform/base/index.ts'
 import { commandName } from '../name.ts'
 import { canFinishUpgrade, levelIn, versionsIn } from '../../ops/health/index.ts'
 import type { Standing } from '../../ops/health/index.ts'
 
-/**
- * Tells an operator during an upgrade which servers are older, and whether the cluster can go back to the old version.
- */
+/** During an upgrade, lists the servers on an older version and says whether a rollback is still possible. */
 export function aboutVersions(standing: Standing): readonly string[] {
   const versions = versionsIn(standing)
   const newest = versions.reduce((a = '', b = '') => (compareVersions(a, b) < 0 ? b : a), '') ?? ''
@@ -22,7 +20,7 @@ export function aboutVersions(standing: Standing): readonly string[] {
           `The upgrade can be finished, which makes queues faster and leaves no way back: ${commandName()} upgrade finish`,
         ]
       : []),
-    // This is left out after a finished upgrade and in a new cluster, because it is no news there.
+    // The feature level is not worth showing after a finished upgrade or in a new cluster.
     ...(level > 0 && (level < LEVELS.commands || older.length > 0)
       ? [`The cluster uses ${describeLevel(level)}, so it no longer accepts servers older than ${firstWith(level)}.`]
       : []),

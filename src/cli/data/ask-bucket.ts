@@ -1,4 +1,4 @@
-/** Sends requests of `skein bucket` to the S3 API of the cluster's servers. If one fails, the next one is asked. */
+/** Sends the requests of `skein bucket` to the cluster's S3 API, with retries and failover. */
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import { request as askPlainly } from 'node:http'
 import { request as askSecurely } from 'node:https'
@@ -6,17 +6,17 @@ import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
 import { percentEncoded, readXml, signedFields, type Signer } from '../../objects/s3/index.ts'
 import type { TlsOptions } from '../../platform/world/index.ts'
 
-/** An election takes a few seconds. */
+/** Enough retries to outlast a leader election. */
 export const ATTEMPTS = 10
 export const PAUSE_MS = 500
-/** A server that is paused or cut off would never answer. */
+/** Socket timeout, because a paused or partitioned server never responds. */
 const PATIENCE_MS = 60_000
 
 export type Servers = {
   readonly addresses: readonly string[]
   readonly tls: TlsOptions | undefined
   readonly signer: Signer
-  /** A server that is silent for this long counts as failed. The default is a minute. */
+  /** Socket inactivity timeout. Defaults to one minute. */
   readonly patienceMs?: number
 }
 
@@ -29,13 +29,10 @@ export type BucketRequest = {
   readonly body?: Uint8Array
 }
 
-/** An attempt after which another one may succeed. */
+/** A transient failure, after which the request is retried. */
 export class Passing extends Error {}
 
-/**
- * Asks until a server answers with something else than a passing failure, and `take` has taken the whole answer. `take`
- * may throw `Passing` as well, and then gets the answer to the next attempt.
- */
+/** Retries across the servers until `take` has consumed a whole response. `take` may throw `Passing` to retry. */
 export async function askBucket<T>(
   servers: Servers,
   request: () => BucketRequest,
@@ -84,7 +81,7 @@ export function openRequest(
   return request.on('timeout', () => request.destroy(new Error(`${address} does not answer`)))
 }
 
-/** Resolves once the answer begins. Its bytes have to be read by the caller. */
+/** Resolves when the response headers arrive. The caller must consume the body. */
 function sendOnce(
   servers: Servers,
   address: string,
@@ -105,7 +102,7 @@ function sendOnce(
   })
 }
 
-/** Reads a whole answer, which must be small. */
+/** Buffers a whole response body, which must be small. */
 export async function bytesOf(answer: IncomingMessage): Promise<Uint8Array> {
   const parts: Buffer[] = []
   try {
@@ -118,7 +115,7 @@ export async function bytesOf(answer: IncomingMessage): Promise<Uint8Array> {
 
 const KINDS = { 403: 'permission-denied', 404: 'not-found' } as const
 
-/** Returns what a refusal says. */
+/** Converts an S3 error response to a `SkeinError`. */
 export async function refusalOf(answer: IncomingMessage): Promise<SkeinError> {
   const status = answer.statusCode ?? 0
   const read = readXml(await bytesOf(answer))

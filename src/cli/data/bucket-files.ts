@@ -1,7 +1,4 @@
-/**
- * `skein bucket ls`, `get`, `put` and `rm`: single files of a bucket, without a program for S3. Whoever works with many
- * files takes such a program.
- */
+/** `skein bucket ls`, `get`, `put` and `rm`: basic object operations without an S3 client. */
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { createWriteStream } from 'node:fs'
@@ -30,20 +27,20 @@ const STANDARD = '-'
 
 type Place = { readonly bucket: string; readonly key: string }
 
-/** Divides `BUCKET/KEY`. The key is empty if only a bucket is named. */
+/** Splits `BUCKET/KEY`. The key is empty if only a bucket is named. */
 export function placeOf(text: string): Place {
   const slash = text.indexOf('/')
   return slash === -1 ? { bucket: text, key: '' } : { bucket: text.slice(0, slash), key: text.slice(slash + 1) }
 }
 
-/** Returns the name of a file, or ends the command if `text` names a bucket or a folder. */
+/** Parses `BUCKET/KEY`, and throws a usage error if it names a bucket or a folder. */
 function fileIn(text: string): Place {
   const place = placeOf(text)
   if (place.key === '' || place.key.endsWith('/')) usage(`${JSON.stringify(text)} names no file: write BUCKET/KEY`)
   return place
 }
 
-/** Yields all pages below a prefix. With `byFolder` they end at the next slash. */
+/** Yields the ListObjectsV2 pages for a prefix. `byFolder` sets the delimiter `/`. */
 async function* pagesOf(servers: Servers, { bucket, key }: Place, byFolder: boolean): AsyncGenerator<ListPage> {
   let next: string | undefined
   do {
@@ -67,13 +64,13 @@ async function whole(answer: IncomingMessage): Promise<Uint8Array> {
   return bytesOf(answer)
 }
 
-/** Lists one folder, or with `isDeep` everything below it. Each line begins with what `get` and `rm` take. */
+/** Lists one folder, or recursively with `isDeep`. Names are printed as `get` and `rm` accept them. */
 export async function listFiles(servers: Servers, text: string, isDeep: boolean, output: Output): Promise<number> {
   const place = placeOf(text)
   let found = 0
   const show = async (from: Place): Promise<void> => {
     for await (const { files, folders, next } of pagesOf(servers, from, !isDeep)) {
-      // The slash at the end of a folder's name is easily left out.
+      // Accept a folder name without its trailing slash.
       const inner = `${from.key}/`
       const isFolder = from.key !== '' && files.length === 0 && folders.length === 1 && folders[0] === inner
       if (found === 0 && isFolder && next === undefined) return show({ bucket: place.bucket, key: inner })
@@ -101,10 +98,10 @@ const lineOf = (date: string, size: string, name: string): string =>
 const dateOf = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z')
 const seeAll = ({ bucket }: Place): string => `See what is there: ${commandName()} bucket ls ${inOneLine(bucket)}`
 
-/** The error for a file that is not there, after which a script may want to go on. */
+/** The object does not exist. This has its own exit code, for scripts. */
 class Missing extends SkeinError {}
 
-/** Tells that there is no such file as `skein get` does for a key. */
+/** Maps a missing object to `EXIT.notFound`, as `skein get` does for a missing key. */
 function unlessMissing(work: Promise<number>, output: Output): Promise<number> {
   return work.catch((error: unknown) => {
     if (!(error instanceof Missing)) throw error
@@ -113,10 +110,7 @@ function unlessMissing(work: Promise<number>, output: Output): Promise<number> {
   })
 }
 
-/**
- * Saves a file here. `to` is a path, a folder, or `-` for the standard output. Without it the file gets the name that
- * it has there.
- */
+/** Downloads an object. `to` is a path, a directory, `-` for stdout, or empty for the object's base name. */
 export const getFile = (servers: Servers, text: string, to: string, output: Output): Promise<number> =>
   unlessMissing(saveFile(servers, text, to, output), output)
 
@@ -131,7 +125,7 @@ async function saveFile(servers: Servers, text: string, to: string, output: Outp
   const path = await pathFor(to, basename(place.key))
   const { path: half, remove } = temporaryAt(join(dirname(path), `.${basename(path)}.${process.pid}.part`))
   const file = createWriteStream(half, { flags: 'wx' })
-  // Without a listener, a full disk would end the process at once.
+  // Without an `error` listener, a full disk would crash the process.
   const failed = once(file, 'error').then(([error]) => Promise.reject(error as Error))
   failed.catch(() => {})
   try {
@@ -151,7 +145,7 @@ async function saveFile(servers: Servers, text: string, to: string, output: Outp
   }
 }
 
-/** Nobody has named a path that is made up from the name in the bucket, so it replaces no file. */
+/** Resolves the download path. If the user gave none, an existing file is never overwritten. */
 async function pathFor(to: string, name: string): Promise<string> {
   const found = await stat(to === '' ? name : to).catch(() => undefined)
   if (to !== '') return found?.isDirectory() === true ? join(to, name) : to
@@ -160,10 +154,7 @@ async function pathFor(to: string, name: string): Promise<string> {
   return name
 }
 
-/**
- * Passes on the content of a file and returns its size. If a server fails on the way, another one sends the rest, as
- * long as the file is the same.
- */
+/** Streams an object to `write` and returns its size. After a failure it resumes with `Range` and `If-Match`. */
 async function receive(servers: Servers, place: string, write: (part: Uint8Array) => Promise<void>): Promise<number> {
   let at = 0
   let etag = ''
@@ -197,13 +188,13 @@ async function receive(servers: Servers, place: string, write: (part: Uint8Array
     if (at < end) throw new Passing('the file was broken off')
   }
   await askBucket(servers, () => ({ method: 'GET', place, fields: rest() }), take)
-  // The tag of a file that was sent in parts is no digest of its content.
+  // The ETag of a multipart upload is not the content's MD5, so it cannot be verified.
   if (/^"[0-9a-f]{32}"$/.test(etag) && etag !== `"${md5.digest('hex')}"`)
     throw new SkeinError(failure('connection-lost', `${inOneLine(place)} has changed on its way`))
   return at
 }
 
-/** Stores a file of this machine, or with `-` what comes through the standard input. */
+/** Uploads a local file, or stdin for `-`. */
 export async function storeFile(servers: Servers, from: string, text: string, output: Output): Promise<number> {
   const { bucket, key } = placeOf(text)
   const isFolder = key === '' || key.endsWith('/')
@@ -222,7 +213,7 @@ export async function storeFile(servers: Servers, from: string, text: string, ou
   }
 }
 
-/** A request for S3 has to say its length first. */
+/** Spools stdin to a temporary file, because PutObject needs a `Content-Length`. */
 async function savedInput(): Promise<Temporary> {
   const { path: folder, remove } = temporaryDirectory('skein-put-')
   const path = join(folder, 'input')
@@ -235,11 +226,11 @@ async function savedInput(): Promise<Temporary> {
   return { path, remove }
 }
 
-/** Deletes one file, or with `isDeep` everything in a folder or bucket. */
+/** Deletes one object, or with `isDeep` everything in a folder or bucket. */
 export async function removeFiles(servers: Servers, text: string, isDeep: boolean, output: Output): Promise<number> {
   const place = isDeep ? placeOf(text) : fileIn(text)
   const { bucket, key } = place
-  // A folder is meant. Its name alone would also cover others that only begin with it.
+  // Append a slash, or the prefix would also match sibling keys that start with the folder's name.
   const start = key === '' || key.endsWith('/') || !isDeep ? key : `${key}/`
   let removed = 0
   const removeOne = async (name: string): Promise<void> => {

@@ -1,4 +1,4 @@
-/** `skein bucket versions` keeps what is replaced or deleted, and `skein bucket undelete` puts deleted files back. */
+/** `skein bucket versions` configures versioning, and `skein bucket undelete` restores deleted objects. */
 import type { BucketVersions, Client, Expiration } from '../../client/index.ts'
 import { describeExpirations, describeRule } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
@@ -10,7 +10,7 @@ import { sinceOf } from '../since.ts'
 
 const utcDay = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
 
-/** `word` is a number of days such as `30d`, or `off`. Without it the present state is told. */
+/** `word` is a retention such as `30d`, or `off`. If it is empty, prints the current setting. */
 export async function changeVersions(client: Client, bucket: string, word: string, output: Output): Promise<void> {
   const [, days] = /^(\d{1,5})d$/.exec(word) ?? []
   if (word !== '' && word !== 'off' && days === undefined)

@@ -1,4 +1,4 @@
-/** `skein bucket check`: says whether every file has all its copies, and which files are lost, or would be without some servers. */
+/** `skein bucket check`: reports under-replicated and lost objects, or what would be lost without given servers. */
 import type { Client, FilesCheck, LostFileInfo } from '../../client/index.ts'
 import { withClient } from '../client-session.ts'
 import { findMember } from '../cluster/member.ts'
@@ -10,7 +10,7 @@ import { inOneLine } from '../printable.ts'
 import { sizeText } from '../size.ts'
 import { demandBucket } from './known-bucket.ts'
 
-/** Servers by their names. */
+/** Maps a member id to its server name. */
 type Names = (id: bigint) => string
 
 export function checkFiles(parsed: Parsed, output: Output): Promise<number> {
@@ -43,13 +43,13 @@ const hasAllCopies = ({ files, servers, missing }: FilesCheck): boolean =>
   missing === 0 &&
   servers.every(({ isAway, late, unchecked }) => !isAway && late + unchecked === 0)
 
-/** If most copies of the names are gone, nobody can say what the files are. */
+/** True if the object metadata space has lost its quorum, so that no object can be read. */
 const isStopped = ({ nameCopies, nameCopiesLeft }: FilesCheck): boolean =>
   nameCopies > 0 && nameCopiesLeft * 2 <= nameCopies
 
 const wouldLose = (check: FilesCheck): boolean => check.files.length > 0 || isStopped(check)
 
-/** The first line is the answer in one sentence, and the others name files. */
+/** Formats the result: a one-sentence summary, then the affected objects. */
 export function describeCheck(check: FilesCheck, without: readonly bigint[], nameOf: Names): readonly string[] {
   if (without.length > 0) {
     const unchecked = check.servers.filter((one) => !one.isAway && one.unchecked > 0 && !without.includes(one.memberId))
@@ -67,7 +67,7 @@ export function describeCheck(check: FilesCheck, without: readonly bigint[], nam
   return [present(check, nameOf), ...check.files.map(lineOf), ...rest(check)]
 }
 
-/** Names of servers: those that are imagined to be lost, and of the others those that may have more than is known yet, or do not answer. */
+/** Server names for `--without`: those assumed lost, those with unfinished anti-entropy, and those that are down. */
 type Imagined = { readonly servers: string; readonly unchecked: string; readonly away: string }
 
 function imagined(check: FilesCheck, { servers, unchecked, away }: Imagined): string {
@@ -109,7 +109,7 @@ function present(check: FilesCheck, nameOf: Names): string {
   return reasons.length === 0 ? `${whole}:` : `${whole}, and ${listed(reasons)}:`
 }
 
-/** Says which copies nobody makes, and what to do. */
+/** Describes missing replicas that are not being repaired, and the fix. */
 function lacking({ servers, missing }: FilesCheck, nameOf: Names): readonly string[] {
   const full = servers.filter(({ isAway, isFull }) => !isAway && isFull)
   const copies = full.reduce((sum, { late }) => sum + late, missing)
@@ -119,7 +119,7 @@ function lacking({ servers, missing }: FilesCheck, nameOf: Names): readonly stri
   return [`${what} because ${whatIsFull(full.map(({ memberId }) => nameOf(memberId)))}`]
 }
 
-/** Says what to do if these servers take no more files. */
+/** Reports that these servers' disks are too full for more objects, and the fix. */
 export const whatIsFull = (servers: readonly string[]): string =>
   `the ${servers.length === 1 ? 'disk' : 'disks'} of ${listed(servers)} ${
     servers.length === 1 ? 'takes' : 'take'
@@ -136,7 +136,7 @@ const listed = (words: readonly string[]): string =>
 const count = ({ files, hasMore }: FilesCheck): string =>
   hasMore ? `more than ${files.length} files` : files.length === 1 ? 'one file' : `${files.length} files`
 
-/** The name comes from whoever has written the file, so it must not change the terminal. */
+/** Object keys are untrusted, so terminal control characters are escaped. */
 const lineOf = ({ bucket, key, sizeBytes, lostBytes, version }: LostFileInfo): string =>
   `  ${inOneLine(`${bucket}/${key}`)}${version === undefined ? '' : ` (version ${version})`}  ${
     lostBytes === 0 ? sizeText(sizeBytes) : `${sizeText(lostBytes)} of ${sizeText(sizeBytes)} lost`

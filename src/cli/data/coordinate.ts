@@ -23,7 +23,7 @@ export const ELECT_OPTIONS: OptionSpecs = {
 }
 
 const MAX_TTL_SECONDS = 9_000_000_000
-/** If a signal ends a command, shells report the number of the signal plus this. */
+/** Shells report death by a signal as 128 plus the signal number. */
 const SIGNAL_EXIT = 128
 
 const WHY_NOT_RUN: Readonly<Record<string, string>> = {
@@ -70,7 +70,7 @@ export async function elect(client: Client, parsed: Parsed, output: Output): Pro
   )
 }
 
-/** An empty name is refused, because it most often comes from a variable that a script has not set. */
+/** Rejects an empty name, which usually comes from an unset shell variable. */
 function refuseEmptyName(name: string, what: string): void {
   if (name === '')
     refuse('invalid-request', `the name of the ${what} is empty`, 'Give it a name that all participants use.')
@@ -138,8 +138,8 @@ async function untilOver(held: Held, signals: StopSignals): Promise<number> {
 }
 
 /**
- * Runs the command while the lock is held. If the lock is lost, the command gets TERM. It may still write something
- * before it ends, so whatever the lock protects should also check the fencing token.
+ * Runs the command while holding the lock, and sends it SIGTERM if the lock is lost. It may still write before it
+ * exits, so the protected resource should check the fencing token.
  */
 async function runHolding(held: Held, command: readonly string[], signals: StopSignals): Promise<number> {
   const [program = '', ...words] = command

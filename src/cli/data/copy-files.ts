@@ -1,7 +1,4 @@
-/**
- * `skein bucket copy`: sends the files of a folder to a bucket, a few at once, as a program for S3 does. A file that
- * cannot be copied holds up no other one.
- */
+/** `skein bucket copy`: uploads a directory to a bucket concurrently. One failed file does not stop the others. */
 import { createHash } from 'node:crypto'
 import type { FileHandle } from 'node:fs/promises'
 import { open } from 'node:fs/promises'
@@ -27,10 +24,7 @@ export type Copied = {
   readonly failed: readonly Failed[]
 }
 
-/**
- * Copies all regular files below the folder. It ends early only if no server takes files any more, or the bucket
- * is closed.
- */
+/** Uploads all regular files under the directory. Aborts only if all servers fail or the bucket rejects access. */
 export async function copyFiles(folder: string, target: Target): Promise<Copied> {
   const listed = await filesBelow(folder).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOTDIR')
@@ -64,8 +58,8 @@ async function copyFile(file: FolderFile, target: Target): Promise<number | Pick
 }
 
 /**
- * Sends a file to `place`, which is `BUCKET/KEY`. Returns its size, or why it alone cannot be copied. `name` is what
- * messages call it, and its end tells its type.
+ * Uploads a file to `place` (`BUCKET/KEY`), and returns its size or the reason why this file failed. `name` is used in
+ * messages and determines the content type.
  */
 export async function putFile(
   file: Pick<FolderFile, 'path'>,
@@ -86,10 +80,10 @@ export async function putFile(
 }
 
 type Destination = { readonly path: string; readonly type: string | undefined; readonly address: string }
-/** What went wrong, whether another attempt may help, and whether other files would fare the same. */
+/** An upload error: `passes` if it is transient, and `of` for whether it affects this file or all. */
 type SendProblem = { readonly message: string; readonly passes: boolean; readonly of: 'file' | 'all' }
 
-/** Returns the size that was sent. The file stays open meanwhile, so it can be deleted without harm. */
+/** Returns the number of bytes sent. The file is held open, so deleting it meanwhile is harmless. */
 async function sendOnce(
   file: Pick<FolderFile, 'path'>,
   way: Destination,
@@ -145,7 +139,7 @@ function send(
       })
       content.on('end', () => {
         if (content.bytesRead === size) return
-        // The server would wait for the rest.
+        // The file shrank: abort, or the server would wait for the rest of `Content-Length`.
         resolve({ message: 'it became shorter while it was copied', passes: true, of: 'file' })
         request.destroy()
       })
@@ -155,7 +149,7 @@ function send(
   })
 }
 
-/** A closed or deleted bucket is the same for all files. What else is refused is one name or one size. */
+/** Classifies an error response: 403, 404 and transient 5xx affect all files, anything else only this one. */
 function refusalOf(status: number, body: string): SendProblem {
   const [, message = `the server answered ${status}`] = /<Message>([^<]*)/.exec(body) ?? []
   const passes = status >= 500 && status !== 501

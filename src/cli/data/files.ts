@@ -1,4 +1,4 @@
-/** `skein bucket` and `skein access-key`: what people need before they can use programs for S3. */
+/** `skein bucket` and `skein access-key`: manage buckets and S3 credentials. */
 import type { Client } from '../../client/index.ts'
 import { connectSaving } from '../../client/index.ts'
 import type { CommandSession } from '../client-session.ts'
@@ -50,7 +50,7 @@ const BUCKET_FORMS = {
 } as const
 const KEY_FORMS = { list: '', create: '[USER]', revoke: 'ID' } as const
 
-/** Returns the form and its arguments. The first one is empty if the form has none. */
+/** Returns the subcommand and its arguments. The first argument is `''` if there is none. */
 function formOf<Form extends string>(
   command: string,
   forms: Forms<Form>,
@@ -110,7 +110,7 @@ export function bucket(parsed: Parsed, output: Output): Promise<number> {
   })
 }
 
-/** Opens a bucket whose restore was interrupted, if its backup is gone for good. */
+/** Unlocks a bucket whose restore was interrupted and cannot be repeated. */
 async function openRestored(
   name: string,
   { world, endpoints, options }: CommandSession,
@@ -131,7 +131,7 @@ async function openRestored(
 
 type Way = { readonly folder: string; readonly place: string }
 
-/** Calls `use` with an access key that exists only for this command. */
+/** Calls `use` with a temporary access key, which is revoked afterwards. */
 async function withKey(
   client: Client,
   { endpoints, options }: CommandSession,
@@ -153,7 +153,7 @@ async function copyTo(
 ): Promise<number> {
   const [name = ''] = place.split('/', 1)
   await demandBucket(client, name)
-  // S3's signatures come with the code of servers, which no other command should load.
+  // Imported lazily: SigV4 signing pulls in server code, which other commands should not load.
   const { copyFiles } = await import('./copy-files.ts')
   return withKey(client, session, async (servers) => {
     const copied = await copyFiles(folder, { ...servers, place })
@@ -163,7 +163,7 @@ async function copyTo(
   })
 }
 
-/** Names what is missing in the bucket, because somebody may delete the folder after this. */
+/** Summarises the upload, and lists every failure because the user may delete the directory next. */
 function describeCopy({ files, bytes, leftOut, failed }: Copied, place: string): readonly string[] {
   return [
     `${files === 1 ? '1 file' : `${files} files`} with ${sizeText(bytes)} ${files === 1 ? 'is' : 'are'} in ${place}.`,
@@ -229,7 +229,7 @@ export function accessKey(parsed: Parsed, output: Output): Promise<number> {
 
 const dateOf = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z')
 
-/** The variables are those that AWS' programs and SDKs read. */
+/** Prints the credentials as the environment variables of the AWS CLI and SDKs. */
 function howToUse({ id, secret }: { readonly id: string; readonly secret: string }, urls: readonly string[]): string[] {
   const [url = ''] = urls
   return [

@@ -1,20 +1,20 @@
 /**
- * Lists the files below a folder that may be in use. Names are bytes here: old photos and unpacked archives have some
- * that are not UTF-8, and as text they would name no file. What cannot be listed is told, and ends nothing.
+ * Walks a directory that may change meanwhile. Names are bytes, because file names need not be UTF-8. Unreadable
+ * subdirectories are reported and skipped.
  */
 import type { Dirent } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { strictText } from '../../platform/base/index.ts'
 
-/** `name` has slashes between its folders, whatever the system has. */
+/** `name` is relative and uses `/` as separator on every platform. */
 export type FolderFile = { readonly path: Buffer; readonly name: Buffer }
-/** A file or a folder, as people can read its name, and why it was left out. */
+/** A skipped file or directory: its printable name and the reason. */
 export type Failed = { readonly name: string; readonly reason: string }
 
 export type Listed = {
   readonly files: readonly FolderFile[]
   readonly failed: readonly Failed[]
-  /** Links and special files, such as sockets. */
+  /** The number of symlinks and special files, such as sockets. */
   readonly others: number
 }
 
@@ -54,7 +54,7 @@ export async function filesBelow(folder: string): Promise<Listed> {
 const entriesOf = (path: Buffer): Promise<readonly Dirent<Buffer>[]> =>
   readdir(path, { withFileTypes: true, encoding: 'buffer' })
 
-/** Writes bytes that are not UTF-8 as a shell does: `caf\xe9.jpg`. */
+/** Escapes a name that is not UTF-8 as a shell would: `caf\xe9.jpg`. */
 export function readable(name: Uint8Array): string {
   return (
     strictText(name) ??
@@ -64,10 +64,10 @@ export function readable(name: Uint8Array): string {
   )
 }
 
-/** Says why the system does not give a file that it has just listed. */
+/** Explains why a file that was just listed cannot be read. */
 export function reasonOf(error: unknown): string {
   const { code, message } = error as NodeJS.ErrnoException
   if (code === 'ENOENT') return 'it is not there any more'
-  // The rest of the message is the path once more.
+  // Drop the rest of the message, which repeats the path.
   return `it cannot be read: ${message.split(',', 1)[0]}`
 }

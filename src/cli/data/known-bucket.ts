@@ -1,9 +1,9 @@
-/** Finds out whether a bucket exists, before a command works with it. */
+/** Checks that a bucket exists before a command uses it. */
 import type { Client } from '../../client/index.ts'
 import { refuse } from '../exit.ts'
 import { commandName } from '../name.ts'
 
-/** Ends the command with an error if there is no such bucket. */
+/** Throws `not-found` if the bucket does not exist. */
 export async function demandBucket(client: Client, name: string): Promise<void> {
   const buckets = await client.buckets.list()
   if (buckets.some((one) => one.name === name)) return

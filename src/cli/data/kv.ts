@@ -15,10 +15,7 @@ import { printable } from '../printable.ts'
 import { parseTxn } from './txn-input.ts'
 
 const HEX_OPTION: OptionSpecs = { hex: flag('read KEY and END as hex digits, for keys that are not text') }
-/**
- * Strong spaces do not have this option, because their reads see every acknowledged write unless `--serializable`
- * is given.
- */
+/** For available spaces only: reads in strong spaces are linearizable unless `--serializable` is given. */
 export const STALE_OPTION: OptionSpecs = {
   'at-most-stale-ms': option('N', 'available spaces: fail if the answer may lack a write that is older than N ms'),
 }
@@ -181,10 +178,7 @@ function choice(parsed: Parsed, name: string, choices: Readonly<Record<string, n
   return chosen ?? usage(`--${name} must be one of ${Object.keys(choices).join(', ')}, not ${JSON.stringify(value)}`)
 }
 
-/**
- * Bytes go to a program unchanged. At a terminal control characters are shown as text, because they could change
- * its state.
- */
+/** Formats bytes as text, or as hex if they are not UTF-8. Escapes control characters only on a terminal. */
 export function show(bytes: Uint8Array, output: Output): string {
   const readable = strictText(bytes) ?? `0x${toHex(bytes)}`
   return output.terminal ? printable(readable) : readable

@@ -1,4 +1,4 @@
-/** Reads the id of a lease on the command line. */
+/** Parses a lease id on the command line. */
 import { usage } from '../exit.ts'
 
 /** The id is hex digits, with or without 0x. Throws a usage error otherwise. */

@@ -123,7 +123,7 @@ async function list(client: Client, output: Output): Promise<number> {
   }
   output.print(`found ${ids.length} leases`)
   for (const [id, name] of holders) {
-    // Programs read these lines as ids, as those of etcdctl.
+    // Keep piped output compatible with etcdctl: ids only.
     output.print(name !== undefined && output.terminal ? `${shown(id)}  ${inOneLine(name)}` : shown(id))
   }
   return EXIT.ok

@@ -10,7 +10,7 @@ import { commandName } from '../name.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 
-/** If more clients hold or wait for one lock, the others are only counted. */
+/** Maximum number of holders or waiters to name per lock. The rest are counted. */
 const NAMED = 5
 const LONGEST_NAME = 100
 
@@ -29,7 +29,7 @@ export async function listLocks(client: Client, words: readonly string[], output
   return EXIT.ok
 }
 
-/** Returns one client in a line, for programs. The key without the id of its lease is the name of the lock. */
+/** The JSON form of a holder or waiter. The lock's name is its key without the trailing lease id. */
 function plain({ key, lease, token, holder, sinceMs, by }: Contender): Readonly<Record<string, unknown>> {
   const whole = text(key)
   const since = sinceMs === undefined ? undefined : new Date(sinceMs).toISOString()
@@ -54,6 +54,6 @@ function listed(places: readonly Contender[], say: (place: Contender) => string)
 function whoIs({ by, sinceMs, holder, lease }: Contender): string {
   if (by === undefined) return holder ?? `lease ${BigInt.asUintN(64, lease).toString(16)}`
   const said = by.length > LONGEST_NAME ? `${by.slice(0, LONGEST_NAME)}…` : by
-  // The value of a candidate is its proposal, which need not say who the candidate is.
+  // An election candidate's value is its proposal, which need not identify the candidate.
   return sinceMs === undefined && holder !== undefined ? `${said} from ${holder}` : said
 }

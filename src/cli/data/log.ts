@@ -1,4 +1,4 @@
-/** `skein log` shows what has changed in the past: when, and with users switched on, by whom. */
+/** `skein log`: prints the change history with timestamps and, if authentication is enabled, user names. */
 import { strictText, toHex } from '../../platform/base/index.ts'
 import type { Client, PastChange } from '../../client/index.ts'
 import { EXIT } from '../exit.ts'
@@ -15,7 +15,7 @@ export const LOG_OPTIONS: OptionSpecs = {
   since: option('TIME', `only changes ${SINCE_HELP}`),
 }
 
-/** Longer values are cut, because each change has one line. `--json` prints them whole. */
+/** Longer values are truncated to keep each change on one line. `--json` prints them in full. */
 const LONGEST_VALUE = 200
 
 export async function log(client: Client, parsed: Parsed, output: Output): Promise<number> {
@@ -45,7 +45,7 @@ function print({ type, kv, timeMs, user }: PastChange, output: Output): void {
   const time = timeMs === undefined ? undefined : new Date(timeMs).toISOString()
   if (output.json) return output.object({ time, user, type, ...plain(kv) })
   const when = time === undefined ? 'earlier'.padEnd(20) : `${time.slice(0, 19)}Z`
-  // Texts of users come last in the line, so that a value cannot look like the name of another user.
+  // Keys and values come last in the line, so that they cannot spoof the user name.
   const what = `${type === 'put' ? 'PUT' : 'DELETE'}${user === undefined ? '' : ` by ${user}`}`
   const value = type === 'put' ? ` = ${cut(shown(kv.value))}` : ''
   return output.print(inOneLine(`${when}  ${kv.modRevision}  ${what}  ${shown(kv.key)}${value}`))

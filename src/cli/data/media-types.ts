@@ -1,9 +1,9 @@
 /**
- * Says what a file is by the end of its name. Browsers show pictures, pages and documents only if their type is told,
- * and save everything else. The encoding of texts is left out: it stands in them, or nobody knows it.
+ * Maps file extensions to MIME types, so that browsers display objects instead of downloading them. No charset is set,
+ * because it is not known.
  */
 
-/** IANA's names of the types, each with the ends of names that mean it. */
+/** IANA media types and their file extensions. */
 const ENDS: Readonly<Record<string, string>> = {
   'application/epub+zip': 'epub',
   'application/gzip': 'gz tgz',
@@ -80,7 +80,7 @@ const TYPES: ReadonlyMap<string, string> = new Map(
   Object.entries(ENDS).flatMap(([type, ends]) => ends.split(' ').map((end) => [end, type] as const)),
 )
 
-/** Returns undefined if the end of the name says nothing. Cameras and old systems write it in capitals. */
+/** Looks the extension up case-insensitively. Undefined if it is unknown. */
 export function mediaTypeOf(name: string): string | undefined {
   const [, end] = /[^/]\.([^./]+)$/.exec(name) ?? []
   return end === undefined ? undefined : TYPES.get(end.toLowerCase())

@@ -1,4 +1,4 @@
-/** `skein queue` shows the jobs of a queue: which ones wait, who works on the others, and which have failed. */
+/** `skein queue`: shows a queue's waiting, active and dead jobs, and retries, deletes, cancels or pauses. */
 import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Client, JobQueue } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
@@ -88,8 +88,8 @@ export async function queue(client: Client, parsed: Parsed, output: Output): Pro
 }
 
 /**
- * Refuses a name that belongs to no queue. A queue whose jobs are all done may have no keys, but its history shows it.
- * If the history was compacted, nobody can tell, and the command says so.
+ * Rejects an unknown queue name. A drained queue may have no keys, so the history is searched too. If that was
+ * compacted, only warns.
  */
 async function checkName(client: Client, name: string, output: Output): Promise<void> {
   const prefix = `${name}/`
@@ -134,7 +134,7 @@ async function list(client: Client, output: Output): Promise<number> {
   return EXIT.ok
 }
 
-/** Returns an age in the largest unit of which it has at least two. */
+/** Formats an age in the largest unit that gives at least 2. */
 function ageOf(sinceMs: number): string {
   const seconds = Math.max(0, Math.round((Date.now() - sinceMs) / 1_000))
   if (seconds < 120) return `${seconds} s`

@@ -78,7 +78,10 @@ function unquoteOperand(word: string): Uint8Array {
   return /^`[^`]*`$/.test(word) ? utf8(word.slice(1, -1)) : unquote(word)
 }
 
-/** Skein and etcdctl print an id as 16 hex digits. Fewer digits without a letter are decimal, as in earlier versions. */
+/**
+ * Parses a lease id: hex as etcdctl prints it, but decimal if it has at most 15 digits and no letter, for
+ * compatibility.
+ */
 function leaseOf(word: string): bigint {
   return /^(?:\d{1,15}|0+)$/.test(word) ? BigInt(word) : leaseIdOf(word)
 }

@@ -31,7 +31,7 @@ export function wordsOf(line: string): readonly string[] {
   return line.match(WORD) ?? []
 }
 
-/** Returns the bytes that a word stands for. */
+/** Removes a word's quotes and decodes its escapes. */
 export function unquote(word: string): Uint8Array {
   if (!/^["']/.test(word)) return utf8(word)
   if (!IS_QUOTED.test(word)) usage(`${word} is not a quoted text`)

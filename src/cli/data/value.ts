@@ -19,7 +19,7 @@ import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
 import type { Output } from '../output.ts'
 
-/** Reads the option that limits how old an answer may be. */
+/** Parses the staleness bound `--at-most-stale-ms`. */
 function staleness(parsed: Parsed): AvailableReadOptions {
   const atMostStaleMs = parsed.number('at-most-stale-ms', 0, Number.MAX_SAFE_INTEGER)
   return atMostStaleMs === undefined ? {} : { atMostStaleMs }
@@ -55,7 +55,7 @@ function keyOf(command: string, parsed: Parsed): string {
   return key
 }
 
-/** If several values were written at the same time on different servers, prints all of them, the latest first. */
+/** Prints all concurrent values of a multi-value register, latest first. */
 export async function getRegister(space: AvailableSpace, parsed: Parsed, output: Output): Promise<number> {
   const key = keyOf('get', parsed)
   const values = await space.register(key, codecs.bytes).all(staleness(parsed))

@@ -1,4 +1,4 @@
-/** `skein watch` prints changes of a key or a range as they happen, also while servers fail and come back. */
+/** `skein watch`: prints changes to a key or range as they happen, across server failures. */
 import type { Client, WatchEvent } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { plain, RANGE_OPTIONS, rangeOf, show } from './kv.ts'
@@ -19,7 +19,7 @@ export const WATCH_OPTIONS: OptionSpecs = {
   after: option('TOKEN', 'available spaces: continue after the change that had this token; --json prints the tokens'),
 }
 
-/** Even on a busy machine, a server that runs answers within this time. */
+/** Warn if the watch is not established within this time, which is enough even on a busy machine. */
 const TELL_AFTER_MS = 3_000
 
 export async function watch(client: Client, parsed: Parsed, output: Output): Promise<number> {

@@ -1,4 +1,4 @@
-/** `skein get | put | del` in a wide space. */
+/** `skein get | put | del` in a sharded space. */
 import { utf8 } from '../../platform/base/index.ts'
 import type { Entry, ViewRange, WideSpace } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
@@ -10,7 +10,7 @@ import { keyOf, plain, rangeOf, show } from './kv.ts'
 
 type Space = WideSpace<Uint8Array>
 
-/** These options need the revisions or leases of a whole space, or a moment for all of it. */
+/** Options that sharded spaces lack: they have no revisions, leases or snapshot that span all shards. */
 const ONLY_STRONG = {
   flags: ['count-only', 'prev', 'serializable'],
   texts: ['rev', 'order', 'sort-by', 'lease', 'ttl', 'copies', 'at-most-stale-ms'],

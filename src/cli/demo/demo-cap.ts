@@ -1,6 +1,6 @@
 /**
- * The story of `skein demo cap`: the network between five servers is cut in two, and a strong and an available space
- * show what each side can still do. Each step is checked before it is told.
+ * `skein demo cap`: partitions five servers 2 | 3, and compares a strong with an available space on each side. Each
+ * step is verified before it is printed.
  */
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type { AvailableSpace, Client } from '../../client/index.ts'
@@ -27,7 +27,7 @@ type DemoServer = {
 }
 type CapServers = readonly [DemoServer, DemoServer, DemoServer, DemoServer, DemoServer]
 
-/** Calls `opened` with the servers. The caller must close them at the end, also if the story is interrupted. */
+/** Passes the deployment to `opened`. The caller must close it, even if the demo is interrupted. */
 export async function tellPartition(
   directory: string,
   connect: Connect,
@@ -97,7 +97,7 @@ async function writeOnBothSides(places: CapServers, { tell, show }: Teller): Pro
     await place.carts.set('ann').add(item)
     await place.carts.register('note').put(`ring at ${place.name}`)
     await place.carts.counter('views').add(1)
-    // The notes of both sides need different times, because the later one is shown first.
+    // Give the two sides' writes different timestamps, so that the order of concurrent values is predictable.
     await pause(LOOK_MS)
   }
   await s3.carts.set('ann').delete('book')

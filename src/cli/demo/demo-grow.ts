@@ -1,7 +1,4 @@
-/**
- * The story of `skein demo grow`: a cluster gets more servers, and loses one for good. Each step is checked before it
- * is told.
- */
+/** `skein demo grow`: adds servers to a cluster, then loses one permanently. Each step is verified before printing. */
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { pause } from '../cluster/agreement.ts'
 import type { Connect } from '../client-session.ts'
@@ -14,7 +11,7 @@ import type { ServerView } from '../up/supervisor.ts'
 
 const SPACES = ['carts', 'mail', 'orders', 'prices', 'stock', 'users'] as const
 const COPIES = 3
-/** Copies and leaders must have moved within this time. */
+/** Timeout for rebalancing replicas and leaders. */
 const LIMIT_MS = 60_000
 const LOOK_MS = 100
 
@@ -129,7 +126,7 @@ function tellLoad(load: Load, teller: Teller): void {
   )
 }
 
-/** Lists the spaces besides `default` until no copy is moving and the condition is true. */
+/** Polls the spaces other than `default` until no replica is moving and the condition holds. */
 async function untilTrue(
   client: Client,
   what: string,

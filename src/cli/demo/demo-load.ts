@@ -1,10 +1,10 @@
-/** Writes to several spaces without a pause, and remembers what was acknowledged. */
+/** The demo's load generator: writes continuously to several spaces and records the acknowledged writes. */
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { pause } from '../cluster/agreement.ts'
 
 const PREFIX = 'payment/'
-/** The pause between two writes to a space. It leaves processor time to the servers. */
+/** The pause between writes to a space, which leaves CPU time for the servers. */
 const PAUSE_MS = 10
 
 export interface Load {
@@ -12,7 +12,7 @@ export interface Load {
   readonly acknowledged: number
   /** The number of failed writes. They may or may not have taken effect, so the demo does not check them. */
   readonly failed: number
-  /** The longest time that a write has taken since the last call. */
+  /** The maximum write latency since the previous call. */
   longestMs(): number
   stop(): Promise<void>
   /** Reads all spaces through this client. Returns acknowledged writes that are missing there. */

@@ -1,4 +1,4 @@
-/** The real servers of `skein demo`: some that begin a cluster, and more that join it. */
+/** Starts the server processes of `skein demo`: the initial cluster, and servers that join later. */
 import { SkeinError } from '../../platform/base/index.ts'
 import { freePorts } from '../../platform/world/node/index.ts'
 import type { ClusterDirectory } from '../up/cluster-directory.ts'
@@ -8,13 +8,13 @@ import type { ServerView, Supervisor } from '../up/supervisor.ts'
 import { createSupervisor } from '../up/supervisor.ts'
 import { SCRIPT } from '../up/up.ts'
 
-/** Ports that were free a moment ago may be taken by others before the servers listen. */
+/** Retries, because another process may take a free port before a server binds it. */
 const MOST_ATTEMPTS = 3
 
 export interface DemoServers {
-  /** Begins the cluster. */
+  /** Bootstraps the cluster. */
   begin(count: number): Promise<Supervisor>
-  /** Starts further servers, which ask the first ones to become members. Resolves when they serve. */
+  /** Starts more servers that join the cluster. Resolves once they are serving. */
   join(count: number): Promise<Supervisor>
   stop(): Promise<void>
 }
@@ -43,7 +43,7 @@ export function createDemoServers(
       onStopAsked: () => process.kill(process.pid, 'SIGTERM'),
       onLine: (line) => output.progress(line),
     })
-    // The supervisor is in the list before it starts a server, so that an interrupted demo ends these servers as well.
+    // Register the supervisor before it starts servers, so that an interrupted demo stops them too.
     supervisors.push(supervisor)
     const [failed] = await supervisor.startAll()
     if (failed !== undefined) throw failed.error

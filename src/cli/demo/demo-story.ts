@@ -1,6 +1,4 @@
-/**
- * The story of `skein demo`: three of five servers are killed and come back. Each step is checked before it is told.
- */
+/** The default `skein demo`: kills three of five servers and restarts them. Each step is verified before printing. */
 import { FAILURES, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { askAll, countAgreed, pause, waitForLeader } from '../cluster/agreement.ts'
@@ -19,7 +17,7 @@ export type Teller = {
 const KEY = utf8('User_Balance')
 const LEDGER = utf8('payment/')
 const PAYMENTS = 20
-/** Elections and refusals must happen within this time. */
+/** Timeout for elections and for a write to be rejected. */
 const LIMIT_MS = 15_000
 
 export async function tellStory(supervisor: Supervisor, connect: Connect, { chapter, tell }: Teller): Promise<void> {
@@ -118,7 +116,7 @@ async function expectAll(client: Client, name: string, acknowledged: ReadonlyMap
   expect(found.size === acknowledged.size, `${name} has ${found.size} keys, and ${acknowledged.size} were written`)
 }
 
-/** Waits until the remaining servers have noticed that they have no majority. */
+/** Waits until the remaining servers have noticed the loss of quorum. */
 async function untilLeaderless(client: Client, left: readonly ServerView[]): Promise<void> {
   const end = performance.now() + LIMIT_MS
   const addresses = left.map((server) => server.address)
@@ -133,7 +131,7 @@ async function untilLeaderless(client: Client, left: readonly ServerView[]): Pro
   }
 }
 
-/** Returns how long the refusal took. */
+/** Checks that a write is rejected with `no-leader`, and returns how long that took. */
 async function expectRefusal(client: Client, tell: Teller['tell']): Promise<number> {
   const began = performance.now()
   const refusal = await client.put(KEY, utf8('60')).then(

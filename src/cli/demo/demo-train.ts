@@ -1,6 +1,6 @@
 /**
- * The story of `skein demo train`: two phones with the same notes go into a tunnel. Somebody at a terminal gets a page
- * and acts there. Otherwise two devices on Node.js play the story, and each step is checked before it is told.
+ * `skein demo train`: two offline clients edit the same notes and then sync. On a terminal it serves an interactive
+ * page. Otherwise it runs a script with two Node.js clients, and verifies each step.
  */
 import { join } from 'node:path'
 import type { Edge } from '../../edge.ts'

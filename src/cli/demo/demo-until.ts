@@ -1,4 +1,4 @@
-/** Waits in the stories of `skein demo` for what servers do by themselves. */
+/** A polling helper for the demos. */
 import { SkeinError } from '../../platform/base/index.ts'
 import { pause } from '../cluster/agreement.ts'
 import { expect } from './demo-story.ts'
@@ -6,7 +6,7 @@ import { expect } from './demo-story.ts'
 const LIMIT_MS = 30_000
 const LOOK_MS = 50
 
-/** Calls `look` until it returns a value. A call that is refused is made again. */
+/** Polls `look` until it returns a value, and retries on any `SkeinError`. */
 export async function until<T>(what: string, look: () => Promise<T | false | undefined>): Promise<T> {
   const end = performance.now() + LIMIT_MS
   let why = ''

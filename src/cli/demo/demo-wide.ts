@@ -1,7 +1,4 @@
-/**
- * The story of `skein demo wide`: one space that is larger than what any server may have. Each step is checked before
- * it is told.
- */
+/** `skein demo wide`: fills a sharded space beyond any one server's quota. Each step is verified before printing. */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo, WideSpace } from '../../client/index.ts'
 import { pause, waitForLeader } from '../cluster/agreement.ts'
@@ -12,14 +9,14 @@ import { expect } from './demo-story.ts'
 import { sizeText } from '../size.ts'
 import type { ServerView } from '../up/supervisor.ts'
 
-/** What each server is told as `--quota-bytes`. */
+/** Each server's `--quota-bytes`. */
 export const QUOTA_BYTES = 4_000_000
-/** How many quotas the space has at the end. */
+/** The final size of the space, as a multiple of the quota. */
 const QUOTAS = 4
 const SERVERS = 6
 const CUTS = Array.from('cegikmoqsuwy', (letter) => `${letter}/`)
 const VALUE_BYTES = 100_000
-/** Writes that are under way at once. */
+/** The number of concurrent writers. */
 const WRITERS = 8
 const LIMIT_MS = 60_000
 const LOOK_MS = 100
@@ -73,7 +70,7 @@ export async function tellWide(servers: DemoServers, connect: Connect, { chapter
   tell(`One scan reads all ${found.size} of them, in the order of their keys, from every part.`, { found: found.size })
 }
 
-/** Asks again while the servers choose another leader, which takes some seconds on a busy machine. */
+/** Retries during a failover, which takes seconds on a busy machine. */
 async function surely(act: () => Promise<unknown>): Promise<void> {
   const end = performance.now() + LIMIT_MS
   for (;;) {
@@ -87,7 +84,7 @@ async function surely(act: () => Promise<unknown>): Promise<void> {
   }
 }
 
-/** Writes users in the folders of all letters until there are enough. */
+/** Fills the space to its target size, with keys spread over the partition keys `a/` to `z/`. */
 async function fill(users: WideSpace): Promise<ReadonlySet<string>> {
   const count = Math.ceil((QUOTAS * QUOTA_BYTES) / VALUE_BYTES)
   const keys = Array.from({ length: count }, (_, n) => `${String.fromCharCode(97 + (n % 26))}/${n}`)
@@ -95,7 +92,7 @@ async function fill(users: WideSpace): Promise<ReadonlySet<string>> {
   return new Set(keys)
 }
 
-/** Does this for all keys, for some of them at once. */
+/** Runs `act` for all keys, `WRITERS` at a time. */
 async function together(keys: readonly string[], act: (key: string) => Promise<unknown>): Promise<void> {
   const left = [...keys]
   const work = async (): Promise<void> => {

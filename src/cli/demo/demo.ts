@@ -1,8 +1,7 @@
 /**
- * `skein demo`, `demo grow`, `demo cap` and `demo wide` kill, add or cut off servers while the cluster works, and show
- * that no acknowledged write is lost. `demo train` does the same with two phones. Each sentence is printed only after
- * the command has checked it, and a failed check ends the command with an error. The temporary data is deleted at the
- * end, also if the command is interrupted.
+ * `skein demo`: kills, adds or partitions servers, and shows that no acknowledged write is lost. Each statement is
+ * verified before it is printed, and a failed check is an error. Temporary data is deleted on exit, even after an
+ * interrupt.
  */
 import { join } from 'node:path'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
@@ -26,19 +25,19 @@ import { listenForStop } from '../until-stopped.ts'
 import { wrap } from '../wrap.ts'
 
 type Story = {
-  /** How many servers there are at the beginning. */
+  /** The initial number of servers. */
   readonly servers: number
-  /** Further options of each server. */
+  /** Extra command-line flags for each server. */
   readonly more: readonly string[]
   readonly tell: (servers: DemoServers, connect: Connect, teller: Teller, stage: Stage) => Promise<void>
 }
 type Stage = {
   readonly directory: string
-  /** What a story has opened beside its servers. These functions are called at the end. */
+  /** Cleanup functions for whatever a demo opens besides its servers. */
   readonly ends: (() => Promise<void>)[]
-  /** Whether somebody may be looking, so that a story can leave the acting to that person. */
+  /** True on a terminal, where a demo may be interactive. */
   readonly isWatched: boolean
-  /** The story has told everything, and goes on until somebody ends it. */
+  /** True once an interactive demo is only waiting for Ctrl-C. */
   isOpen: boolean
 }
 
@@ -52,8 +51,7 @@ const PARTITION: Story = {
   servers: 5,
   more: [],
   async tell(_servers, connect, teller, { directory, ends }) {
-    // Only this story needs the lab, for a network that can be cut. Loading its code would slow down all other
-    // commands.
+    // Imported lazily: only this demo needs the lab's partition proxies, and loading them would slow other commands.
     const { tellPartition } = await import('./demo-cap.ts')
     await tellPartition(join(directory, 'servers'), connect, teller, (story) => void ends.push(() => story.close()))
   },
@@ -63,7 +61,7 @@ const TRAIN: Story = {
   servers: 3,
   more: [],
   async tell(servers, connect, teller, stage) {
-    // Devices have code of their own, which no other command needs.
+    // Imported lazily: no other command needs the offline client.
     const { tellTrain } = await import('./demo-train.ts')
     await tellTrain(await servers.begin(3), connect, teller, stage)
   },
@@ -76,7 +74,7 @@ const STORIES: ReadonlyMap<string, Story> = new Map([
   ['train', TRAIN],
 ])
 const INTERRUPTED = 130
-/** Sentences are as wide as a terminal, but never wider than this. */
+/** Maximum line width. */
 const WIDTH = 80
 
 export async function demo(parsed: Parsed, output: Output): Promise<number> {
@@ -105,8 +103,8 @@ export async function demo(parsed: Parsed, output: Output): Promise<number> {
       output.progress(`skein: stopping (${why})`)
       return stage.isOpen ? EXIT.ok : INTERRUPTED
     })
-    // Ctrl-C also ends the servers, and the story may fail for that before this process sees the signal. Once all
-    // servers have ended, the signal has been seen as well.
+    // Ctrl-C also kills the servers, so the demo may fail before this process sees the signal. Stopping the servers
+    // first lets the signal win the race.
     const failed = told.catch(async (error: unknown) => {
       await running.servers?.stop()
       throw error

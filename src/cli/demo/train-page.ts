@@ -1,7 +1,6 @@
 /**
- * Serves the page of `skein demo train`, and is the only way from its two phones to the cluster. It cuts the way of a
- * phone that is in a tunnel. It listens on loopback only, and answers only under its own address, so that no foreign
- * name can point to it.
+ * Serves the page of `skein demo train` and proxies its two phones to the cluster, dropping the traffic of a phone that
+ * is offline. Binds to loopback and checks `Host`, against DNS rebinding.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, request as ask } from 'node:http'
@@ -15,7 +14,7 @@ export type PhoneName = 'phone-1' | 'phone-2'
 
 export interface TrainPage {
   readonly url: string
-  /** The address at which a phone reaches the notes. */
+  /** A phone's sync URL. */
   urlOf(phone: PhoneName): string
   setTunnel(phone: PhoneName, isInside: boolean): void
   close(): void
@@ -27,7 +26,7 @@ export type TrainPageOptions = {
   readonly token: () => Promise<string>
 }
 
-/** The connections of a phone, which end when it goes into a tunnel. */
+/** A phone's open responses, which are destroyed when it goes offline. */
 type Phone = { isInside: boolean; readonly open: Set<ServerResponse> }
 
 export async function openTrainPage({ server, token }: TrainPageOptions): Promise<TrainPage> {
@@ -54,7 +53,7 @@ export async function openTrainPage({ server, token }: TrainPageOptions): Promis
     if (name === undefined) return sendFile(path, response, end)
     const phone = phones[name as PhoneName]
     if (rest === '/tunnel') {
-      // A page of another origin cannot send these methods without asking first, and gets no permission.
+      // PUT and DELETE need a CORS preflight, which is never granted, so other origins cannot do this.
       if (request.method === 'PUT' || request.method === 'DELETE')
         setTunnel(name as PhoneName, request.method === 'PUT')
       return end(200, phone.isInside ? 'inside' : 'outside')

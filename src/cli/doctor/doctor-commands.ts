@@ -1,4 +1,4 @@
-/** Tells the rules of `src/ops/health` how people call the command, and which servers it has asked. */
+/** Gives the health checks what they need to phrase fixes: the command's name and the endpoints that were probed. */
 import { quote } from '../../platform/base/index.ts'
 import type { Commands } from '../../ops/health/index.ts'
 import { howToReach, placeOf, tlsHint } from '../client-session.ts'

@@ -1,31 +1,26 @@
-/**
- * Finds problems in the logs of the servers: failed starts, refused connections, slow disks and more. These are pure
- * functions.
- */
+/** Pure functions that diagnose server logs: failed starts, rejected peers, slow disks and more. */
 import type { FailureCode } from '../../platform/base/index.ts'
 import { FAILURES } from '../../platform/base/index.ts'
 import { CLOCK, isRefusal, refusal, seconds } from '../../ops/health/index.ts'
 import type { Finding, Scrape } from '../../ops/health/index.ts'
 import type { LogLine, ServerLog } from './doctor-logs.ts'
 
-/** Some events are normal if they are rare. They are reported only if they have happened this often. */
+/** Events that are normal when rare are reported from this count on. */
 const OFTEN = 3
 const TERMS_PER_HOUR = 10
 const HOUR_MS = 3_600_000
 
-/**
- * `nowMs` is the end of the log for a server that does not run. What was slow more than an hour before that is over.
- */
+/** For a stopped server `nowMs` defaults to the end of its log. Slowness and elections count only in the last hour. */
 export function examineLog(log: ServerLog, nowMs: number = log.lines.at(-1)?.timeMs ?? 0): readonly Finding[] {
   const recent = { ...log, lines: log.lines.filter(({ timeMs }) => timeMs > nowMs - HOUR_MS) }
   return [...lifeOf(log), ...refusalsOf(log), ...fullDiskOf(log), ...slownessOf(recent), ...electionsOf(recent)]
 }
 
-/** Returns whether the metrics of a running server show the present state better than an older line in its log. */
+/** True if a running server's live metrics supersede this finding from its log. */
 export function isTold({ code, peer }: Finding, figures: Scrape): boolean {
   if (code === 'disk-full' || code === 'clock-jumps') return true
   if (!isRefusal(code)) return false
-  // Only newer servers have metrics about refused members, and these servers also have metrics about their clocks.
+  // Servers new enough to export clock metrics also export metrics on rejected peers.
   if (figures.has(CLOCK)) return true
   const links = figures.get('skein_link_up') ?? []
   return links.some(({ labels, value }) => labels['peer'] === peer && labels['lane'] === 'control' && value === 1)
@@ -43,7 +38,7 @@ const named = ({ lines }: ServerLog, event: string): LogLine[] => lines.filter((
 const largest = (lines: readonly LogLine[], field: string): number =>
   lines.reduce((most, line) => Math.max(most, Math.abs(numberOf(line, field))), 0)
 
-/** Problems with the starts and ends of the server. */
+/** Finds failed starts, crashes and kills. */
 function lifeOf(log: ServerLog): Finding[] {
   const { server } = log
   const findings: Finding[] = []
@@ -89,7 +84,7 @@ function lifeOf(log: ServerLog): Finding[] {
   return findings
 }
 
-/** Returns the first line of each run before which the log says neither that the server stopped nor that it failed. */
+/** Returns the `serving` lines that follow an unclean shutdown: one with no stop or failure logged. */
 function unexpectedEnds({ lines }: ServerLog): LogLine[] {
   let isUp = false
   return lines.filter(({ event }) => {
@@ -101,7 +96,7 @@ function unexpectedEnds({ lines }: ServerLog): LogLine[] {
 }
 
 function fixOfFailure(line: LogLine): string {
-  // These invariants of the log and the engine fail if the disk reports an error.
+  // These WAL and engine invariants fail on disk I/O errors.
   if (/^log-(?:write|sync|segment|undo)-failed$|^engine-commits$/.test(textOf(line, 'invariant')))
     return `The disk failed. ${FAILURES['disk-failed'].hint}`
   if (textOf(line, 'invariant') === 'engine-value-sound') return FAILURES['engine-damaged'].hint
@@ -112,14 +107,14 @@ function hintOf(code: string): string | undefined {
   return Object.hasOwn(FAILURES, code) ? FAILURES[code as FailureCode].hint : undefined
 }
 
-/** Peers that were refused and have not connected since then. */
+/** Finds peers that were rejected and have not connected since. */
 function refusalsOf(log: ServerLog): Finding[] {
   const newest = new Map<string, LogLine>()
   for (const line of log.lines) {
     const peer = textOf(line, 'peer')
     if (line.event === 'peer-refused') newest.set(`${peer} ${textOf(line, 'code')}`, line)
-    // A server that connects from outside is refused without a name, and again each minute. Once any peer is connected,
-    // only what is refused after that is certain to go on.
+    // An inbound peer is rejected without a name, and retries every minute. So once any peer connects, forget the
+    // nameless rejections: a persistent one will recur.
     else if (line.event === 'peer-up')
       for (const key of newest.keys()) if (key.startsWith(`${peer} `) || key.startsWith(' ')) newest.delete(key)
   }
@@ -211,7 +206,7 @@ function slowLoopOf(log: ServerLog): Finding[] {
   return findings
 }
 
-/** Reports many elections. */
+/** Reports frequent elections. */
 function electionsOf(log: ServerLog): Finding[] {
   const changes = named(log, 'raft-change')
   const terms = new Set(changes.map((line) => numberOf(line, 'term')))

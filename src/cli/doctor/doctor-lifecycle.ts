@@ -1,4 +1,4 @@
-/** Finds lifecycle rules that an older version has stored and that do not do what they say. */
+/** Finds lifecycle rules, stored by an older version, that do not behave as written. */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { Finding } from '../../ops/health/index.ts'
@@ -28,7 +28,7 @@ export async function examineLifecycle({ buckets }: Pick<Client, 'buckets'>): Pr
   return findings
 }
 
-/** etcd has no buckets, only root may read rules, and other findings report a group that does not answer. */
+/** Ignores API errors: etcd has no buckets, only root may read rules, and other findings cover unreachable groups. */
 function skip(error: unknown): undefined {
   if (error instanceof SkeinError) return undefined
   throw error

@@ -12,7 +12,7 @@ export type LogLine = {
 export type ServerLog = { readonly server: string; readonly path: string; readonly lines: readonly LogLine[] }
 
 const NAME = 'server.log'
-/** At most this much is read from the end of each file. A server keeps no more of its log either. */
+/** Maximum bytes read from the end of each log file. Servers keep no more than this either. */
 const MOST_BYTES = 8 * 1024 * 1024
 /** Lines that are this much older than the newest one are left out. */
 const SPAN_MS = 24 * 60 * 60 * 1000
@@ -69,8 +69,7 @@ function readLine(line: string): LogLine | undefined {
     if (Number.isNaN(timeMs) || typeof level !== 'string' || typeof event !== 'string') return undefined
     return { timeMs, level, event, fields }
   } catch {
-    // The last line is incomplete if the server was killed, and the first one if the file is not read from its
-    // beginning.
+    // The last line is truncated if the server was killed, and the first if only the file's tail was read.
     return undefined
   }
 }

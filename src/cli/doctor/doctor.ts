@@ -1,6 +1,6 @@
 /**
- * `skein doctor` says what is wrong with a cluster, what shows it, and what to do about it. It asks the servers for
- * their status and metrics, and reads their logs if they are on this machine. It changes nothing.
+ * `skein doctor`: prints each problem of a cluster with its evidence and a fix. It is read-only, and uses the servers'
+ * status and metrics, and their logs if they are local.
  */
 import { statfs } from 'node:fs/promises'
 import { SkeinError } from '../../platform/base/index.ts'
@@ -48,7 +48,7 @@ const SCRAPE_MS = 2_000
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 const DAY_MS = 24 * HOUR_MS
-/** Slow writes that are longer ago are no trouble of the present. */
+/** Only slow writes within this window are reported. */
 const LATELY_MS = 15 * MINUTE_MS
 
 export async function doctor(parsed: Parsed, output: Output): Promise<number> {
@@ -86,7 +86,7 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
   })
 }
 
-/** Asks what the servers remember, and finds what only shows in the course of time. */
+/** Fetches the servers' history, and finds trends: slow writes and disk growth. */
 async function rememberedBy(
   session: CommandSession,
   { standing: { asked }, scrapes }: Live,
@@ -128,7 +128,7 @@ async function liveOf(session: CommandSession): Promise<Live> {
   return { standing, scrapes, strangers, clocks, commands: commandsFor(endpoints, options.tls !== undefined) }
 }
 
-/** Examines the log of a server, and leaves out what is over or told already if the server answers. */
+/** Diagnoses a server's log, without the findings that its live metrics supersede. */
 function examineLogOf(log: ServerLog, { standing, scrapes }: Live): readonly Finding[] {
   const figures = scrapes[standing.asked.findIndex(({ name }) => name === log.server)]
   if (figures === undefined) return examineLog(log)
@@ -140,9 +140,9 @@ async function examineSpacesOf(
   { standing, commands }: Live,
 ): Promise<readonly Finding[]> {
   const endpoints = standing.asked.flatMap(({ address, status }) => (status === undefined ? [] : [address]))
-  // Other findings say then what is wrong.
+  // With no reachable server, other findings already report the problem.
   if (endpoints.length === 0) return []
-  // Spaces have quorums of their own, so they are examined also while `default` has no leader.
+  // Each space has its own quorum, so examine them even while `default` has no leader.
   const serializable = standing.leader === undefined
   try {
     const client = connect({ ...options, endpoints })
@@ -159,7 +159,7 @@ async function examineSpacesOf(
   }
 }
 
-/** Checks the free space only if no server has answered with its metrics (`areSilent`), because they say the same. */
+/** Checks the file system type, and free space only if no server's metrics (which report it) could be read. */
 async function examineDisk(directory: string, areSilent: boolean): Promise<readonly Finding[]> {
   const stats = await statfs(directory)
   const space = areSilent ? await diskSpaceOf(directory) : undefined
@@ -167,7 +167,7 @@ async function examineDisk(directory: string, areSilent: boolean): Promise<reado
 }
 
 type Examined = {
-  /** How many servers have data in the directory. */
+  /** The number of servers examined, or 0 if only logs were read. */
   readonly servers: number
   readonly logs: readonly ServerLog[]
   readonly findings: readonly Finding[]

@@ -1,7 +1,4 @@
-/**
- * Reads the metrics of a server. If they cannot be read, the result is undefined, because all callers can do
- * without them.
- */
+/** Scrapes a server's metrics. Returns undefined on any failure, because all callers can do without them. */
 import http from 'node:http'
 import https from 'node:https'
 import type { TlsOptions } from '../../platform/world/index.ts'
@@ -38,7 +35,7 @@ function fetchText(where: string, tls: TlsOptions | undefined, timeoutMs: number
         ? http.get(`http://${where}`, { agent: false }, heard)
         : https.get(`https://${where}`, { agent: false, ...secrets(tls) }, heard)
     request.on('error', () => resolve(undefined))
-    // The limit is for the whole answer. A timeout of the socket would begin again with each piece.
+    // A deadline for the whole response. A socket timeout would restart with each chunk.
     const timer = setTimeout(() => request.destroy(), timeoutMs)
     request.on('close', () => clearTimeout(timer))
   })

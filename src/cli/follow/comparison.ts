@@ -1,6 +1,6 @@
 /**
- * Compares a cluster with the etcd that it follows: keys and their history by the checksum that both compute, leases
- * with their times, and users and roles with their passwords. Nobody may write to the etcd meanwhile.
+ * Verifies that a cluster equals the etcd that it follows: keys and history (by HashKV), leases and their TTLs, users,
+ * roles and passwords. The etcd must receive no writes meanwhile.
  */
 import { closeSync, openSync, readSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,10 +19,7 @@ export type Side = { readonly client: Client; readonly endpoint: string }
 const DIGEST_BYTES = 32
 const SNAPSHOT_HINT = 'Begin again with a new snapshot of the etcd. Until then nothing has changed for its clients.'
 
-/**
- * Compares the keys at a revision that both have, and returns the checksum. Returns undefined if a side has moved on
- * and compacted that revision.
- */
+/** Compares HashKV at `revision` and returns the hash, or undefined if either side has compacted that revision. */
 export async function compareKeys(
   etcd: Side,
   skein: Side,
@@ -31,7 +28,7 @@ export async function compareKeys(
 ): Promise<number | undefined> {
   const theirs = await hashAt(etcd, revision)
   if (theirs === undefined) return undefined
-  // The checksum depends on how much history was cleared.
+  // HashKV depends on the compaction revision, so compact to the same one first.
   if (theirs.compactRevision > compactedRevision)
     await skein.client.maintenance.follow({ type: 'compact', revision: theirs.compactRevision })
   const ours = await hashAt(skein, revision)
@@ -41,7 +38,7 @@ export async function compareKeys(
   return refuse('data-corrupt', `the keys are not equal: their checksum is ${numbers}`, SNAPSHOT_HINT)
 }
 
-/** HashKV refuses the compacted revision by its number, even if it is the newest. Revision 0 means the newest. */
+/** HashKV rejects the compacted revision even if it is the newest. Revision 0 means the newest. */
 async function hashAt({ client, endpoint }: Side, revision: number): Promise<HashKvResponse | undefined> {
   try {
     return await client.maintenance.hashKv(endpoint, revision)
@@ -52,14 +49,14 @@ async function hashAt({ client, endpoint }: Side, revision: number): Promise<Has
   }
 }
 
-/** Returns the number of leases, or undefined if they differ. One may have ended since the last look. */
+/** Returns the number of leases, or undefined if they differ, as when one has expired since the last poll. */
 export async function compareLeases(etcd: Client, { leases }: FollowState): Promise<number | undefined> {
   const nameOf = ({ id, ttl }: { readonly id: bigint; readonly ttl: number }): string => `${id.toString(16)} ${ttl}`
   const theirs = (await leaseTimes(etcd, await etcd.leases())).map(nameOf).toSorted()
   return theirs.join() === leases.map(nameOf).toSorted().join() ? theirs.length : undefined
 }
 
-/** Returns the number of users. Their passwords are only in snapshots, so these are compared if there are users or roles. */
+/** Compares users and roles and returns the user count. Uses snapshots, the only source of password hashes. */
 export async function compareUsers(etcd: Side, skein: Side): Promise<number> {
   const names = await Promise.all([etcd, skein].map(async ({ client }) => client.users.list()))
   const roles = await Promise.all([etcd, skein].map(async ({ client }) => client.users.roles.list()))
@@ -91,7 +88,7 @@ async function usersOf({ client, endpoint }: Side): Promise<string> {
   }
 }
 
-/** Everything about users in one text, however the bytes are arranged. */
+/** Serialises auth state, users and roles in a canonical order, for comparison. */
 function textOf(db: BoltFile): string {
   const enabled = [...db.pairs('auth')].filter(
     ({ key }) => toHex(key) === toHex(new TextEncoder().encode('authEnabled')),

@@ -1,6 +1,6 @@
 /**
- * `skein follow finish` lets a cluster take the place of the etcd that it follows. Nobody may write to the etcd
- * meanwhile: either no client reaches it any more, or an alarm stops its writes.
+ * `skein follow finish`: the cutover from a followed etcd to the cluster. The etcd must receive no writes meanwhile:
+ * either clients cannot reach it, or an alarm blocks its writes.
  */
 import { createInterface } from 'node:readline/promises'
 import { SkeinError } from '../../platform/base/index.ts'
@@ -21,7 +21,7 @@ import { whileStopped } from './while-stopped.ts'
 
 const PROBE_MS = 2_000
 
-/** Users and passwords are the same on both sides. A token is not. */
+/** Drops the auth token: credentials are valid on both etcd and Skein, but tokens are not. */
 export function withoutToken({ auth, ...options }: CommandSession['options']): CommandSession['options'] {
   return auth === undefined ? options : { ...options, auth: { username: auth.username, password: auth.password } }
 }
@@ -64,7 +64,7 @@ export async function finish(
   return EXIT.ok
 }
 
-/** A client that can still reach the etcd would write there, or read old values for ever. */
+/** Fails if the etcd is still reachable at its advertised URLs, where clients would write or read stale data. */
 async function refuseReachable(etcd: Client, session: CommandSession): Promise<void> {
   const { header } = await etcd.range({ key: 'x', countOnly: true })
   const { members } = await etcd.memberList()
@@ -84,7 +84,7 @@ async function refuseReachable(etcd: Client, session: CommandSession): Promise<v
   refuse('invalid-request', `clients still reach the etcd at ${open.join(', ')}`, hint)
 }
 
-/** Whether this etcd answers there, even if only to refuse. The cluster itself may have the address by now. */
+/** True if this etcd responds at the address, even with an error. Skein may have taken the address over. */
 async function answers(client: Client, address: string, clusterId: bigint | undefined): Promise<boolean> {
   try {
     const { header } = await client.status(address, { timeoutMs: PROBE_MS })

@@ -1,4 +1,4 @@
-/** `skein follow` lets a cluster follow a running etcd, and `skein follow finish` lets it take the etcd's place. */
+/** `skein follow` replicates a live etcd into a cluster, and `skein follow finish` cuts over to the cluster. */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { ClientOptions } from '../../client/index.ts'
 import { withSession } from '../client-session.ts'
@@ -59,14 +59,14 @@ async function run(sides: Sides, output: Output): Promise<number> {
   let begin = async (): ReturnType<typeof beginToFollow> => beginToFollow(sides)
   for (;;) {
     const { revision } = await begin()
-    // Only at first is an address that does not answer taken for a mistake.
+    // An unreachable address is fatal only on the first attempt. Later ones retry.
     begin = async () => insist(sides, async () => beginToFollow(sides))
     output.progress(`follows the etcd from revision ${revision} on; stop with Ctrl-C, and go on with the same command`)
     try {
       await follow({ ...sides, onProgress }, () => false)
     } catch (error) {
       if (!(error instanceof SkeinError) || error.code !== 'invalid-request') throw error
-      // Somebody finishes, or has given the cluster up.
+      // Another process may be finishing or may have cancelled the migration.
       const { phase } = await sides.skein.maintenance.follow({ type: 'look' })
       if (phase === 'following') throw error
       if (phase !== 'equal') {

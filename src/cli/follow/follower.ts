@@ -1,7 +1,6 @@
 /**
- * Reads what an etcd does, and proposes it to a cluster that is to take its place (replication/replica/follow.ts). It remembers
- * nothing itself: the cluster says how far it is, so the follower can be stopped and started again at any moment, and
- * two of them do no harm.
+ * Replicates an etcd's changes into the cluster that will replace it (see `replica/follow.ts`). The follower is
+ * stateless: the cluster stores the position, so it can be restarted at any time, and running two is safe.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Client, Watch } from '../../client/index.ts'
@@ -16,37 +15,35 @@ import type { Sides } from './steps.ts'
 import { giveBack, insist, MOST_STOPPED_MS, step } from './steps.ts'
 
 export type Follower = Sides & {
-  /** Hears how far the cluster is, after each look at the etcd. */
+  /** Called with the replication position after each poll of the etcd. */
   readonly onProgress?: (at: Progress) => void
 }
 
-/** The revision of the cluster, and that of the etcd a moment before. */
+/** The cluster's revision, and the etcd's revision at the last poll. */
 export type Progress = { readonly revision: number; readonly etcd: number }
 
-/** A request to a server has at most 2 MiB. One revision cannot be divided. */
+/** Batch size, below the 2 MiB request limit. A revision is never split across batches. */
 const ENTRY_BYTES = 1_000_000
 const MOST_REVISIONS = 2_000
 const MOST_WAITING_BYTES = 8_000_000
-/** So many entries are sent before the next look at the etcd and its leases. */
+/** Maximum number of entries sent between two polls of the etcd's revision and leases. */
 const ENTRIES_PER_LOOK = 20
 const LEASES_AT_ONCE = 50
 const LOOK_MS = 200
-/** After so many looks without news the cluster hears that the follower is still there. */
+/** After this many idle polls, the follower sends the cluster a heartbeat. */
 const QUIET_LOOKS = 10
 const BUSY_MS = 1_000
 const IDLE_MS = 5
-/** After so many pauses without the changes that the etcd has, the follower checks whether they still exist. */
+/** After this many waits for expected watch events, the follower checks whether they were compacted. */
 const STALLED_PAUSES = 1_000
 const CHANGE_BYTES = 32
 
 type Waiting = { readonly main: number; readonly changes: FollowedChange[]; sizeBytes: number }
 
 /**
- * Begins to follow, or goes on, and returns what the cluster knows. Throws if the etcd cannot be the one of
- * the snapshot.
+ * Starts or resumes following, and returns the cluster's state. Throws if the snapshot cannot be from this etcd.
  *
- * If `skein follow finish` is under way elsewhere, this waits for its end. If it was broken off, the etcd gets its
- * writes back.
+ * Waits for a `skein follow finish` that runs elsewhere. If that was interrupted, re-enables the etcd's writes.
  */
 export async function beginToFollow(sides: Sides): Promise<FollowState> {
   const { etcd, skein, pause, onTrouble } = sides
@@ -72,7 +69,7 @@ export async function beginToFollow(sides: Sides): Promise<FollowState> {
   }
 }
 
-/** Follows until `isEnough` says so, which is asked after each look at the etcd. */
+/** Replicates until `isEnough` returns true. It is called after each poll of the etcd. */
 export async function follow(follower: Follower, isEnough: (at: Progress) => boolean): Promise<Progress> {
   const { etcd, skein, pause, onProgress } = follower
   const again = <T>(ask: () => Promise<T>): Promise<T> => insist(follower, ask)
@@ -122,13 +119,13 @@ export async function follow(follower: Follower, isEnough: (at: Progress) => boo
 }
 
 type News = {
-  /** Why the watch has ended. */
+  /** The error that closed the watch, if any. */
   readonly problem: unknown
   /** Takes the next revisions that fit into one entry. */
   take(): readonly FollowedRevision[]
 }
 
-/** Reads the watch ahead of the cluster, so that many revisions go to it together. */
+/** Buffers the watch's events, so that revisions can be sent in batches. */
 function readNews(watch: Watch, pause: Follower['pause']): News {
   let waiting: Waiting[] = []
   let waitingBytes = 0
@@ -141,7 +138,7 @@ function readNews(watch: Watch, pause: Follower['pause']): News {
         const change: FollowedChange = { key, value: type === 'put' ? value : undefined, lease }
         const sizeBytes = key.length + value.length + CHANGE_BYTES
         const last = waiting.at(-1)
-        // A batch never ends within a revision.
+        // Group events by revision, so that a batch never ends within one.
         if (last?.main === main) {
           last.changes.push(change)
           last.sizeBytes += sizeBytes
@@ -171,7 +168,9 @@ function readNews(watch: Watch, pause: Follower['pause']): News {
   }
 }
 
-/** No watch tells of leases, so they are compared. Of one that ends meanwhile only the deletions matter. */
+/**
+ * Diffs the lease sets, because etcd has no lease watch. A lease that expires meanwhile shows only as key deletions.
+ */
 async function changedLeases(
   etcd: Client,
   known: ReadonlySet<bigint>,
@@ -184,7 +183,7 @@ async function changedLeases(
   return { granted, gone: [...known].filter((id) => !there.has(id)) }
 }
 
-/** The leases that still exist, with the time for which they were granted. */
+/** Returns the granted TTL of each lease that still exists. */
 export async function leaseTimes(etcd: Client, ids: readonly bigint[]): Promise<readonly FollowedLease[]> {
   const found: FollowedLease[] = []
   for (let at = 0; at < ids.length; at += LEASES_AT_ONCE) {

@@ -1,6 +1,6 @@
 /**
- * The process of the guard. `finish` starts it and sends it the settings of both clusters, so that no password stands in
- * the list of processes. If the channel between the two closes, `finish` has ended.
+ * The watchdog process of `skein follow finish`. Settings arrive over IPC, to keep passwords out of `ps`. A closed IPC
+ * channel means that `finish` has exited.
  */
 import { withWorld } from '../client-session.ts'
 import type { GuardSettings } from './start-guard.ts'
@@ -12,7 +12,7 @@ const gone = new Promise<void>((resolve) => process.once('disconnect', resolve))
 async function watch({ etcd, skein }: GuardSettings): Promise<void> {
   await withWorld(async (connect, world) => {
     const sides = sidesOf(world, connect(etcd), connect(skein))
-    // Whoever cannot reach both sides now could not help later.
+    // Check connectivity to both clusters now: a watchdog that cannot reach them is useless.
     await sides.skein.maintenance.follow({ type: 'look' })
     await sides.etcd.maintenance.alarms()
     process.send?.('watching')
@@ -20,7 +20,7 @@ async function watch({ etcd, skein }: GuardSettings): Promise<void> {
   })
 }
 
-// Otherwise the guard's timer would keep this process for the rest of the half minute, and `finish` with it.
+// Exit explicitly, or the watchdog's 30 s timer would keep this process and `finish` alive.
 const end = (): never => process.exit()
 
 process.once('message', (settings) => {

@@ -1,4 +1,4 @@
-/** The options of `skein follow`, apart from its code, which other commands do not load. */
+/** The options of `skein follow`, in their own file so that other commands do not load its code. */
 import { CLIENT_OPTIONS } from '../client-session.ts'
 import type { OptionSpecs } from '../options.ts'
 import { flag, option } from '../options.ts'

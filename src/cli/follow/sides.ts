@@ -1,4 +1,4 @@
-/** Makes the two sides of following for a process that runs on this machine. */
+/** Builds the migration's dependencies (`Sides`) for a real Node.js process. */
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
 import type { World } from '../../platform/world/index.ts'

@@ -1,4 +1,4 @@
-/** Starts the guard of `skein follow finish` as a process. */
+/** Spawns the watchdog process of `skein follow finish`. */
 import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { ClientOptions } from '../../client/index.ts'
@@ -6,14 +6,14 @@ import { refuse } from '../exit.ts'
 import { MOST_STOPPED_MS } from './steps.ts'
 import type { Guard } from './while-stopped.ts'
 
-/** How both clusters are reached. */
+/** Client options for both clusters. */
 export type GuardSettings = { readonly etcd: ClientOptions; readonly skein: ClientOptions }
 
 const SCRIPT = fileURLToPath(new URL('guard-process.js', import.meta.url))
 
-/** Resolves once the guard has reached both clusters. */
+/** Resolves once the watchdog has reached both clusters. */
 export async function startGuard(settings: GuardSettings): Promise<Guard> {
-  // It is detached, so that Ctrl-C and the end of the terminal do not reach it.
+  // Detached, so that neither Ctrl-C nor a terminal hangup reaches the watchdog.
   const child = fork(SCRIPT, [], {
     detached: true,
     serialization: 'advanced',

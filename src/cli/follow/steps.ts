@@ -1,36 +1,35 @@
 /**
- * The steps of a cluster between an etcd that it follows and clients that it answers. The cluster's log decides: a step
- * counts only if nobody else has taken one since. So a process that stood still cannot open the cluster after another
- * one has given the etcd its writes back.
+ * The phase transitions of an etcd migration. Each is a compare-and-swap through the cluster's log, which fences a
+ * stalled process: it cannot open the cluster after another has re-enabled the etcd's writes.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
 import type { FollowState, FollowStep } from '../../protocol/wire/index.ts'
 
-/** The two clusters, and what everything here needs besides them. */
+/** Clients of the etcd and of Skein, and the migration's other dependencies. */
 export type Sides = {
   readonly etcd: Client
   readonly skein: Client
   readonly pause: (ms: number) => Promise<void>
-  /** Draws a number that nobody else draws. */
+  /** Returns a unique random number. */
   readonly draw: () => bigint
-  /** Hears why nothing goes on, every few seconds. */
+  /** Called every few seconds with the error while retries keep failing. */
   readonly onTrouble?: (why: string) => void
-  /** Says why there is no use in going on, and is asked before each attempt. */
+  /** Checked before each attempt. Returns a reason to stop retrying, if there is one. */
   readonly whyOver?: () => string | undefined
 }
 
 const RETRY_MS = 500
 const ATTEMPTS_UNTOLD = 6
 const UNCERTAIN: ReadonlySet<string> = new Set(['outcome-unknown', 'timed-out'])
-/** Whoever has stopped the etcd's writes takes a step at least this often, or the etcd gets them back. */
+/** If the process that blocked the etcd's writes makes no transition for this long, they are re-enabled. */
 export const MOST_STOPPED_MS = 30_000
-/** The ids of these alarms begin with `skein`, so nobody takes them for damage that the etcd has found. */
+/** The alarms' member ids start with ASCII `skein`, to distinguish them from real corruption alarms. */
 const ALARMS = 0x73_6b_65_69_6e_00_00_00n
 const DRAWN_BITS = 24
 
-/** Repeats what may succeed later. Everything that is asked in this way can be done twice. */
+/** Retries on transient errors and unknown outcomes. `ask` must be idempotent. */
 export async function insist<T>(
   { pause, onTrouble, whyOver }: Pick<Sides, 'pause' | 'onTrouble' | 'whyOver'>,
   ask: () => Promise<T>,
@@ -48,7 +47,7 @@ export async function insist<T>(
   }
 }
 
-/** Takes a step from what was known of the cluster, and returns what is true then. */
+/** Proposes a transition, conditional on the state `known`, and returns the new state. */
 export async function step(
   sides: Sides,
   known: FollowState,
@@ -59,10 +58,12 @@ export async function step(
   return insist(sides, async () => sides.skein.maintenance.follow(entry))
 }
 
-/** Draws the member in whose name the etcd's writes are stopped. Each attempt has its own, and ends no other one's. */
+/** Draws a fake member id for the write-blocking alarm. It is unique, so one attempt never disarms another's. */
 export const drawAlarm = ({ draw }: Pick<Sides, 'draw'>): bigint => ALARMS | BigInt.asUintN(DRAWN_BITS, draw())
 
-/** Stops the etcd's writes. The cluster knows of the alarm before the etcd does, so somebody can always take it back. */
+/**
+ * Blocks the etcd's writes with a CORRUPT alarm. Its id is first stored in the cluster, so it can always be disarmed.
+ */
 export async function stopWrites(sides: Sides, known: FollowState, memberId: bigint): Promise<FollowState> {
   const { etcd } = sides
   const standing = await insist(sides, async () => etcd.maintenance.alarms())
@@ -76,9 +77,9 @@ export async function stopWrites(sides: Sides, known: FollowState, memberId: big
 }
 
 /**
- * Lets the etcd take writes again, unless the cluster is open. Returns what is true then. It can be done by several
- * at once, and be interrupted anywhere. `own` is an alarm that the cluster may have forgotten, because another one has
- * taken it back before it was raised. `disarmed` is the alarm that was found, or 0.
+ * Re-enables the etcd's writes unless the cluster is open, and returns the new state. Safe to run concurrently and to
+ * interrupt. `own` is an alarm that the cluster may have forgotten, because it was disarmed before it was raised.
+ * `disarmed` is the alarm that was found, or 0.
  */
 export async function giveBack(sides: Sides, own = 0n): Promise<FollowState & { readonly disarmed: bigint }> {
   const { etcd, skein } = sides
@@ -90,7 +91,7 @@ export async function giveBack(sides: Sides, own = 0n): Promise<FollowState & { 
   for (;;) {
     const known = await insist(sides, async () => skein.maintenance.follow({ type: 'look' }))
     if (known.phase === 'open') return { ...known, disarmed }
-    // After this step nobody can open the cluster who has stopped the writes before.
+    // This transition fences the process that blocked the writes: it can no longer open the cluster.
     const phase = known.phase === 'cancelled' ? 'cancelled' : 'following'
     const stopped = await unlessOvertaken(step(sides, known, { phase }))
     if (stopped === undefined) continue
@@ -103,7 +104,7 @@ export async function giveBack(sides: Sides, own = 0n): Promise<FollowState & { 
   }
 }
 
-/** Returns undefined if somebody else has taken a step meanwhile. */
+/** Returns undefined if a concurrent transition won. */
 async function unlessOvertaken(taken: Promise<FollowState>): Promise<FollowState | undefined> {
   try {
     return await taken

@@ -1,6 +1,6 @@
 /**
- * Lets a cluster take the place of the etcd that it follows. Everything is compared while nobody writes to the etcd.
- * Leases may still end there, because nobody renews them, and take their keys with them. Then it is compared again.
+ * The cutover from etcd: compares both sides while the etcd receives no writes, then opens the cluster. Leases may
+ * still expire there and delete keys, in which case the comparison is repeated.
  */
 import type { Side } from './comparison.ts'
 import { compareKeys, compareLeases, compareUsers } from './comparison.ts'
@@ -21,8 +21,8 @@ const ATTEMPTS = 60
 const PAUSE_MS = 500
 
 /**
- * Returns once the cluster is open. Until then it can be stopped at any moment, and repeated. `known` is what the
- * cluster was when the etcd's writes were stopped.
+ * Resolves once the cluster is open. Until then it is safe to interrupt and rerun. `known` is the cluster's state when
+ * the etcd's writes were blocked.
  */
 export async function takeOver(sides: Sides, etcd: Side, skein: Side, known: FollowState): Promise<Compared> {
   const { pause } = sides
@@ -30,13 +30,13 @@ export async function takeOver(sides: Sides, etcd: Side, skein: Side, known: Fol
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const { revision } = await follow(sides, (at) => at.revision >= at.etcd)
     const now = await insist(sides, async () => sides.skein.maintenance.follow({ type: 'look' }))
-    // Clients are waiting.
+    // Compare in parallel, because clients cannot write meanwhile.
     const [hash, users, leases] = await Promise.all([
       compareKeys(etcd, skein, revision, now),
       compareUsers(etcd, skein),
       compareLeases(sides.etcd, now),
     ])
-    // From here on the cluster takes nothing more, and it opens only if the etcd has not gone on since.
+    // Stop accepting replicated changes. The cluster opens only if the etcd's revision has not advanced since.
     last = await step(sides, { ...last, revision }, { phase: 'equal' })
     const { header } = await insist(sides, async () => sides.etcd.range({ key: 'x', countOnly: true }))
     if (hash !== undefined && leases !== undefined && header?.revision === revision) {

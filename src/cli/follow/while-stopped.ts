@@ -1,6 +1,6 @@
 /**
- * Stops the etcd's writes by an alarm while everything is compared. A guard gives them back if the cluster does not
- * open, also if this process ends on its way.
+ * Blocks the etcd's writes with an alarm during the cutover. A watchdog re-enables them if the cluster does not open,
+ * even if this process dies.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { FollowState } from '../../protocol/wire/index.ts'
@@ -8,18 +8,15 @@ import { follow } from './follower.ts'
 import type { Sides } from './steps.ts'
 import { drawAlarm, giveBack, stopWrites } from './steps.ts'
 
-/** The guard, in a process of its own (guard.ts). */
+/** A handle to the watchdog process (`guard.ts`). */
 export type Guard = {
-  /** Says why nobody watches any more. Undefined while the guard is there, and has time left. */
+  /** Why the watchdog no longer protects the cutover. Undefined while it is alive and within its deadline. */
   whyOver(): string | undefined
-  /** Tells the guard that `finish` has ended, and waits until it has done its part. */
+  /** Signals the watchdog that `finish` is done, and waits for it to exit. */
   end(): Promise<void>
 }
 
-/**
- * Calls `act` while the etcd takes no writes, with what is known of the cluster then. It has to open the cluster. If it
- * throws, the etcd has its writes again.
- */
+/** Calls `act`, which must open the cluster, while the etcd's writes are blocked. If it throws, they are re-enabled. */
 export async function whileStopped<T>(
   sides: Sides,
   startGuard: () => Promise<Guard>,
@@ -30,11 +27,11 @@ export async function whileStopped<T>(
   const alarm = drawAlarm(sides)
   const watched = { ...sides, whyOver: () => guard.whyOver() }
   try {
-    // The guard has taken some time to start.
+    // Catch up on the changes made while the watchdog started.
     await follow(watched, ({ revision, etcd }) => revision >= etcd)
     return await act(watched, await stopWrites(watched, known, alarm))
   } catch (error) {
-    // The guard does the same, but it may have been killed.
+    // The watchdog would re-enable writes too, but it may have been killed.
     const { phase } = await giveBack(sides, alarm)
     if (phase === 'open') throw error
     const cause = error instanceof SkeinError ? error : failure('internal', String(error))

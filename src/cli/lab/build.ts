@@ -1,6 +1,6 @@
 /**
- * Identifies the build, because a recorded run repeats exactly only on the build that recorded it. The id is a hash of
- * all code that runs in a simulation. It is the same in a checkout, in a copy of it and in an installed package.
+ * Computes the build id: a hash of all code that runs in a simulation, because a run replays exactly only on the build
+ * that recorded it. A checkout and an installed package give the same id.
  */
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'

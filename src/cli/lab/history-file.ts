@@ -1,4 +1,4 @@
-/** Reads the file of a history in pieces. */
+/** Streams a history file in chunks. */
 import { closeSync, openSync, readSync, statSync } from 'node:fs'
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { refuse } from '../exit.ts'
@@ -6,10 +6,7 @@ import { BEGINNING_BYTES, textOf } from './history-text.ts'
 
 const PIECE_BYTES = 1024 * 1024
 
-/**
- * Reads the next piece only when it is needed. Throws not-found, permission-denied, invalid-request
- * and request-too-large.
- */
+/** Reads lazily. Throws `not-found`, `permission-denied`, `invalid-request` or `request-too-large`. */
 export function* readPieces(file: string): Generator<string, void> {
   const fd = open(file)
   try {
@@ -19,7 +16,7 @@ export function* readPieces(file: string): Generator<string, void> {
   }
 }
 
-/** All pieces share one buffer, so a piece is only valid until the next one is read. */
+/** All chunks share one buffer, so each is valid only until the next read. */
 function* bytesOf(file: string, fd: number): Generator<Uint8Array, void> {
   const bytes = new Uint8Array(PIECE_BYTES)
   for (;;) {
@@ -35,7 +32,7 @@ function* bytesOf(file: string, fd: number): Generator<Uint8Array, void> {
   }
 }
 
-/** A pipe can be read only once, so its text is kept, up to this many characters. */
+/** A pipe can be read only once, so up to this many characters are buffered. */
 const MAX_KEPT = 512 * 1024 * 1024
 
 /** Returns a function that reads the whole text each time it is called. Throws the errors of readPieces. */

@@ -1,16 +1,16 @@
-/** Turns the bytes of a history's file into text. It unpacks gzip, and recognises the encoding by the first bytes. */
+/** Decodes a history file to text: decompresses gzip and detects the encoding from the first bytes. */
 import { gunzipSync } from 'node:zlib'
 import { concatBytes } from '../../platform/base/index.ts'
 import { encodingOf } from '../../platform/world/node/index.ts'
 import { refuse } from '../exit.ts'
 
-/** This many bytes are needed to recognise a file, because a tar archive has its mark only after 257 bytes. */
+/** Bytes needed to detect the file type: the tar magic is at offset 257. */
 export const BEGINNING_BYTES = 512
 
-/** A packed file is held in memory twice, packed and unpacked. */
+/** Size limit for gzip input, which is held in memory both compressed and decompressed. */
 const MAX_UNPACKED_BYTES = 512 * 1024 * 1024
 
-/** The marks of files that are not text, and what to do with such a file. */
+/** Magic bytes of unsupported binary formats, each with a hint. */
 const NO_TEXT: readonly {
   readonly magic: string
   readonly at: number
@@ -83,7 +83,7 @@ function unpacked(file: string, beginning: Uint8Array, rest: Iterator<Uint8Array
       `${file} is packed, and has more than ${MAX_UNPACKED_BYTES} bytes`,
       `Unpack it first: gunzip -k FILE`,
     )
-  // The reader uses its buffer again for the next piece, so each piece is copied.
+  // Copy each chunk, because the reader reuses its buffer.
   const chunks = [beginning.slice()]
   let length = beginning.length
   for (let next = rest.next(); next.done !== true; next = rest.next()) {

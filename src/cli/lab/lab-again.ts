@@ -1,4 +1,4 @@
-/** Runs a recorded case once more. It has a thread of its own, so that a run that computes for ever can be ended. */
+/** Reruns a recorded simulation in a worker thread, so that an infinite loop can be terminated. */
 import type { Reproducer } from '../../lab/index.ts'
 import { limitOf } from './lab-limit.ts'
 import type { Shape } from './lab-picture.ts'
@@ -6,18 +6,18 @@ import { openLabThread, type Result, RUN_LIMIT_MS } from './lab-thread.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 
-/** After this time the user is told how long the run may last. */
+/** After this long, print a notice with the time limit. */
 const TELL_AFTER_MS = 10_000
 
 export type Again = {
-  /** Runs the case twice, and says where the two runs differ. */
+  /** Runs the case twice and reports where the runs diverge. */
   readonly verify?: boolean
   readonly shown?: Shape
-  /** The recorded problem. Problems of the same check come first in the result. */
+  /** The recorded violation. Violations of the same invariant are listed first. */
   readonly about?: string
 }
 
-/** If the run takes longer than `--minutes`, the result has the problem `hangs`, and nothing else. */
+/** If the run exceeds `--minutes`, the result contains only the problem `hangs`. */
 export async function runAgain(
   { scenario, given }: Pick<Reproducer, 'scenario' | 'given'>,
   { verify = false, shown, about }: Again,

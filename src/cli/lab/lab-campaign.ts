@@ -5,31 +5,27 @@ import { type LabThread, openLabThread, type Result } from './lab-thread.ts'
 import type { AskedRun, Outcome } from './lab-worker.ts'
 
 export type CampaignOptions = {
-  /** The scenarios, in the order in which they get their seeds. */
+  /** The scenarios, in the order in which seeds are assigned. */
   readonly scenarios: readonly string[]
   readonly firstSeed: number
-  /**
-   * The runs over all scenarios are numbered from 0. `from` is the first one to run, and `to` the one after the last.
-   * Infinity means no bound.
-   */
+  /** Runs are numbered from 0 across all scenarios, and `[from, to)` is executed. `to` may be Infinity. */
   readonly from: number
   readonly to: number
-  /** The real time that one run may take before its thread is ended. */
+  /** Wall-clock limit for one run, after which its thread is terminated. */
   readonly runLimitMs: number
   /**
-   * The real time for the campaign. Infinity means no bound. Each scenario gets one seed in a round, so a round begins
-   * only if it will probably end in time.
+   * Wall-clock limit for the campaign, or Infinity. A round (one seed per scenario) starts only if it is likely to fit.
    */
   readonly limitMs: number
   readonly workers: number
-  /** If true, every seed is run twice, and not only every tenth. */
+  /** Checks determinism by running every seed twice, instead of every tenth. */
   readonly verifyAll: boolean
-  /** Results of an earlier start of the same campaign. They count, and are not run again. */
+  /** Results from an interrupted attempt at this campaign, which are counted and not rerun. */
   readonly before: readonly (Outcome | FailedSeed)[]
   /** Called with each run that has finished. */
   readonly onOutcome: (outcome: Outcome) => void
   readonly onFailure: (failure: FailedSeed) => void
-  /** Called after `onFailure`. If it returns true, the run is repeated for its picture, which `onDrawn` then gets. */
+  /** Called after `onFailure`. If it returns true, the run is repeated with tracing and passed to `onDrawn`. */
   readonly isDrawn?: (failure: FailedSeed) => boolean
   readonly onDrawn?: (failure: FailedSeed, again: Result) => void
 }
@@ -43,7 +39,7 @@ export type FailedSeed = {
 }
 
 export type Campaign = {
-  /** The scenarios that get seeds, if the campaign runs here. */
+  /** The campaign's scenarios. Undefined for merged results. */
   readonly scenarios?: readonly string[]
   readonly outcomes: readonly Outcome[]
   readonly failures: readonly FailedSeed[]
@@ -51,12 +47,9 @@ export type Campaign = {
 }
 
 const VERIFY_EVERY = 10
-/** A round that takes longer than expected may go on until this share of the time. After that no run begins. */
+/** No run starts after this multiple of the time limit, even within a round. */
 const OVERTIME = 1.1
-/**
- * The first seeds of two scenarios are this far apart. The same seed gives much the same faults in each scenario, and
- * the runs of a campaign should differ.
- */
+/** The seed offset between scenarios, because one seed gives much the same faults in every scenario. */
 const SEEDS_APART = 1_000_000
 
 export type Campaigning = {
@@ -77,9 +70,9 @@ export function startCampaign(options: CampaignOptions): Campaigning {
   const width = Math.min(workers, to - from)
   let next = from
   let stopped = false
-  /** Somebody waits for the end. */
+  /** Set by `stop`: skip the reruns for failure pages, because the user is waiting. */
   let isCutShort = false
-  /** The time that earlier runs took, as if the threads of this campaign had shared them. */
+  /** Wall time of the resumed results, divided by this campaign's thread count. */
   let earlierMs = 0
   let begun = 0
   const campaign: Campaign = {
@@ -92,7 +85,7 @@ export function startCampaign(options: CampaignOptions): Campaigning {
   }
 
   const known = new Map(options.before.map((result) => [`${result.scenario} ${result.seed}`, result]))
-  /** Returns whether there is no time for the run with this number. The first run of a round decides for all of it. */
+  /** True if there is no time left for this run. The first run of a round decides for the whole round. */
   const isLate = (id: number): boolean => {
     const tookMs = performance.now() - began
     if (id % scenarios.length !== 0) return tookMs >= OVERTIME * limitMs
@@ -103,12 +96,13 @@ export function startCampaign(options: CampaignOptions): Campaigning {
   const deal = (): AskedRun | undefined => {
     while (!isOver()) {
       const id = next++
-      // If the last round is not whole, the first seed decides which scenarios it has, and not their place in the list.
+      // Rotate by the first seed, so that a partial last round does not always favour the same scenarios.
       const place = (id + firstSeed) % scenarios.length
       const round = Math.floor(id / scenarios.length)
       const seed = firstSeed + place * SEEDS_APART + round
       const scenario = scenarios[place] as string
-      // Each scenario has its turn at another time, so that short campaigns run no more than a tenth of their seeds twice.
+      // Stagger the determinism checks across scenarios, so that short campaigns also rerun only a tenth of their
+      // seeds.
       const verify = verifyAll || (round + place) % VERIFY_EVERY === 0
       const result = known.get(`${scenario} ${seed}`)
       if (result === undefined || (verify && isOutcome(result) && !result.verify)) {
@@ -127,7 +121,7 @@ export function startCampaign(options: CampaignOptions): Campaigning {
     failures.push(failed)
     options.onFailure(failed)
   }
-  /** Runs seeds until there is none left. If one hangs or ends its thread, only that one fails. */
+  /** One worker's loop. A run that hangs or crashes its thread fails only its own seed. */
   const work = async (): Promise<void> => {
     const thread = openLabThread()
     threads.push(thread)
@@ -139,7 +133,7 @@ export function startCampaign(options: CampaignOptions): Campaigning {
         options.onOutcome(result)
         if (result.problems.length > 0 && !isCutShort && options.isDrawn?.(result) === true) {
           const [about = ''] = result.problems
-          // A difference between two runs takes two runs to be seen.
+          // Reproducing nondeterminism takes two runs.
           const verify = checkOf(about) === 'deterministic'
           options.onDrawn?.(result, await thread.run({ ...job, verify, about, shown: 'page' }, runLimitMs))
         }

@@ -1,4 +1,4 @@
-/** `skein lab chaos` runs real processes under faults, and judges what their clients saw. */
+/** `skein lab chaos`: injects faults into real processes and checks the client history for linearizability. */
 import { resolve } from 'node:path'
 import { quote } from '../../platform/base/index.ts'
 import { startChaos, TARGETS } from '../../lab/real/index.ts'
@@ -22,7 +22,7 @@ export const LAB_CHAOS_OPTIONS: OptionSpecs = {
 const EXITS = { yes: 0, no: 1, unknown: 2 } as const
 const DEFAULT_MS = 60_000
 
-/** Has the exit codes of `lab check`. Ctrl-C ends the run early, and what was recorded by then is judged. */
+/** Uses the exit codes of `lab check`. Ctrl-C stops the run early and checks the history so far. */
 export async function labChaos(parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 1)
     usage(`usage: ${commandName()} lab chaos --target ${TARGETS.join('|')} --minutes M`)

@@ -1,4 +1,4 @@
-/** `skein lab check` judges a recorded history. */
+/** `skein lab check`: runs a consistency checker on a recorded history. */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import {
   checkHistory,
@@ -57,7 +57,7 @@ export function labCheck(parsed: Parsed, output: Output): number {
 
 type Act = (parsed: Parsed, output: Output) => Promise<number> | number
 
-/** `skein lab check` ends with 1 or 2 for its verdicts, so an error in a file or an option ends with 3. */
+/** Maps errors to exit code 3, because `skein lab check` uses 1 and 2 for verdicts. */
 export function judging(name: string, act: Act): Act {
   return async (parsed, output) => {
     try {
@@ -70,10 +70,7 @@ export function judging(name: string, act: Act): Act {
   }
 }
 
-/**
- * Returns undefined if the model is to be guessed by the file's beginning. Throws a usage error if there is no such
- * model.
- */
+/** Parses `--model`. Undefined means that the model is guessed from the file. */
 export function modelAsked(parsed: Parsed): ModelName | undefined {
   const given = parsed.text('model')
   return given === undefined ? undefined : oneOf('model', given, MODELS)
@@ -114,7 +111,7 @@ function summary(verdict: HistoryVerdict): Record<string, unknown> {
   return { operations, objects, lines, explanation, anomalies, ...(violates !== undefined && { violates }) }
 }
 
-/** The most lines of explanation. A history of a store without isolation would have thousands. */
+/** Maximum lines of explanation. A store without isolation would produce thousands. */
 const SHOWN = 25
 
 const COLOURS = { yes: 'green', no: 'red', unknown: 'yellow' } as const

@@ -40,7 +40,7 @@ export const LAB_CONVERT_OPTIONS: OptionSpecs = {
   weaker: flag('simplify what FORMAT cannot express; a wrong history may then pass'),
 }
 
-/** Lines are written in pieces of this many characters. */
+/** Output is buffered in chunks of this many characters. */
 const PIECE = 64 * 1024
 /** Matches the beginning of a recorded run. */
 const IS_RUN = /^\{\s*"format": "skein-run"/
@@ -82,7 +82,7 @@ export async function labConvert(parsed: Parsed, output: Output): Promise<number
 
 type ConvertSource = { readonly pieces: () => Iterable<string>; readonly from: Format; readonly model: ModelName }
 
-/** Runs a recorded run again, because its file does not contain what its clients saw. */
+/** Loads the history. A reproducer file contains none, so its simulation is rerun. */
 async function historyOf(file: string, parsed: Parsed, output: Output): Promise<ConvertSource> {
   const pieces = rereadable(file)
   const [beginning = ''] = pieces()
@@ -101,8 +101,8 @@ async function historyOf(file: string, parsed: Parsed, output: Output): Promise<
 }
 
 /**
- * Replaces the file only once there is a first line, so that a history which cannot be converted costs no earlier
- * result. If the disk becomes full, the file is left empty instead of cut off.
+ * Opens the file only once there is output, so a failed conversion keeps an earlier result. After a later error the
+ * file is emptied instead of left incomplete.
  */
 function writeLines(path: string, convert: (write: (line: string) => void) => Converted): Converted {
   let fd: number | undefined

@@ -1,4 +1,4 @@
-/** Makes the one page of a campaign, and the pages of some of its failures beside it. */
+/** Writes a campaign's HTML report, and trace pages for some of its failures. */
 import { basename, join } from 'node:path'
 import { SkeinError } from '../../platform/base/index.ts'
 import { type CampaignPicture, checkOf, scenarioOf, type ShownFailure, type WholeRun } from '../../lab/index.ts'
@@ -13,10 +13,10 @@ import { writePicture } from './lab-show.ts'
 import type { Result } from './lab-thread.ts'
 import type { Outcome } from './lab-worker.ts'
 
-/** A run is repeated for its picture, and its page has megabytes. So only the first failures of each check in each scenario get one. */
+/** A trace page needs a rerun and has megabytes, so only the first failures per invariant and scenario get one. */
 const MOST_DRAWN = 12
 const DRAWN_ALIKE = 2
-/** The page shows details of so many failures. Others are only marked among all runs. */
+/** Maximum number of failures shown in detail. The rest are only marked in the overview. */
 const MOST_SHOWN = 300
 const SHOWN_OF_CHECK = 50
 const SHOWN_PROBLEMS = 3
@@ -27,15 +27,15 @@ const PAGE = 'campaign.html'
 type DrawnFailure = Pick<ShownFailure, 'page'> & { readonly whole: WholeRun }
 
 export type Drawer = {
-  /** Returns whether the run is to be repeated for its picture. */
+  /** Whether the failed run should be repeated to record a trace page. */
   readonly wants: (failed: FailedSeed) => boolean
-  /** Takes the repeated run, and writes its page. */
+  /** Writes the trace page of a repeated run. */
   readonly add: (failed: FailedSeed, again: Result) => void
-  /** Writes the page of the whole campaign. If that fails, the user is told why, because the results are worth more. */
+  /** Writes the campaign report. A write error is only printed, so that the results are not lost. */
   readonly finish: (campaign: Campaign, replayOf: (failed: FailedSeed) => string) => void
 }
 
-/** `ran` is the build whose runs are shown. If left out, it is this one. */
+/** `ran` is the id of the build that produced the runs. Defaults to this build. */
 export function createDrawer(output: Pick<Output, 'progress'>, directory: string = DEFAULT_OUT, ran?: string): Drawer {
   const drawn = new Map<FailedSeed, DrawnFailure | undefined>()
   const write = (text: string, file: string): string | undefined => {
@@ -55,7 +55,7 @@ export function createDrawer(output: Pick<Output, 'progress'>, directory: string
       const alike = [...drawn.keys()].filter(
         (one) => one.scenario === failed.scenario && checkIn(one) === checkIn(failed),
       ).length
-      // A run that did not finish would not do so now either.
+      // A run that hung would hang again.
       const isWanted = failed.traceHash !== undefined && drawn.size < MOST_DRAWN && alike < DRAWN_ALIKE
       if (isWanted) drawn.set(failed, undefined)
       return isWanted
@@ -66,7 +66,7 @@ export function createDrawer(output: Pick<Output, 'progress'>, directory: string
       drawn.set(failed, { whole, ...(path !== undefined && { page: basename(path) }) })
     },
     finish(campaign, replayOf) {
-      // The page of a single run is its own.
+      // A single run has its trace page, and needs no campaign report.
       if (campaign.outcomes.length < 2) return
       const failures = shownOf(campaign.failures, drawn).map((failed): ShownFailure => {
         const { scenario, seed, problems } = failed
@@ -82,7 +82,7 @@ export function createDrawer(output: Pick<Output, 'progress'>, directory: string
 
 const checkIn = ({ problems: [first = ''] }: FailedSeed): string => checkOf(first)
 
-/** Returns at least one failure of each check as long as there is room, and those with a picture first. */
+/** Picks the failures to show: round-robin over the invariants, preferring those with a trace page. */
 function shownOf(
   failures: readonly FailedSeed[],
   drawn: ReadonlyMap<FailedSeed, DrawnFailure | undefined>,
@@ -140,7 +140,7 @@ function pictureOf(
         failed: own.flatMap(({ seed }, i) => (failed.has(`${name} ${seed}`) ? [i] : [])),
       }
     }),
-    // `kinds` comes after the scenarios, because they add to it.
+    // Must be evaluated after `scenarios`, which fills `kinds`.
     kinds: [...kinds.keys()],
     checks: [...checks],
     failures: shown,

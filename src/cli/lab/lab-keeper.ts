@@ -1,4 +1,4 @@
-/** Keeps each failure of a campaign as a file that runs it again. */
+/** Saves each failure of a campaign as a reproducer file. */
 import { SkeinError, quote } from '../../platform/base/index.ts'
 import { scenarioOf } from '../../lab/index.ts'
 import { buildOf } from './build.ts'
@@ -10,13 +10,13 @@ import { keepRun } from './run-file.ts'
 export const DEFAULT_OUT = './skein-failures'
 
 /**
- * Returns a function that writes a failure to a file of its own, once, and returns the command that runs it again. If
- * the file cannot be written, the user is told why, the command names the seed instead, and the campaign goes on.
+ * Returns a function that saves a failure's reproducer once and returns its replay command. If the write fails, it
+ * prints the error and returns a command with the seed instead.
  */
 export function createKeeper(
   output: Pick<Output, 'progress'>,
   directory: string = DEFAULT_OUT,
-  /** The build that ran. If left out, it is this one. */
+  /** The id of the build that produced the runs. Defaults to this build. */
   ran?: string,
 ): (failed: FailedSeed) => string {
   const kept = new Map<FailedSeed, string>()

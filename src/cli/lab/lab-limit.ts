@@ -1,8 +1,8 @@
-/** Options that say how long a command of the lab may take. */
+/** The time limit options of the lab's commands. */
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
 
-/** `help` explains `--minutes`: what ends after that time. */
+/** `help` is the help text of `--minutes`. */
 export function limitOptions(help: string): OptionSpecs {
   return { minutes: option('M', help), seconds: option('N', 'the same in seconds, instead of --minutes') }
 }
@@ -10,10 +10,7 @@ export function limitOptions(help: string): OptionSpecs {
 /** About three weeks, because a timer of Node.js takes no more than 2^31 ms. */
 const MOST_MINUTES = 30_000
 
-/**
- * Returns real time in milliseconds, or undefined if neither option is given. Throws a usage error if a number is
- * wrong.
- */
+/** Returns the wall-clock limit in milliseconds, or undefined if neither option is given. */
 export function limitOf(parsed: Parsed): number | undefined {
   const minutes = parsed.number('minutes', 1, MOST_MINUTES)
   const seconds = parsed.number('seconds', 1, MOST_MINUTES * 60)

@@ -1,4 +1,4 @@
-/** `skein lab merge` makes one summary of what several machines ran of a campaign, as if one machine had run it all. */
+/** `skein lab merge`: summarises a campaign from the result files of several machines. */
 import { EXIT, usage } from '../exit.ts'
 import { createDrawer } from './lab-drawer.ts'
 import { createKeeper } from './lab-keeper.ts'

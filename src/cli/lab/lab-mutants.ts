@@ -23,7 +23,7 @@ export const LAB_MUTANTS_OPTIONS: OptionSpecs = {
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 const LIST = `${ROOT}dist/test/mutation/mutants.js`
-/** A run that takes longer counts as hanging, which is a finding. */
+/** A run that takes longer counts as a hang, which is a failure. */
 const LONGEST_RUN_MS = 180_000
 
 /** `seeds` is the number of seeds that were run. `check` is the check that failed, or undefined if none did. */
@@ -79,17 +79,17 @@ export async function labMutants(parsed: Parsed, output: Output): Promise<number
   }
 }
 
-/** Returns the name of the check, or of the test, that has to find the mutant. */
+/** The name of the invariant or test that must catch the mutant. */
 const wantedOf = (mutant: Mutant): string => (mutant.test === undefined ? mutant.check : mutant.test.name)
 
-/** What is wrong with a test that does not pass without a mistake. */
+/** Messages for a test that does not pass on the unmutated code. */
 const UNSOUND: Readonly<Record<Exclude<Verdict, 'passed'>, string>> = {
   failed: 'the test fails without the mistake as well',
   late: 'the test does not end in time, even without the mistake',
   missing: 'its file has no such test',
 }
 
-/** Runs a test twice: without the mistake it has to pass, and with it it has to fail. */
+/** Runs a test twice: it must pass without the mutant and fail with it. */
 function tested(workshop: Workshop, mutant: Mutant, test: NamedTest): Hunted {
   const sound = runNamedTest(workshop.install(undefined), test)
   const verdict = sound === 'passed' ? runNamedTest(workshop.install(mutant), test) : undefined
@@ -111,13 +111,10 @@ function report(mutant: Mutant, { seeds, check, problem }: Hunted, output: Outpu
   if (!isFound) output.print(`  ${problem === '' ? mistake : problem.slice(0, 300)}`)
 }
 
-/**
- * Runs seeds until the mutant's own check finds it. If that never happens, the result names the first other check that
- * failed.
- */
+/** Runs seeds until the expected invariant catches the mutant. Otherwise returns the first other one that failed. */
 export async function hunt(build: string, mutant: SoughtBySeeds, most: number): Promise<Hunted> {
   const { scenario, check } = mutant
-  // Each mutant gets a new thread, because a thread keeps the modules that it has loaded.
+  // Each mutant gets a new thread, because a thread caches its loaded modules.
   const thread = openLabThread(build)
   let other: Hunted | undefined
   try {

@@ -1,4 +1,4 @@
-/** `skein lab outage` plays the pattern of a famous outage in the simulator, and prints what clients of Skein saw. */
+/** `skein lab outage`: simulates the fault pattern of a well-known outage, and prints what Skein's clients saw. */
 import { type Outage, OUTAGES } from '../../lab/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { runAgain } from './lab-again.ts'
@@ -17,7 +17,7 @@ export const OUTAGE_NAMES: string = OUTAGES.map(({ name }) => name).join(', ')
 const WIDTH = 100
 const SHOWN_PROBLEMS = 5
 
-/** Exits with 1 if the run shows a mistake of Skein, such as a lost write. */
+/** Exits with 1 if the run exposes a bug in Skein, such as a lost write. */
 export async function labOutage(parsed: Parsed, output: Output): Promise<number> {
   const [, name, ...rest] = parsed.positionals
   const outage = OUTAGES.find((one) => one.name === name)

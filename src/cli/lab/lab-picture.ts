@@ -1,4 +1,4 @@
-/** Writes what was recorded of a run: as a page to step through, or as a log for ShiViz. */
+/** Renders a run's trace as an interactive HTML page or as a ShiViz log. */
 import { readFileSync } from 'node:fs'
 import {
   type CampaignPicture,
@@ -13,12 +13,12 @@ import {
 } from '../../lab/index.ts'
 import { buildOf } from './build.ts'
 
-/** The page, or the part of the run that a log for ShiViz has. */
+/** The output format: an HTML page, or the time span to export for ShiViz. */
 export type Shape = 'page' | Span
 
 export type Developed = {
   readonly picture: string
-  /** The run at a glance. */
+  /** A summary of the run, for the campaign report. */
   readonly whole: WholeRun
 }
 

@@ -28,7 +28,7 @@ export async function labReplay(parsed: Parsed, output: Output): Promise<number>
   const build = buildOf()
   const recorded = readRun(path, build, parsed.flag('anyway'))
   const check = checkOf(recorded.problem)
-  // The failure was a difference between two runs, so it takes two runs to show it.
+  // Reproducing nondeterminism takes two runs.
   const result = await runAgain(recorded, { verify: check === 'deterministic' }, parsed, output)
   const { problems } = result
   const passed = recorded.problem === ''

@@ -1,6 +1,6 @@
 /**
- * Writes the result of each run of a campaign as a line of a file, as soon as the run has ended, so that a campaign
- * which is interrupted loses nothing. The files of several machines can be read together as one campaign.
+ * Campaign result files: one JSON line per run, appended at once so that an interrupted campaign can resume. Files from
+ * several machines can be merged.
  */
 import { appendFileSync, lstatSync } from 'node:fs'
 import { failure, SkeinError } from '../../platform/base/index.ts'
@@ -10,10 +10,10 @@ import type { Outcome } from './lab-worker.ts'
 import { textOf } from './run-file.ts'
 import { unwritable } from '../unwritable.ts'
 
-/** Each result begins with this. A log may have other lines as well. */
+/** The prefix of a result line, which sets it apart from other log lines. */
 const MARK = '{"skein-run":1,'
 
-/** One result, and which build it came from, because only the same build repeats a run exactly. */
+/** One result and its build id: only the same build reproduces a run exactly. */
 type Line = (Outcome | FailedSeed) & { readonly build?: string }
 
 /**
@@ -28,14 +28,14 @@ export function appendResults(file: string, build: string): (result: Outcome | F
       unwritable(file, error, '; then run the same command again, and it continues where it ended')
     }
   }
-  // A file that cannot be written must be refused before the campaign begins, and not hours later.
+  // Fail before the campaign starts if the file is not writable.
   append('')
   return (result) => append(`${MARK}${JSON.stringify({ build, ...result }).slice(1)}\n`)
 }
 
 /**
- * Returns what a campaign that ended early has written already. That is nothing if the file is new, or is a stream.
- * Throws SkeinError: `invalid-request` if it is another kind of file, `version-mismatch` if another build wrote it.
+ * Returns the results of an interrupted campaign, or none if the file is new or a stream. Throws `invalid-request` for
+ * another kind of file, and `version-mismatch` if another build wrote it.
  */
 export function resultsSoFar(file: string, build: string): readonly (Outcome | FailedSeed)[] {
   if (!holdsSomething(file)) return []
@@ -52,7 +52,7 @@ export function resultsSoFar(file: string, build: string): readonly (Outcome | F
 /** Throws the errors of `unwritable`. */
 function holdsSomething(file: string): boolean {
   try {
-    // A link is not followed, because behind `/dev/stdout` may be a file that holds anything.
+    // Do not follow symlinks: `/dev/stdout` may point to an unrelated file.
     const stats = lstatSync(file, { throwIfNoEntry: false })
     return stats?.isFile() === true && stats.size > 0
   } catch (error) {
@@ -104,8 +104,8 @@ function linesIn(file: string): readonly Line[] {
     refuse('invalid-request', `${file} has no run in it`, 'Name files that `skein lab run --results` has written.')
   const lines = text.split('\n')
   return lines.flatMap((line, i) => {
-    // In the log of a container a line may begin with its time. If a disk was full, or a machine went down and came
-    // back, half a run stands in front of the next one. So only what follows the last mark is read.
+    // Parse from the last marker: container logs prefix a timestamp, and a full disk or crash can leave a torn line
+    // before it.
     const at = line.lastIndexOf(MARK)
     if (at < 0) return []
     const wrong = (what: string): never => {
@@ -115,7 +115,7 @@ function linesIn(file: string): readonly Line[] {
     try {
       read = JSON.parse(line.slice(at))
     } catch {
-      // A machine went down while it wrote the last line.
+      // Tolerate a last line torn by a crash.
       return i === lines.length - 1 ? [] : wrong('has only a part of a run')
     }
     const bad = badField(read as Readonly<Record<string, unknown>>)
@@ -131,7 +131,7 @@ const isCounts = (value: unknown): boolean =>
 
 type Fields = Readonly<Record<string, (value: unknown) => boolean>>
 const OF_ALL: Fields = { scenario: isText, seed: isNumber, problems: isTexts }
-/** The further fields of a run that has finished. */
+/** The additional fields of a run that finished. */
 const OF_ENDED: Fields = {
   traceHash: isText,
   faults: isCounts,
@@ -143,7 +143,7 @@ const OF_ENDED: Fields = {
   wallMs: isNumber,
 }
 
-/** Returns the first field that is not as a campaign writes it. */
+/** Returns the name of the first missing or invalid field. */
 function badField(line: Readonly<Record<string, unknown>>): string | undefined {
   const fields = 'events' in line ? { ...OF_ALL, ...OF_ENDED } : OF_ALL
   return Object.entries(fields).find(([name, isRight]) => !isRight(line[name]))?.[0]
