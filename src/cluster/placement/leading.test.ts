@@ -1,4 +1,4 @@
-/** Which spaces get another leader, for clusters that are described and not started. */
+/** Leader transfer planning, on cluster descriptions without running servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, memberId } from '../../platform/base/index.ts'
@@ -11,7 +11,7 @@ const ids = (...servers: readonly number[]): readonly MemberId[] => servers.map(
 /** The first server leads. */
 const spacesOn = (...copies: readonly (readonly number[])[]): readonly LedSpace[] => wishing(undefined, ...copies)
 
-/** Says for all of them which servers are in the zone from which they are to be led. */
+/** Like `spacesOn`, with the servers of the preferred leader zone. */
 const wishing = (
   wished: readonly MemberId[] | undefined,
   ...copies: readonly (readonly number[])[]
@@ -30,7 +30,7 @@ function drawing(seed: number): (below: number) => number {
   }
 }
 
-/** Carries out each step at once, and returns the spaces in the end and the number of steps. None may be undone. */
+/** Applies each planned transfer at once, checking that none is undone. Returns the final spaces and step count. */
 function rest(
   servers: readonly MemberId[],
   first: readonly LedSpace[],
@@ -62,22 +62,22 @@ function settle(servers: readonly MemberId[], first: readonly LedSpace[]): reado
   return [servers.map((server) => spaces.filter(({ leader }) => leader === server).length), steps]
 }
 
-test('leaders spread over the servers with the fewest, and rest then', () => {
+test('leaders spread to the least loaded servers and converge', () => {
   const all = Array.from({ length: 9 }, () => [1, 2, 3])
   assert.deepEqual(settle(ids(1, 2, 3), spacesOn(...all)), [[3, 3, 3], 6])
   assert.deepEqual(settle(ids(1, 2, 3), spacesOn([1, 2], [1, 2], [2, 3])), [[1, 1, 1], 2])
   assert.deepEqual(settle(ids(1, 2), spacesOn([1, 2], [1, 2], [2, 1])), [[2, 1], 0])
 })
 
-test('a server that is away gets no space, and one without copies changes nothing', () => {
+test('unreachable servers and servers without replicas get no leaders', () => {
   assert.deepEqual(settle(ids(1, 2), spacesOn([1, 3], [1, 3], [1, 3], [1, 3])), [[4, 0], 0])
   assert.deepEqual(settle(ids(1, 2, 3), spacesOn([1, 2], [1, 2], [1, 2])), [[2, 1, 0], 1])
 })
 
-test('copies that stand anywhere have leaders that differ by one, and the steps come to an end', () => {
+test('for connected placements, leader counts converge to within one', () => {
   for (let seed = 1; seed <= 200; seed++) {
     const draw = drawing(seed)
-    // Each space has three of six servers in a row, so that ways between all of them exist.
+    // Each space is on three consecutive servers of six, so all servers are connected.
     const copies = Array.from({ length: 24 }, (_, i) => {
       const servers = [i, i + 1, i + 2].map((one) => (one % 6) + 1)
       const first = draw(3)
@@ -88,7 +88,7 @@ test('copies that stand anywhere have leaders that differ by one, and the steps 
   }
 })
 
-test('from any start the steps end, none is undone, and a space is led from its zone if a server there can do so', () => {
+test('transfers always converge without reversals, and leaders end up in their preferred zone if possible', () => {
   for (let seed = 1; seed <= 2_000; seed++) {
     const draw = drawing(seed)
     const all = ids(...Array.from({ length: 1 + draw(7) }, (_, i) => i + 1))
@@ -112,7 +112,7 @@ test('from any start the steps end, none is undone, and a space is led from its 
   }
 })
 
-test('a wish counts more than equal numbers, which hold among the servers of the zone', () => {
+test('zone preference outranks balance, which still holds within the zone', () => {
   const spaces = wishing(ids(1, 2), [3, 1, 2], [3, 1, 2], [3, 1, 2], [3, 1, 2])
   assert.deepEqual(settle(ids(1, 2, 3), spaces), [[2, 2, 0], 4])
   assert.deepEqual(settle(ids(3), spaces), [[4], 0], 'nobody there can lead')

@@ -1,4 +1,4 @@
-/** Where copies are put and which of them move, for clusters that are described and not started. */
+/** Replica placement and rebalancing, on cluster descriptions without running servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MemberId } from '../../platform/base/index.ts'
@@ -19,7 +19,7 @@ const site = (server: number, more: Partial<Site> = {}): Site => ({
   ...more,
 })
 
-/** A space whose copies are on these servers. */
+/** A space with replicas on these servers. */
 const space = (number: number, servers: readonly number[], more: Partial<SpaceRecord> = {}): SpaceRecord => {
   const copies = servers.map((server): SpaceCopy => {
     const id = memberId(BigInt(number * 100 + server))
@@ -59,7 +59,7 @@ function settle(first: PlacementContext): {
 const loadOf = (spaces: readonly SpaceRecord[], server: number): number =>
   spaces.filter(({ copies }) => copies.some((copy) => copy.server === BigInt(server))).length
 
-test('copies of a new space stand in different zones and on different machines', () => {
+test('a new space’s replicas go to different zones and machines', () => {
   const zones = ['a', 'a', 'a', 'b', 'b', 'c']
   const sites = zones.map((zone, at) => site(at + 1, { zone }))
   const placed = placeNew(3, sites, [])
@@ -68,7 +68,7 @@ test('copies of a new space stand in different zones and on different machines',
   assert.deepEqual(new Set(placeNew(2, machines, [])), new Set([1n, 3n]))
 })
 
-test('nothing moves while a server is away for a short time, and its copies do after the limit', () => {
+test('replicas move only after their server has been unreachable beyond the limit', () => {
   const spaces = [space(2, [1, 2, 3])]
   const sites = (awayMs: number): readonly Site[] => [site(1), site(2), site(3, { awayMs }), site(4)]
   assert.deepEqual(settle(context(sites(599_000), spaces)).moves, [])
@@ -76,7 +76,7 @@ test('nothing moves while a server is away for a short time, and its copies do a
   assert.deepEqual(settle({ ...context(sites(601_000), spaces), replaceAfterMs: Infinity }).moves, [])
 })
 
-test('a server that is away keeps its copies if no other can take them, and one that is drained does not', () => {
+test('without a target, an unreachable server keeps its replicas and a drained one does not', () => {
   const spaces = [space(2, [1, 2, 3])]
   assert.deepEqual(settle(context([site(1), site(2), site(3, { awayMs: 1e9 })], spaces)).moves, [])
   const drained = settle(context([site(1), site(2), site(3, { isDrained: true })], spaces))
@@ -85,7 +85,7 @@ test('a server that is away keeps its copies if no other can take them, and one 
   assert.deepEqual(last.moves, [], 'the last copy never goes')
 })
 
-test('new servers get copies until none has a quarter more than another, and then nothing moves', () => {
+test('new servers get replicas until the imbalance is below a quarter, then nothing moves', () => {
   const spaces = Array.from({ length: 20 }, (_, i) => space(i + 2, [1, 2, 3]))
   const settled = settle(
     context(
@@ -99,11 +99,11 @@ test('new servers get copies until none has a quarter more than another, and the
     60,
   )
   assert.ok(Math.max(...loads) < 1.25 * (Math.min(...loads) + 1), loads.join())
-  // A copy moves for balance once in an hour, so there are no more moves than copies that had to go.
+  // A replica is rebalanced at most once an hour, so each surplus replica moves only once.
   assert.ok(settled.moves.length <= 30, `${settled.moves.length} moves`)
 })
 
-test('copies that stand in one zone move apart, and rest then', () => {
+test('replicas in one zone spread out and converge', () => {
   const sites = ['a', 'a', 'a', 'b', 'c'].map((zone, i) => site(i + 1, { zone }))
   const { moves, spaces } = settle(context(sites, [space(2, [1, 2, 3])]))
   assert.deepEqual(
@@ -112,12 +112,12 @@ test('copies that stand in one zone move apart, and rest then', () => {
   )
   const zones = spaces[0]?.copies.map(({ server }) => sites.find((one) => one.server === server)?.zone)
   assert.deepEqual(zones?.toSorted(), ['a', 'b', 'c'])
-  // A server whose place is not known is no reason to move.
+  // A server with an unknown zone is no reason to move a replica.
   const unknown = [...['a', 'a', 'a'].map((zone, i) => site(i + 1, { zone })), site(4)]
   assert.deepEqual(settle(context(unknown, [space(2, [1, 2, 3])])).moves, [])
 })
 
-test('no copy moves for balance out of the zone from which its space is to be led, if it is the last one there', () => {
+test('rebalancing keeps the last replica in the preferred leader zone', () => {
   const sites = ['a', 'b', 'c', 'd'].map((zone, i) => site(i + 1, { zone }))
   const movesWith = (more: Partial<SpaceRecord>): readonly string[] => {
     const spaces = Array.from({ length: 8 }, (_, i) => space(i + 2, [1, 2, 3], more))
@@ -127,7 +127,7 @@ test('no copy moves for balance out of the zone from which its space is to be le
   assert.deepEqual(new Set(movesWith({ leadZone: 'a' })), new Set(['2', '3']))
 })
 
-/** One server is drained. Each space has 10 bytes, and the servers have this much room. */
+/** One server is drained. Each space has 10 bytes; `room` is each server's free capacity. */
 const draining = (spaces: readonly SpaceRecord[], room: readonly number[]): PlacementContext => ({
   ...context(
     room.map((_, at) => site(at + 1, { isDrained: at === 0 })),
@@ -137,7 +137,7 @@ const draining = (spaces: readonly SpaceRecord[], room: readonly number[]): Plac
   room: { of: (server) => room[Number(server) - 1] ?? 0, sizeOf: () => 10 },
 })
 
-test('a copy goes to a server that has room for it and for all others that are on their way there', () => {
+test('a replica goes only to a server with capacity for it and all incoming replicas', () => {
   const spaces = [2, 3, 4].map((number) => space(number, [1, 2, 3]))
   const joining = (most: readonly number[]): readonly (readonly bigint[])[] =>
     planMoves(draining(spaces, most), 9).map(({ copies }) =>
@@ -145,13 +145,13 @@ test('a copy goes to a server that has room for it and for all others that are o
     )
   assert.deepEqual(joining([0, 0, 0, 100, 9]), [[4n], [4n], [4n]])
   assert.deepEqual(joining([0, 0, 0, 10, 20]), [[4n], [5n], [5n]])
-  // The third one waits, because it is not certain yet that the others need all of the room.
+  // The third replica waits until it is known whether the other two use up the capacity.
   assert.deepEqual(joining([0, 0, 0, 10, 10]), [[4n], [5n]])
-  // Nobody will ever have room, so the space has fewer copies.
+  // No server will ever have capacity, so the spaces become under-replicated.
   assert.deepEqual(joining([0, 0, 0, 9, 9]), [[], [], []])
 })
 
-test('a drained server does not wait for a copy that cannot be filled', () => {
+test('a drain does not wait for a replica that cannot catch up', () => {
   const copies = space(2, [1, 2, 3, 4]).copies.map((copy, at): SpaceCopy =>
     at === 0 || at === 3
       ? Object.assign(copy, { state: at === 0 ? 'leaving' : 'joining', reason: 'drained' } as const)
@@ -170,7 +170,7 @@ test('a drained server does not wait for a copy that cannot be filled', () => {
   assert.deepEqual([plan({ isFull: true }, 1e6), plan({ awayMs: 70_000 }, 1e6)], [without, without])
 })
 
-test('draining servers never leaves files on one disk because the others have no room', () => {
+test('a drain never leaves blobs on a single disk because other servers are full', () => {
   const stays = (server: number): SpaceCopy => space(2, [server]).copies[0] as SpaceCopy
   const plan = (copies: readonly SpaceCopy[], drained: Partial<Site>, other: Partial<Site>): string => {
     const sites = [site(1, { isDrained: true, ...drained }), site(2), site(3, other)]
@@ -182,9 +182,9 @@ test('draining servers never leaves files on one disk because the others have no
   const both = [stays(1), stays(2)]
   assert.equal(plan(both, {}, { isFull: true }), 'waits')
   assert.equal(plan(both, {}, {}), '1 leaving,2 stays,3 joining')
-  // This server cannot reach the third one, which may be well all the same.
+  // The third server is unreachable from here, but may be healthy.
   assert.equal(plan(both, {}, { awayMs: 70_000 }), 'waits')
-  // There is no other server that could have a second copy, or nothing to be had from the drained one.
+  // No other server could hold a second replica, or the drained one is unreachable.
   assert.equal(plan(both, {}, { isDrained: true }), '1 leaving,2 stays')
   assert.equal(plan(both, { awayMs: 70_000 }, { isFull: true }), '1 leaving,2 stays')
   const moving: readonly SpaceCopy[] = [
@@ -197,14 +197,14 @@ test('draining servers never leaves files on one disk because the others have no
   assert.equal(plan(moving, { awayMs: 70_000 }, { isFull: true }), '1 leaving,2 stays,3 leaving')
 })
 
-test('no copy moves for balance in a space that nobody leads', () => {
+test('a leaderless space is not rebalanced', () => {
   const spaces = Array.from({ length: 8 }, (_, at) => space(at + 2, [1, 2]))
   const given = context([site(1), site(2), site(3)], spaces)
   assert.ok(planMoves(given, 99).length > 0)
   assert.deepEqual(planMoves({ ...given, isLed: () => false }, 99), [])
 })
 
-test('a dead server gets its copies made again while others move for balance', () => {
+test('a dead server’s replicas are repaired even while rebalancing is under way', () => {
   const moving = Array.from({ length: 8 }, (_, at) => {
     const made = space(at + 2, [1, 2, 3])
     const copies = [...made.copies, ...space(at + 50, [4]).copies].map((copy, i): SpaceCopy =>
@@ -221,7 +221,7 @@ test('a dead server gets its copies made again while others move for balance', (
   assert.deepEqual(plans({ isDrained: true }), [])
 })
 
-test('a full disk gives a few copies at a time to one with plenty of room, and two small ones exchange none', () => {
+test('a full disk sheds a few replicas at a time to a large one, and two small disks swap none', () => {
   const spaces = Array.from({ length: 8 }, (_, at) => space(at + 2, [1, 2, 3]))
   const plans = (room: readonly number[]): readonly string[] => {
     const sites = room.map((bytes, at) => site(at + 1, { isFull: bytes === 0 }))

@@ -1,7 +1,4 @@
-/**
- * The replica of a follower, while the test plays its leader. The tests check what it sends, when it repeats that, and
- * what it answers to its clients.
- */
+/** A follower replica against a scripted leader: what it forwards, when it retries, and what its clients get. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, logIndex, memberId, type Result, spaceId, term, utf8 } from '../../platform/base/index.ts'
@@ -180,7 +177,7 @@ test('before there is a leader proposals wait; then they are sent once, in order
   assert.deepEqual([it.sent, it.answers], [[1, 2], []])
 })
 
-test('what the lane has no room for is sent when it has, and had no effect where it never does', () => {
+test('a proposal waits for a full connection to drain, and has no effect if it never does', () => {
   const it = rig()
   it.lead()
   it.lane = 'full'
@@ -193,7 +190,7 @@ test('what the lane has no room for is sent when it has, and had no effect where
   assert.deepEqual(it.sent, [1])
 })
 
-test('after a new connection, and to a new leader, what has no answer is sent again', () => {
+test('unanswered proposals are resent after a reconnect or leader change', () => {
   const it = rig()
   it.lead()
   it.propose()
@@ -209,7 +206,7 @@ test('after a new connection, and to a new leader, what has no answer is sent ag
   assert.deepEqual(it.sent, [1, 1, 1])
 })
 
-test('a refusal of the only attempt is certain; with another one open it is not', () => {
+test('a rejection is final for the only attempt, but not while another is outstanding', () => {
   const it = rig()
   it.lead()
   it.propose()
@@ -226,7 +223,7 @@ test('a refusal of the only attempt is certain; with another one open it is not'
   assert.deepEqual(it.answers, ['too-many-requests', 'timed-out'])
 })
 
-test('a member that says it does not lead is asked again after a pause, for as long as it is taken for the leader', () => {
+test('after not-leader, a proposal is retried with a pause while that member is the presumed leader', () => {
   const it = rig()
   it.lead()
   it.propose()
@@ -239,7 +236,7 @@ test('a member that says it does not lead is asked again after a pause, for as l
   assert.deepEqual(it.answers, [])
 })
 
-test('without a leader for long, what was never taken is refused, and what was is unknown at its deadline', () => {
+test('when leaderless, unsent proposals are rejected and sent ones time out with an unknown outcome', () => {
   const it = rig()
   it.lead()
   it.propose(20_000)
@@ -254,7 +251,7 @@ test('without a leader for long, what was never taken is refused, and what was i
   assert.equal(it.replica.status().pendingProposals, 0)
 })
 
-test('no write says of another that it was answered while that waits: it would be taken for one that came twice', () => {
+test('completedBelow never covers a pending write, which would be dropped as a duplicate', () => {
   const it = rig()
   it.lead()
   for (let i = 0; i < 3; i++) it.propose()
@@ -271,7 +268,7 @@ test('no write says of another that it was answered while that waits: it would b
   assert.deepEqual(it.completedBelow.slice(3), [4, 4])
 })
 
-test('closing tells what may take effect from what cannot, and answers nothing twice', () => {
+test('closing distinguishes unknown outcomes from rejections, and answers nothing twice', () => {
   const it = rig()
   it.lead()
   it.propose()

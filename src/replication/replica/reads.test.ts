@@ -36,7 +36,7 @@ test('all reads of a turn share one context and wait until its index is applied'
   assert.equal(reads.size(), 0)
 })
 
-test('a read is not released by a context that was asked before it came', () => {
+test('a read is not released by a context sent before it arrived', () => {
   const { reads, seen, add } = start()
   reads.applied(logIndex(9))
   add('early')
@@ -50,7 +50,7 @@ test('a read is not released by a context that was asked before it came', () => 
   assert.deepEqual(seen.at(-1), { name: 'late', ok: true })
 })
 
-test('a server that gets no further refuses the reads that need more, and keeps the others', () => {
+test('a replica that cannot advance rejects reads beyond its log and keeps the others', () => {
   const { reads, seen, add } = start()
   add('needs 5')
   reads.confirmed(reads.ask(0), logIndex(5))
@@ -64,7 +64,7 @@ test('a server that gets no further refuses the reads that need more, and keeps 
   assert.deepEqual(seen.at(-1), { name: 'needs 5', ok: true })
 })
 
-test('reads of a refused context get another one; an answer that is late counts, and only once', () => {
+test('reads of a rejected context get a new one; a late response counts once', () => {
   const { reads, seen, add } = start()
   reads.applied(logIndex(9))
   add('a')
@@ -78,7 +78,7 @@ test('reads of a refused context get another one; an answer that is late counts,
   reads.expire(600)
   add('b')
   assert.equal(reads.wantsContext(), true)
-  // The read `b` came after the first question, so the answer to that question must not release it.
+  // Read `b` arrived after the first ReadIndex request, so that response must not release it.
   assert.equal(reads.ask(600), slow)
   const next = reads.ask(600)
   assert.equal(reads.wantsContext(), false)
@@ -109,7 +109,7 @@ test('a deadline ends a read in every state, once', () => {
   assert.equal(seen.length, 3)
 })
 
-test('what becomes due together is released in portions, oldest first', () => {
+test('reads that become ready together are released in batches, oldest first', () => {
   const { reads, seen, add } = start()
   for (const name of ['a', 'b', 'c', 'd', 'e']) add(name)
   reads.confirmed(reads.ask(0), logIndex(3))
@@ -126,7 +126,7 @@ test('what becomes due together is released in portions, oldest first', () => {
   assert.equal(reads.size(), 1)
 })
 
-test('beyond the limit a read is refused, and closing fails what is left', () => {
+test('reads beyond the limit are rejected, and closing fails the rest', () => {
   const { reads, seen, add } = start(1)
   assert.equal(add('a'), true)
   assert.equal(add('b'), false)
@@ -135,7 +135,7 @@ test('beyond the limit a read is refused, and closing fails what is left', () =>
   assert.equal(add('c'), true)
 })
 
-test('a read that is confirmed when it comes asks for no context, and waits for its index as others do', () => {
+test('a lease read needs no context but still waits for its index', () => {
   const { reads, seen, add } = start()
   add('asks')
   reads.confirmed(reads.ask(0), logIndex(5))

@@ -109,7 +109,7 @@ function open(
   }
 }
 
-test('reads that found no place among the rounds under way are asked for as soon as those are over', () => {
+test('reads blocked by the ReadIndex round limit are sent as soon as a round completes', () => {
   const { sent, turn } = open([SELF, LEADER, OTHER], FAR_MS)
   const envelope = { from: LEADER, to: SELF, term: term(1) }
   turn((replica) => replica.onRaft({ ...envelope, type: 'heartbeat', commit: logIndex(0), round: 0, promiseMs: 0 }))
@@ -119,7 +119,7 @@ test('reads that found no place among the rounds under way are asked for as soon
   const asked = (): readonly number[] =>
     sent.flatMap((message) => (message.type === 'readIndex' ? [message.context] : []))
   assert.equal(asked().length, 2)
-  // Both answers arrive in one turn. No other answer follows, and no other event is near.
+  // Both ReadIndex responses arrive in one turn, and no other event follows soon.
   turn((replica) => {
     for (const context of asked())
       replica.onRaft({ ...envelope, type: 'readIndexReply', context, index: logIndex(0), refused: false })
@@ -128,7 +128,7 @@ test('reads that found no place among the rounds under way are asked for as soon
   assert.equal(asked().length, 3)
 })
 
-test('requests to a server that votes alone wait until its disk has stored the vote', () => {
+test('requests to a sole voter wait until its vote is durable', () => {
   const { disk, turn } = open([SELF], 10)
   const repair = disk.impair({ stalled: true })
   const answered: boolean[] = []

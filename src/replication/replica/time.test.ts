@@ -1,4 +1,4 @@
-/** The time of the cluster, with clocks that are wrong, unknown or set. */
+/** Cluster time with wrong, unknown or stepped clocks. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createClusterTime, medianOf } from './time.ts'
@@ -29,14 +29,14 @@ test('of two clocks the one nearer to the last time counts', () => {
   }
 })
 
-test('time goes on without clocks, and after a leader that was ahead it runs at half speed until they have caught up', () => {
+test('time advances without clocks, and at half speed after a leader that ran ahead', () => {
   const clocksAt = (ms: number) => ({ voters: 1, known: [NOW + ms] })
   const time = createClusterTime(NOW, 1_000)
   assert.equal(time.take(1_500, { voters: 3, known: [] }), NOW + 500)
   time.applied(NOW + 2_000, 1_500)
   // The clocks say 500 at this moment.
   assert.equal(time.take(2_500, clocksAt(1_500)), NOW + 2_500)
-  // Many commands in a row must not lose the fractions.
+  // Rapid commands must not lose fractions of a millisecond.
   for (let atMs = 2_501; atMs <= 3_500; atMs++) time.take(atMs, clocksAt(atMs - 1_000))
   assert.equal(time.take(3_500, clocksAt(2_500)), NOW + 3_000)
   assert.equal(time.take(5_000, clocksAt(4_000)), NOW + 4_000)

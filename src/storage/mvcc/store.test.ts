@@ -27,7 +27,7 @@ import { spaceId } from '../../platform/base/index.ts'
 
 const ALL = new Uint8Array([0])
 
-/** create, mod and version of the only pair. */
+/** The create revision, mod revision and version of the response's only pair. */
 function numbers(response: ReturnType<ReturnType<typeof testStore>['range']>): number[] {
   assert.ok(typeof response !== 'string')
   const kv = response.kvs[0] as KeyValue
@@ -59,7 +59,7 @@ test('a key that is deleted and put again starts over', () => {
   assert.deepEqual(numbers(range('a')), [5, 5, 1])
 })
 
-test('a deletion takes one revision for all its keys, and none where there are no keys', () => {
+test('a range deletion takes one revision for all its keys, and none if the range is empty', () => {
   const { store, put, deleteRange } = testStore()
   put('a', '1')
   put('b', '1')
@@ -84,11 +84,11 @@ test('a failed transaction without writes takes no revision', () => {
 
 test('reads at old revisions see the state of that revision', () => {
   const { put, range, deleteRange } = testStore()
-  put('a', '1') // 2
-  put('b', '1') // 3
-  put('a', '2') // 4
-  deleteRange('a') // 5
-  put('a', '3') // 6
+  put('a', '1') // revision 2
+  put('b', '1') // revision 3
+  put('a', '2') // revision 4
+  deleteRange('a') // revision 5
+  put('a', '3') // revision 6
   const at = (revision: number): string[] => shown(range('a', 'z', { revision }))
   assert.deepEqual(at(2), ['a=1'])
   assert.deepEqual(at(3), ['a=1', 'b=1'])
@@ -100,7 +100,7 @@ test('reads at old revisions see the state of that revision', () => {
   assert.deepEqual(at(7), ['ErrFutureRev'])
 })
 
-test('compaction: what is below cannot be read, what is at it can', () => {
+test('revisions below the compacted one are unreadable; the compacted one is readable', () => {
   const { put, range, compact } = testStore()
   for (const value of ['1', '2', '3']) put('a', value)
   assert.equal(compact(5), 'ErrFutureRev')
@@ -130,8 +130,8 @@ test('compaction removes superseded versions and deletions, and nothing that can
   assert.ok(store.hasOldVersions())
   removeOldVersions(1)
   assert.equal(store.hasOldVersions(), false)
-  // Of a its first version, of gone the put: with their index records four pairs. The deletion is the change at the
-  // compacted revision itself, and stays until the next compaction.
+  // Four records go: the first version of `a` and the put of `gone`, each with its index entry. The tombstone is at the
+  // compacted revision and stays until the next compaction.
   assert.equal(engine.pairs.length, before - 4 + 1)
   assert.deepEqual(shown(range('a', ALL, { revision: 5 })), ['a=2'])
   assert.deepEqual(shown(range('a', ALL)), ['a=3'])
@@ -147,7 +147,7 @@ test('compaction removes superseded versions and deletions, and nothing that can
   assert.equal(engine.pairs.length, 3)
 })
 
-test('a large version gives up its record before a small one takes it', () => {
+test('a large value’s record is removed before a small value overwrites it', () => {
   const { engine, store, put } = testStore()
   put('a', 'x'.repeat(40_000))
   put('b', 'small')
@@ -157,7 +157,7 @@ test('a large version gives up its record before a small one takes it', () => {
   assert.deepEqual(removed, ['a'])
 })
 
-test('a removeOldVersions that was interrupted goes on after a restart, and a compaction meanwhile gets its own pass', () => {
+test('interrupted removal of old versions resumes after a restart, and a later compaction gets its own pass', () => {
   const { engine, put, compact, store } = testStore()
   for (let i = 0; i < 20; i++) put('a', `${i}`)
   compact(10)
@@ -247,7 +247,7 @@ test('a transaction that fails while it runs leaves no trace', () => {
   const { engine, txn, put, store } = testStore()
   put('b', '1')
   const before = engine.pairs.map((pair) => pair.key)
-  // etcd does not see that the unbounded deletion takes the key that ignore_value needs, and would end itself here.
+  // etcd's checks miss that the unbounded delete removes the key that ignore_value needs; it would panic here.
   const answer = txn([], [putOp('c', '1'), deleteOp('a', ALL), putOp('b', '', { ignoreValue: true })])
   assert.equal(answer, 'ErrKeyNotFound')
   assert.equal(store.revision, 2)
@@ -257,7 +257,7 @@ test('a transaction that fails while it runs leaves no trace', () => {
   )
 })
 
-test('what one write may look at is the same on a replica that has removed old versions and on one that has not', () => {
+test('the per-write read limit is the same whether or not a replica has removed old versions', () => {
   const replicas = [true, false].map((isCleaned) => {
     const replica = testStore(undefined, [], { maxPairsPerWrite: 4 })
     for (const key of ['a', 'b', 'c', 'd']) for (const value of ['1', '2', '3']) replica.put(key, value)
@@ -271,7 +271,7 @@ test('what one write may look at is the same on a replica that has removed old v
   const [removed, whole] = replicas.map(({ engine }) => engine.pairs.length) as [number, number]
   assert.ok(removed < whole / 2, `${removed} and ${whole} records`)
   for (const { txn, put, deleteRange } of replicas) {
-    // Two looks at the same pairs count twice.
+    // Pairs that are read twice count twice.
     assert.equal(txn([], [rangeOp('a', 'c'), rangeOp('a', 'd')]), 'request-too-large')
     const counted = txn([], [rangeOp('a', 'c'), rangeOp('a', 'c')])
     assert.ok(typeof counted !== 'string')
@@ -283,7 +283,7 @@ test('what one write may look at is the same on a replica that has removed old v
   }
 })
 
-test('ignore_value and ignore_lease keep what was there and need a key', () => {
+test('ignore_value and ignore_lease keep the existing value or lease and require the key to exist', () => {
   const { put, range } = testStore(undefined, [7n])
   assert.equal(put('a', '', { ignoreValue: true }), 'ErrKeyNotFound')
   put('a', '1', { lease: 7n })
@@ -328,7 +328,7 @@ test('a range is read, sorted and answered in steps, and a small one in a single
   assert.equal(stepsOf('key12'), 1)
 })
 
-test('a step of a range, of a hash or of removing old versions looks at fewer pairs the larger they are', () => {
+test('a range, hash or removal step reads fewer pairs the larger they are', () => {
   const { put, store, compact, removeOldVersions } = testStore()
   for (let i = 0; i < 200; i++) put(`key${i % 100}`, 'x'.repeat(100_000))
   const stepsOf = (cursor: { step(most: number): boolean }): number => {
@@ -353,7 +353,7 @@ test('count is of all keys in the range, whatever the limit and the filters', ()
   assert.deepEqual([filtered.count, filtered.more, filtered.kvs.length], [4, false, 1])
 })
 
-test('a page costs what it returns if no count is wanted; else the keys behind it are counted', () => {
+test('without a count a page reads only what it returns; otherwise the remaining keys are counted', () => {
   const { store, put, deleteRange } = testStore()
   for (let i = 0; i < 3_000; i++) put(`k${1_000 + i}`, 'x'.repeat(i % 7 === 0 ? 5_000 : 1))
   deleteRange('k1005')
@@ -377,7 +377,7 @@ test('a page costs what it returns if no count is wanted; else the keys behind i
   assert.deepEqual(page({ withoutCount: true, limit: 3_000 }), { ...page({ limit: 3_000 }) })
 })
 
-test('a page costs as little in a transaction that only reads', () => {
+test('a page without a count is equally cheap in a read-only transaction', () => {
   const { store, put } = testStore()
   for (let i = 0; i < 3_000; i++) put(`k${1_000 + i}`, 'x')
   const page = rangeRequest('k', 'l', { limit: 10, withoutCount: true })
@@ -394,7 +394,7 @@ test('a page costs as little in a transaction that only reads', () => {
   )
 })
 
-test('pages that follow each other have what is left counted once, and are right whatever is written meanwhile', () => {
+test('pagination counts the remaining keys once and stays correct under concurrent writes', () => {
   const { store, put, deleteRange, compact } = testStore()
   for (let i = 0; i < 4_000; i++) put(`k${1_000 + i}`, 'x')
   const { revision } = store
@@ -417,12 +417,12 @@ test('pages that follow each other have what is left counted once, and are right
     assert.deepEqual([next.count, next.steps <= 3], [4_000 - read, true])
     ;({ last } = next)
   }
-  // At the newest revision there are as many, but others: one was put for each that was deleted.
+  // The newest revision has the same count but different keys: one was put for each one deleted.
   assert.equal(page('k', {}).count, 4_000)
   deleteRange('k1000')
   assert.equal(page('k', {}).count, 3_999)
   assert.equal(page('k', { revision }).count, 4_000)
-  // A sort by something else says nothing about where the next page begins.
+  // With another sort target, the last pair does not determine the next page.
   assert.equal(page('k', { sortTarget: SORT_TARGET.value }).count, 3_999)
   compact(store.revision)
   assert.equal(page('k', { countOnly: true }).count, 3_999)
@@ -443,7 +443,7 @@ test('keys with zero bytes keep their order and are not mixed up', () => {
   assert.deepEqual(shown(range('a')), ['a='])
 })
 
-test('a key above the limit is refused, and may still bound a range', () => {
+test('an overlong key is rejected, but may still bound a range', () => {
   const { put, range, deleteRange } = testStore()
   const longest = new Uint8Array(MAX_KEY_BYTES).fill(97)
   const tooLong = new Uint8Array(MAX_KEY_BYTES + 1).fill(97)
@@ -467,7 +467,7 @@ test('a key above the limit is refused, and may still bound a range', () => {
   assert.equal(count('a', ALL), 2)
 })
 
-test('a slice of a read after a compaction: a named revision fails, the latest begins again', () => {
+test('compaction during a sliced read fails an explicit revision and restarts a read of the latest', () => {
   const { engine, store, put, compact, removeOldVersions } = testStore()
   for (let i = 0; i < 9; i++) put(`k${i}`, '1')
   const latest = store.read({ ...rangeAll(), revision: 0 })
@@ -486,7 +486,7 @@ test('a slice of a read after a compaction: a named revision fails, the latest b
   assert.ok(engine.pairs.length > 0)
 })
 
-test('a transaction that only reads is at one revision, however many slices it takes and whatever is written or compacted', () => {
+test('a read-only transaction sees one revision across slices, writes and compactions', () => {
   const { store, put, compact, removeOldVersions } = testStore()
   for (let i = 0; i < 9; i++) put(`k${i}`, '1')
   const all = txnRequest([], [rangeOp('k', ALL), rangeOp('k0'), rangeOp('k', ALL, { countOnly: true })], [])
@@ -510,7 +510,7 @@ test('a transaction that only reads is at one revision, however many slices it t
   assert.deepEqual(valuesOf(compacted), [19, Array.from({ length: 10 }, () => '2')])
 })
 
-test('two spaces in one engine know nothing of each other', () => {
+test('two spaces in one engine are isolated', () => {
   const { engine, put, range } = testStore()
   const other = openStore(engine, spaceId(65535))
   put('a', '1')
@@ -519,7 +519,7 @@ test('two spaces in one engine know nothing of each other', () => {
   assert.deepEqual(shown(range('a', ALL)), ['a=1'])
 })
 
-test('changes are told in order, with deletions', () => {
+test('changes are visited in order, deletions included', () => {
   const { store, put, deleteRange, txn } = testStore()
   put('a', '1')
   txn([], [putOp('b', '1'), putOp('c', '1')])

@@ -1,6 +1,6 @@
 /**
- * What handing out jobs leaves in the store, byte by byte. Servers of several versions apply the same log, and their copies must not
- * differ, so this never changes.
+ * Golden test of what `take` writes. Servers of different versions apply the same log and must not diverge, so these
+ * bytes must never change.
  */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
@@ -13,7 +13,7 @@ import { spaceInterval } from './keys.ts'
 import type { MvccOperation } from './apply.ts'
 import { openStore } from './store.ts'
 
-test('the same requests for jobs have the same effect as in earlier versions', () => {
+test('take requests have the same effect as in earlier versions', () => {
   const engine = createSortedEngine()
   const space = spaceId(3)
   const store = openStore(engine, space)
@@ -34,7 +34,7 @@ test('the same requests for jobs have the same effect as in earlier versions', (
     putOp('q/about/early', '{"atMs":9000}'),
     putOp('q/jobs/lock', '', { lease: 7n }),
   )
-  // The delayed job `b` becomes free, `a` waits because its id is in use, and `early` is put off.
+  // Delayed job `b` is promoted, `a` waits because its id is in use, and `early` is postponed.
   all(2_000, take(3))
   all(2_000, putOp('q/jobs/c', 'D'), putOp('q/about/c', '{}'))
   all(2_000, putOp('done', ''), take(1))

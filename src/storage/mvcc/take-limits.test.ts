@@ -1,4 +1,4 @@
-/** How much one request for jobs gives out, makes free and counts, whatever waits. */
+/** Limits on the jobs that one `take` claims, promotes and counts, for any backlog. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { spaceId, text, utf8 } from '../../platform/base/index.ts'
@@ -43,7 +43,7 @@ function queue(): Queue {
 
 const names = (from: number, count: number): string[] => Array.from({ length: count }, (_, i) => `job${from + i}`)
 
-test('what waits behind the jobs that are given out is counted up to a limit', () => {
+test('the remaining backlog is counted up to a limit', () => {
   const { put, take } = queue()
   for (const name of names(100, 40)) put(`jobs/${name}`)
   const first = take(MAX_TAKEN)
@@ -53,7 +53,7 @@ test('what waits behind the jobs that are given out is counted up to a limit', (
   assert.deepEqual([take(0).ids, take(0).waiting], [[], 40 - MAX_TAKEN - 6])
 })
 
-test('large jobs are given out one by one, and a job that is larger than the limit alone', () => {
+test('large jobs are claimed in smaller batches, and an oversized job alone', () => {
   const { put, take } = queue()
   const third = Math.floor(MAX_TAKEN_BYTES / 3)
   for (const [i, size] of [third, third, third, 2 * MAX_TAKEN_BYTES, 1, 1].entries()) put(`jobs/${i}`, size)
@@ -68,7 +68,7 @@ test('large jobs are given out one by one, and a job that is larger than the lim
   )
 })
 
-test('of the delayed jobs whose time has come some become free at once, and fewer if they are large', () => {
+test('due jobs are promoted in bounded batches, smaller ones for large jobs', () => {
   const { put, take } = queue()
   const delayed = (name: string, atMs: number, sizeBytes = 1): void => {
     put(`later/${name}`, sizeBytes)
@@ -80,7 +80,7 @@ test('of the delayed jobs whose time has come some become free at once, and fewe
   assert.deepEqual(take(0), { ...take(0), waiting: 20, nextDueMs: NOW_MS + 1, ids: [] })
   assert.deepEqual([...take(MAX_TAKEN).ids, ...take(MAX_TAKEN).ids], names(100, 20))
   for (const name of names(200, 5)) delayed(name, NOW_MS, MAX_TAKEN_BYTES / 2)
-  // The next ones are due already.
+  // More delayed jobs are already due.
   assert.deepEqual([take(0).nextDueMs, take(0).nextDueMs], [NOW_MS, NOW_MS])
   assert.equal(take(0).nextDueMs, NOW_MS + 1)
 })

@@ -1,4 +1,4 @@
-/** Several queues in one store, whose index tells them apart. */
+/** Several queues share one store and its job index. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { spaceId, text, utf8 } from '../../platform/base/index.ts'
@@ -8,7 +8,7 @@ import { decodeTxnResponse } from '../../protocol/etcd/index.ts'
 import { MAX_KEY_BYTES } from './keys.ts'
 import { openStore } from './store.ts'
 
-test('each queue gives out its own jobs in their order, also after a restart, and one that cannot be claimed stays', () => {
+test('each queue dequeues its own jobs in order, also after a restart, and an unclaimable job stays', () => {
   const engine = createSortedEngine()
   let store = openStore(engine, spaceId(0))
   const names = ['a', 'b', 'b/c', 'mails']
@@ -26,7 +26,7 @@ test('each queue gives out its own jobs in their order, also after a restart, an
     return key && text(key)
   }
   for (const name of names) assert.equal(take(name), undefined)
-  // The key of this job is as long as any may be, so that of its claim would be too long.
+  // This job's key has the maximum length, so its claim key would be too long.
   put('a/jobs/'.padEnd(MAX_KEY_BYTES, 'x'))
   for (const job of ['1', '2', '3', '4']) for (const name of names) put(`${name}/jobs/${job} of ${name}`)
   for (const job of ['1', '2', '3', '4']) {

@@ -1,7 +1,6 @@
 /**
- * Random transactions that hand out jobs, beside those of clients that claim jobs by themselves, compared with a model
- * that has no index. Each run is done twice: at once, and in slices with the store opened again in the middle, and both
- * must leave the same records behind.
+ * Random `take` transactions and client-side claims, checked against a model without an index. Each run executes at
+ * once and in time slices with reopening; both must leave the same records.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -25,10 +24,10 @@ const LOW = `~1${'0'.repeat(16)}-${'0'.repeat(16)}`
 const IDS = ['x', 'y', 'z/jobs/1', HIGH, LOW, `${'0'.repeat(16)}-${'1'.repeat(16)}`]
 const LEASES = [1n, 2n]
 const START_MS = 1_000_000
-/** Reading these keys is more than one write may do. */
+/** Reading this many keys exceeds the per-write limit. */
 const TOO_MANY = 40
 
-/** What has happened in all runs together, because a test in which nothing happens finds nothing. */
+/** Coverage counters across all runs, to guard against a vacuous test. */
 const seen = { paused: 0, taken: 0, refused: 0, takenBack: 0 }
 
 type Step =
@@ -85,7 +84,7 @@ const due = (atMs: number, job: string): string => key('due', `${String(atMs).pa
 
 type Pair = { value: string; created: number; version: number; place: number; changed: number; lease: bigint }
 
-/** All keys, and what a transaction does to them one change after the other. */
+/** Reference model: all keys, with a transaction's changes applied one by one. */
 class Model {
   revision = 1
   pairs = new Map<string, Pair>()
@@ -218,7 +217,7 @@ function changesOf(one: Exclude<Step, { type: 'take' }>, timeMs: number): readon
   }
 }
 
-/** A store whose writes take slices of so many steps, and which is opened again after some of them. */
+/** The store under test: writes run in small time slices, with reopening in between. */
 class Subject {
   readonly engine = createSortedEngine()
   #store: MvccStore
@@ -260,7 +259,7 @@ class Subject {
       ]),
     )
   }
-  /** The records of the index. */
+  /** The records of the queue index. */
   index(): string[] {
     const { start, end } = spaceInterval(SPACE)
     const cursor = this.engine.scan(start, end)
@@ -316,7 +315,7 @@ function run(actions: readonly Action[]): void {
           const taken = isReady ? model.take(each, timeMs) : []
           takes.push({ at: success.length, taken })
           success.push({ type: 'take', take: { queue: utf8(QUEUE), lease: onLease, mark: 'm', most, spare, ttl: 0 } })
-          // A client cannot know what the servers take, and its own operations come before that.
+          // A client cannot know which jobs `take` will claim, so its own operations come first.
           break
         }
         const changes = changesOf(each, timeMs)
@@ -341,7 +340,7 @@ function run(actions: readonly Action[]): void {
       for (const { at, taken } of takes) {
         const answer: TakeResponse = (response.value.responses[at] as { take: TakeResponse }).take
         if (!isReady && !answer.isPreparing) {
-          // Only a take that stands alone makes the queue ready.
+          // Only a lone `take` builds the queue's index.
           assert.equal(success.length, 1)
           isReady = true
           taken.push(...model.take(one.steps[0] as Extract<Step, { type: 'take' }>, timeMs))
@@ -366,7 +365,7 @@ function run(actions: readonly Action[]): void {
   assert.ok(preparing <= IDS.length * 2 + 1, `${preparing} takes found the queue not ready`)
 }
 
-test('servers hand out the jobs that a model without an index would', () => {
+test('take claims the same jobs as a model without an index', () => {
   fc.assert(fc.property(fc.array(action, { minLength: 1, maxLength: 60, size: 'max' }), run), {
     seed: SEED,
     numRuns: 100,

@@ -1,4 +1,4 @@
-/** Requests for jobs come from the network, so a server refuses all that no client of ours sends. */
+/** `take` requests come from the network, so the server rejects any that a Skein client would not send. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
@@ -17,7 +17,7 @@ const codeOf = (change: Partial<TakeRequest>): string => {
   return result.ok ? 'ok' : result.error.code
 }
 
-test('a request for jobs is refused if it goes beyond any limit, and taken up to each of them', () => {
+test('a take request is accepted at each limit and rejected beyond it', () => {
   const longest = 'q'.repeat(MAX_KEY_BYTES - '/claims/'.length)
   const taken: readonly Partial<TakeRequest>[] = [
     {},

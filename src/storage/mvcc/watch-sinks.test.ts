@@ -1,7 +1,4 @@
-/**
- * What a watch hub promises those that take its events: how many come at once, what is left of them, and when the store
- * is compacted.
- */
+/** The watch hub's contract with its sinks: batch sizes, backpressure and compaction notices. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, spaceId, text, utf8 } from '../../platform/base/index.ts'
@@ -44,7 +41,7 @@ const spec = (key: string, more: Partial<WatchSpec> = {}): WatchSpec => ({
   ...more,
 })
 
-/** Notes what is told, as `id:key@revision`. */
+/** A sink that records events as `id:key@revision`. */
 function sinkInto(told: string[], more: Partial<WatchSink> = {}): WatchSink {
   return {
     onEvents(id, events) {
@@ -87,7 +84,7 @@ test('a turn delivers a limited number of events, but whole revisions, and the r
   )
 })
 
-test('the rest of what a sink has accepted comes before anything new, however often it stops', () => {
+test('a sink’s pending events are flushed before new ones, however often it blocks', () => {
   const it = subject()
   const told: string[] = []
   let isFull = true
@@ -134,7 +131,7 @@ test('the rest of what a sink has accepted comes before anything new, however of
   assert.deepEqual(told.splice(1), ['events 1'], 'nothing comes after the end')
 })
 
-test('each stream hears once of a compaction, as soon as it has everything', () => {
+test('each stream is notified of a compaction once, when it has caught up', () => {
   const it = subject()
   const heard = (): { readonly told: string[]; readonly sink: WatchSink; isFull: boolean } => {
     const told: string[] = []
@@ -180,14 +177,14 @@ test('old versions wait for watchers that read history, for a limited number of 
   assert.equal(it.hub.needsHistory(), true)
   it.hub.turn()
   assert.equal(it.hub.needsHistory(), false)
-  // A watcher that began too late needs nothing any more.
+  // A watcher that starts below the compacted revision does not hold back old versions.
   assert.ok(stream.create(spec('k', { startRevision: 2 })).ok)
   it.put('k')
   it.apply({ type: 'compact', request: { revision: 7, physical: false } })
   assert.equal(it.hub.needsHistory(), false)
 })
 
-test('ids that the client has chosen are left out', () => {
+test('assigned watch ids skip those chosen by the client', () => {
   const it = subject()
   const stream = it.hub.open(sinkInto([]))
   const ids = [0, 2, 0, 0, 7, 0].map((watchId) => {
@@ -210,7 +207,7 @@ test('the watches of one server are limited, on all streams together', () => {
   assert.equal(it.hub.stats().watchers, 0)
 })
 
-test('the pair before a change is the one from before its transaction, however large it is', () => {
+test('prev_kv is the pair from before the transaction, however large', () => {
   const it = subject()
   const large = 'x'.repeat(20_000)
   const before: (string | undefined)[] = []
@@ -240,13 +237,13 @@ test('the pair before a change is the one from before its transaction, however l
   assert.deepEqual(before, [undefined, large, 'small', large, undefined, 'new', 'new'])
 })
 
-test('the hub asks for a turn whenever a stream has something to hear, and each question is answered once', () => {
+test('the hub schedules a turn whenever a stream has output, and answers each progress request once', () => {
   const it = subject()
   const told: string[] = []
   let takes = true
   const sink = sinkInto(told)
   const stream = it.hub.open({ ...sink, onEvents: (...events) => sink.onEvents(...events) && takes })
-  /** Returns what the turns tell that the step asks for. */
+  /** Runs the step and returns what the turns that it schedules deliver. */
   const after = (step: () => unknown): readonly string[] => {
     it.wakes = 0
     step()
@@ -267,7 +264,7 @@ test('the hub asks for a turn whenever a stream has something to hear, and each 
   for (let i = 0; i < 2; i++) {
     it.put('a')
     it.hub.turn()
-    // The sink may still hold a part of what it was given.
+    // The sink may still have accepted events to flush.
     assert.equal(stream.isSynced(0), false)
   }
   assert.deepEqual([after(() => stream.whenSynced()), stream.isSynced(0)], [['0:a@3'], false])

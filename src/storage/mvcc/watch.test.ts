@@ -1,8 +1,8 @@
 /**
- * The watch hub against a model that keeps every event: random writes, compactions, watchers of all kinds over streams
- * that stop reading and go on, and states that take the store's place. And the bounds of a turn.
+ * Model-based test of the watch hub: random writes, compactions, watchers, backpressure and snapshot installs. Also
+ * checks the per-turn limits.
  *
- * SKEIN_SEEDS scales the number of runs; a failure prints the line that reproduces it, and the shortest sequence.
+ * SKEIN_SEEDS scales the number of runs; a failure prints a reproduction line and the shrunk sequence.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -52,7 +52,7 @@ class Subject {
     assert.ok(this.apply({ type: 'put', request: putOf(key, value) }))
   }
 
-  /** As after a received snapshot. */
+  /** Simulates a snapshot install. */
   replace(): void {
     this.store = this.#open()
     this.hub.replaced(this.store)
@@ -154,7 +154,7 @@ type Watched = {
 
 class Run {
   readonly #subject = new Subject()
-  /** By revision: its events, by key. */
+  /** Events indexed by revision, in key order. */
   readonly #events: Told[][] = [[], []]
   readonly #live = new Map<string, string>()
   readonly #watched: Watched[] = []
@@ -169,7 +169,7 @@ class Run {
         onEvents: (id, events, revision) => this.#told(at, id, events, revision),
         onCompacted: (id, compacted) => {
           const watched = this.#find(at, id)
-          // Whatever it was told before; the next revision must really be gone.
+          // A compacted error is valid only if the watcher's next revision really is compacted.
           const next = Math.max(watched.from, (watched.told.at(-1)?.main ?? 0) + 1)
           assert.ok(next < compacted, `told that ${next} is compacted at ${compacted}`)
           assert.equal(compacted, this.#subject.store.compactedRevision)
@@ -209,12 +209,12 @@ class Run {
         prev: prevKv === undefined ? undefined : text(prevKv.value),
       })
     }
-    // Up to this revision it has been told everything, whole revisions.
+    // The watcher must have received all complete revisions up to this one.
     this.#complete(watched, revision)
     return !this.#blocked[at]
   }
 
-  /** It has been told exactly what there is for it up to `through`. */
+  /** Asserts that the watcher received exactly its events up to revision `through`. */
   #complete(watched: Watched, through: number = this.#subject.store.revision): void {
     if (watched.over !== undefined) return
     const { noPut, noDelete, key: start, rangeEnd } = watched.spec
@@ -230,7 +230,7 @@ class Run {
     assert.equal(watched.told.length, expected.length)
     for (const [i, event] of expected.entries()) {
       const told = watched.told[i] as Told
-      // At or below the compacted revision what was before may be gone.
+      // At or below the compacted revision, `prev_kv` may be unavailable.
       const prev = event.main <= compactedRevision && told.prev === undefined ? undefined : event.prev
       assert.deepEqual(told, { ...event, prev })
     }
@@ -342,7 +342,7 @@ class Run {
   }
 }
 
-test('every watcher is told all that happened, once, in order and whole, or that it is compacted', () => {
+test('every watcher gets all events once, in order and in whole revisions, or a compacted error', () => {
   const property = fc.property(fc.array(action, { minLength: 1, maxLength: 80, size: 'max' }), (actions) => {
     const run = new Run()
     for (const each of actions) run.act(each)
@@ -368,11 +368,11 @@ function listen(subject: Subject, heard: Heard[], takes: () => boolean = () => t
   })
 }
 
-test('what a received state has beyond the one before is told from its history', () => {
+test('changes skipped by a snapshot install are delivered from history', () => {
   const subject = new Subject()
   const heard: Heard[] = []
   assert.ok(listen(subject, heard).create(spec('k')).ok)
-  // Somebody else's store: this hub hears nothing of what it writes.
+  // A separate store on the same engine, whose writes the hub does not see.
   const ahead = openStore(subject.engine, SPACE, { onWritten() {} })
   assert.ok(ahead.apply({ type: 'put', request: putOf('k', '1') }, subject.engine.writer).ok)
   subject.replace()
@@ -383,7 +383,7 @@ test('what a received state has beyond the one before is told from its history',
   )
 })
 
-test('who is behind has not been told everything, and hears no progress', () => {
+test('an unsynced watcher gets no progress notification', () => {
   const subject = new Subject()
   subject.put('k', '1')
   const stream = listen(subject, [])
@@ -394,7 +394,7 @@ test('who is behind has not been told everything, and hears no progress', () => 
   assert.equal(stream.isSynced(created.value), true)
 })
 
-test('history is told in slices, however much there is', () => {
+test('history of any size is delivered in time slices', () => {
   const subject = new Subject()
   const many = MAX_CHANGES_PER_SLICE * 3 + 10
   for (let i = 0; i < many; i++) subject.put(`k${i % 7}`, String(i))
@@ -411,7 +411,7 @@ test('history is told in slices, however much there is', () => {
   assert.deepEqual([heard[0]?.revision, heard[3]?.revision], [MAX_CHANGES_PER_SLICE + 1, many + 1])
 })
 
-test('a slice ends after about a megabyte; a revision is never cut', () => {
+test('a slice ends after about a megabyte and never splits a revision', () => {
   const subject = new Subject()
   const value = 'x'.repeat(300_000)
   const puts = (n: number): RequestOp[] =>
@@ -428,7 +428,7 @@ test('a slice ends after about a megabyte; a revision is never cut', () => {
   assert.ok((heard[0] as Heard).bytes < MAX_SLICE_BYTES * 2)
 })
 
-test('a burst of writes in one turn is read again rather than kept, and told whole', () => {
+test('a burst of writes is re-read from history rather than buffered, and delivered completely', () => {
   const subject = new Subject()
   const heard: Heard[] = []
   assert.ok(listen(subject, heard).create(spec('k', { rangeEnd: utf8('l') })).ok)
@@ -461,7 +461,7 @@ test('an event is encoded once for all its watchers', () => {
   assert.equal(new Set(seen).size, 1)
 })
 
-test('a stream that takes nothing holds nothing, and does not hold up the others', () => {
+test('a blocked stream buffers nothing and does not delay other streams', () => {
   const subject = new Subject()
   const [slow, quick]: [Heard[], Heard[]] = [[], []]
   let takes = false
@@ -482,7 +482,7 @@ test('a stream that takes nothing holds nothing, and does not hold up the others
   assert.equal(subject.hub.stats().behind, 0)
 })
 
-test('the refusals of etcd: an empty range, an id that is taken', () => {
+test('an empty range and a duplicate watch id are rejected as in etcd', () => {
   const subject = new Subject()
   const on = listen(subject, [])
   const messages = [
@@ -497,7 +497,7 @@ test('the refusals of etcd: an empty range, an id that is taken', () => {
   ])
 })
 
-test('a key that one transaction deletes and puts: the deletion tells what was there, the new key has nothing before it', () => {
+test('when one transaction deletes and puts a key, only the delete event has prev_kv', () => {
   const subject = new Subject()
   subject.put('k', 'old')
   const told: WatchedEvent[][] = []
@@ -516,7 +516,7 @@ test('a key that one transaction deletes and puts: the deletion tells what was t
   ]
   assert.ok(subject.apply({ type: 'txn', request: { compare: [], success, failure: [] } }))
   subject.drain()
-  // Once from history as well.
+  // Also check delivery from history.
   assert.ok(on.create(spec('k', { startRevision: 3 })).ok)
   subject.drain()
   assert.equal(told.length, 2)
@@ -531,7 +531,7 @@ test('a key that one transaction deletes and puts: the deletion tells what was t
   }
 })
 
-test('watchers that compaction has ended do not count, and their ids are free once they are cancelled', () => {
+test('compacted watchers do not count, and their ids are freed on cancel', () => {
   const subject = new Subject()
   for (const value of ['1', '2', '3']) subject.put('k', value)
   assert.ok(subject.apply({ type: 'compact', request: { revision: 4, physical: true } }))
@@ -553,11 +553,11 @@ test('watchers that compaction has ended do not count, and their ids are free on
   assert.equal(subject.hub.stats().watchers, 0)
 })
 
-test('a burst and a compaction right after it end no watch that was told everything before', () => {
+test('a burst followed by a compaction does not cancel a synced watch', () => {
   const subject = new Subject()
   const [quiet, late]: [Heard[], number[]] = [[], []]
   assert.ok(listen(subject, quiet).create(spec('q')).ok)
-  // So many changes in one turn are read from history.
+  // A burst of this size is delivered from history.
   for (let i = 0; i < MAX_CHANGES_PER_SLICE * 3; i++) subject.put('k', String(i))
   assert.equal(subject.hub.needsHistory(), false)
   subject.apply({ type: 'compact', request: { revision: subject.store.revision, physical: false } })

@@ -3,7 +3,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const TAKEN = {
   file: 'src/storage/mvcc/take.test.ts',
-  name: 'servers hand out the jobs that a model without an index would',
+  name: 'take claims the same jobs as a model without an index',
 }
 
 export const QUEUE_MUTANTS: readonly Mutant[] = [
@@ -57,7 +57,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/replication/replica/time.test.ts',
-      name: 'time goes on without clocks, and after a leader that was ahead it runs at half speed until they have caught up',
+      name: 'time advances without clocks, and at half speed after a leader that ran ahead',
     },
   },
   {

@@ -48,7 +48,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/replication/replica/proposals/proposals.test.ts',
-      name: 'a refusal is passed on only where no other attempt can take effect',
+      name: 'a rejection is returned only if no other attempt can take effect',
     },
   },
   {
@@ -76,7 +76,10 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replacement: 'entry.open < 1e9\n              ? error\n              : failure(',
       },
     ],
-    test: { file: 'src/replication/replica/proposals/proposals.test.ts', name: 'closing tells sent from unsent' },
+    test: {
+      file: 'src/replication/replica/proposals/proposals.test.ts',
+      name: 'closing distinguishes sent from unsent proposals',
+    },
   },
   {
     name: 'snapshot-loses-pairs',
@@ -134,7 +137,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/replication/replica/leases/lease-terms.test.ts',
-      name: 'an expiry or a checkpoint of another term has no effect, one of the leader’s own has',
+      name: 'an expiry or checkpoint takes effect only in its proposer’s term',
     },
   },
   {
@@ -184,7 +187,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/replication/replica/leases/lessor.test.ts',
-      name: 'renewed, it lasts from then on; expired, it is renewed no more, whether its revocation is under way or not',
+      name: 'a renewal restarts the TTL, and an expired lease cannot be renewed',
     },
   },
   {

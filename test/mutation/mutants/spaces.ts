@@ -22,7 +22,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       ...CATALOGUE,
-      name: 'a deletion that arrives late leaves a space alone that was made under the same name since',
+      name: 'a late deletion does not affect a space re-created under the same name',
     },
   },
   {
@@ -35,7 +35,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
         replacement: '',
       },
     ],
-    test: { ...CATALOGUE, name: 'a placement counts only if it follows from the one that there is' },
+    test: { ...CATALOGUE, name: 'a placement change is accepted only as a valid transition from the current one' },
   },
   {
     name: 'server-leaves-if-others-answer',
@@ -49,7 +49,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
           'copies.some((copy) => copy.server === server) && copies.filter((copy) => copy.server !== server && healthOf(raft.status()).isActive(copy.server)).length <= copies.length / 2)',
       },
     ],
-    test: { ...LEAVING, name: 'copies move while a server is replaced, and their space keeps its majority' },
+    test: { ...LEAVING, name: 'a space whose replicas move during a server replacement keeps its quorum' },
   },
   {
     name: 'replaced-server-leaves-with-copies',
@@ -69,7 +69,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
         replacement: 'new Set([...voters, ...learners, ...learnersNext, ...membersOf(raft.status().config)])',
       },
     ],
-    test: { ...LEAVING, name: 'a space is made while a server is replaced, and keeps its majority' },
+    test: { ...LEAVING, name: 'a space created during a server replacement keeps its quorum' },
   },
   {
     name: 'server-leaves-before-new-space-is-known',
@@ -81,7 +81,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
         replacement: 'applier.appliedTerm >= 0 && lastCatalogueIndex >= 0',
       },
     ],
-    test: { ...LEAVING, name: 'a space is made while a server is replaced, and keeps its majority' },
+    test: { ...LEAVING, name: 'a space created during a server replacement keeps its quorum' },
   },
   {
     name: 'space-copy-takes-place-of-earlier',

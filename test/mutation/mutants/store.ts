@@ -109,7 +109,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     edits: [{ file: HUB, text: 'hub.store = next\n      allFallBehind(hub)', replacement: 'hub.store = next' }],
     test: {
       file: 'src/storage/mvcc/watch.test.ts',
-      name: 'what a received state has beyond the one before is told from its history',
+      name: 'changes skipped by a snapshot install are delivered from history',
     },
   },
   {
@@ -138,14 +138,14 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/storage/mvcc/watch.test.ts',
-      name: 'who is behind has not been told everything, and hears no progress',
+      name: 'an unsynced watcher gets no progress notification',
     },
   },
   {
     name: 'watch-twice-at-the-seam',
     mistake: 'a watcher that has caught up is told the last slice again',
     edits: [{ file: DELIVERY, text: 'watcher.next = through + 1', replacement: 'watcher.next = through' }],
-    test: { file: 'src/storage/mvcc/watch.test.ts', name: 'history is told in slices, however much there is' },
+    test: { file: 'src/storage/mvcc/watch.test.ts', name: 'history of any size is delivered in time slices' },
   },
   {
     name: 'prev-kv-of-now',

@@ -8,11 +8,11 @@ const PARTS = {
 
 const CUT = {
   file: 'src/replication/replica/spaces/cuts.test.ts',
-  name: 'the heir ends with what the giver had, whatever is written, repeated or restarted meanwhile',
+  name: 'the child ends up with the parent’s data despite writes, duplicates and restarts',
 } as const
 const CUT_ENDS = {
   file: 'src/replication/replica/spaces/cuts.test.ts',
-  name: 'of a cut that is given up and one that gives, the first in the log counts',
+  name: 'of an abort and a cutover, the first in the log wins',
 } as const
 
 const PAUSES = 'src/cluster/spaces/parts/growth-pauses.test.ts'
@@ -264,7 +264,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
         replacement: 'if (end !== undefined && end.share > 1)',
       },
     ],
-    test: { file: CHOICE, name: 'a part is cut at its end if most new keys come there' },
+    test: { file: CHOICE, name: 'a shard is split near its end if most new keys are appended there' },
   },
   {
     name: 'load-cut-follows-writes',
@@ -278,7 +278,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: CHOICE,
-      name: 'a part is not cut for its writes if one folder has most of them, or if they move on through the keys',
+      name: 'a shard is not split for load if one partition key dominates or the hot spot moves',
     },
   },
   {

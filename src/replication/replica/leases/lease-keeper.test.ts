@@ -128,7 +128,7 @@ describe('lease keeper', () => {
     assert.deepEqual(secondsOf(at.ask(2n, true).answers), [])
   })
 
-  test('whoever does not lead, or no more, is asked again, and answers nobody', () => {
+  test('a non-leader answers no lease request, and the request is retried', () => {
     const at = rig()
     at.grant(1n, 10)
     at.keeper.turn(TERM)
@@ -150,7 +150,7 @@ describe('lease keeper', () => {
     assert.deepEqual(secondsOf(answers), [9_000])
   })
 
-  test('asked by another member: answered together, refused where leadership is not confirmed', () => {
+  test('forwarded requests are answered in one frame, or rejected if leadership is not confirmed', () => {
     const at = rig()
     at.grant(1n, 10)
     at.keeper.turn(TERM)
@@ -185,7 +185,7 @@ describe('lease keeper', () => {
     assert.equal(at.store.leases.count, 0)
   })
 
-  test('who asks again and again about a lease that cannot be revoked is not remembered each time', () => {
+  test('repeated keep-alives for a lease that cannot be revoked use bounded memory', () => {
     const at = rig()
     at.grant(1n, 10)
     at.keeper.turn(TERM)
@@ -202,7 +202,7 @@ describe('lease keeper', () => {
     assert.deepEqual(told(), Array(MAX_WAITING).fill('unknown'))
   })
 
-  test('a revocation that came to nothing is proposed again', () => {
+  test('a failed revocation is proposed again', () => {
     const at = rig()
     at.grant(1n, 10)
     at.keeper.turn(TERM)
@@ -216,7 +216,7 @@ describe('lease keeper', () => {
     assert.equal(at.proposals.length, 1)
   })
 
-  test('a keep-alive of a lease of which the log says that less is left waits until the log says so no more', () => {
+  test('a keep-alive of a checkpointed lease waits until the checkpoint is cleared', () => {
     const at = rig()
     at.grant(1n, 3_600)
     at.keeper.turn(TERM)
@@ -238,7 +238,7 @@ describe('lease keeper', () => {
     assert.deepEqual(at.proposals, [])
   })
 
-  test('what was left of a lease is not forgotten before the log has been told of it: the two could change places', () => {
+  test('a checkpoint is not cleared while it is in flight, since the two could be reordered', () => {
     const at = rig()
     at.grant(1n, 3_600)
     at.keeper.turn(TERM)
@@ -254,7 +254,7 @@ describe('lease keeper', () => {
     assert.deepEqual([answers.length, at.store.leases.get(1n)?.remaining], [1, 0])
   })
 
-  test('100,000 leases that end together: no turn takes in, looks at, or proposes more than a bounded part', () => {
+  test('100,000 leases expiring together cause bounded work per turn', () => {
     const at = rig()
     const COUNT = 100_000
     for (let id = 1; id <= COUNT; id++) at.grant(BigInt(id), 60, id % 1_000 === 0 ? [`k${id}`] : [])

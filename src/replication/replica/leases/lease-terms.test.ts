@@ -1,4 +1,4 @@
-/** A replica leads a group of one. What a leader says about leases is valid only in its own term. */
+/** In a single-member group: a leader's lease entries are valid only in its own term. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, memberId, type Result, spaceId, term } from '../../../platform/base/index.ts'
@@ -92,7 +92,7 @@ function leading(): { readonly replica: Replica; readonly say: (kind: CommandKin
   }
 }
 
-test('an expiry or a checkpoint of another term has no effect, one of the leader’s own has', () => {
+test('an expiry or checkpoint takes effect only in its proposer’s term', () => {
   const { replica, say } = leading()
   const { leases } = replica.store
   assert.equal(say('leaseGrant', encodeLeaseGrantRequest({ id: 5n, ttl: 600n })), 'ok')

@@ -23,7 +23,7 @@ const checkpoints = (lessor: Lessor, nowMs: number): readonly unknown[] =>
   lessor.takeCheckpoints(nowMs, 100, () => false, 1_000)
 
 describe('lessor', () => {
-  test('a lease expires at its time and is named once', () => {
+  test('a lease expires on time and is returned once', () => {
     const lessor = createLessor(EXTEND_MS)
     granted(lessor, 1n, 10, 0)
     granted(lessor, 2n, 5, 0)
@@ -34,7 +34,7 @@ describe('lessor', () => {
     assert.deepEqual(expired(lessor, 30_000), [])
   })
 
-  test('a lease that was there before is given an election timeout more, of what was left at its last checkpoint', () => {
+  test('a loaded lease gets its checkpointed TTL plus an election timeout', () => {
     const lessor = createLessor(EXTEND_MS)
     lessor.add(lease(1n, 10), 100)
     lessor.add(lease(2n, 600, 30), 100)
@@ -44,7 +44,7 @@ describe('lessor', () => {
     assert.equal(lessor.find(2n)?.expiryMs, 31_100)
   })
 
-  test('renewed, it lasts from then on; expired, it is renewed no more, whether its revocation is under way or not', () => {
+  test('a renewal restarts the TTL, and an expired lease cannot be renewed', () => {
     const lessor = createLessor(EXTEND_MS)
     granted(lessor, 1n, 10, 0)
     assert.equal(lessor.renew(1n, 9_999), 'renewed')
@@ -60,7 +60,7 @@ describe('lessor', () => {
     assert.deepEqual([lessor.size(), expired(lessor, 99_999)], [0, []])
   })
 
-  test('a renewal may bring the end nearer: that of a lease that was extended', () => {
+  test('renewing a lease that was extended on election can shorten it', () => {
     const lessor = createLessor(60_000)
     lessor.add(lease(1n, 10), 0)
     assert.equal(lessor.renew(1n, 1_000), 'renewed')
@@ -68,7 +68,7 @@ describe('lessor', () => {
     assert.deepEqual(expired(lessor, 99_000), [])
   })
 
-  test('looks are counted, of those that were renewed as well', () => {
+  test('the scan budget also counts renewed leases', () => {
     const lessor = createLessor(EXTEND_MS)
     for (let id = 1n; id <= 100n; id++) granted(lessor, id, 10, 0)
     for (let id = 1n; id <= 100n; id++) lessor.renew(id, 5_000)
@@ -81,7 +81,7 @@ describe('lessor', () => {
     assert.equal(expired(lessor, 15_000, 40).length, 40)
   })
 
-  test('the log is told what is left of a long lease that nobody renews, and must forget it before one is renewed', () => {
+  test('an idle long lease is checkpointed, and the checkpoint must be cleared before a renewal', () => {
     const lessor = createLessor(EXTEND_MS)
     granted(lessor, 1n, 600, 0)
     granted(lessor, 2n, 600, 0)
@@ -101,7 +101,7 @@ describe('lessor', () => {
     assert.deepEqual(checkpoints(lessor, 900_000), [{ id: 1n, remaining: 14 }])
   })
 
-  test('one whose forgetting is under way is not checkpointed', () => {
+  test('a lease whose checkpoint is being cleared is not checkpointed', () => {
     const lessor = createLessor(EXTEND_MS)
     granted(lessor, 1n, 3_600, 0)
     assert.deepEqual(
@@ -111,7 +111,7 @@ describe('lessor', () => {
     assert.equal(lessor.renew(1n, CHECKPOINT_INTERVAL_MS), 'renewed')
   })
 
-  test('random lives: nobody is named before the model says so, and everybody at last', () => {
+  test('under random operations no lease expires early, and all expire eventually', () => {
     type Step = { readonly type: 'grant' | 'renew' | 'revoke' | 'pass'; readonly id: bigint; readonly n: number }
     const step: fc.Arbitrary<Step> = fc.record({
       type: fc.constantFrom('grant', 'renew', 'renew', 'revoke', 'pass', 'pass'),

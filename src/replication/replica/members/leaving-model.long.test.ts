@@ -1,4 +1,4 @@
-/** The whole search of the model: no state is bad, and from each one the replaced server can still leave. */
+/** Exhaustive model check: no group loses its quorum, and the replaced server can always leave. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LEVELS } from '../../../platform/base/index.ts'

@@ -24,7 +24,7 @@ const recordOf = (name: string, more: Partial<MemberRecord> = {}): MemberRecord 
   ...more,
 })
 
-test('whoever has yet to take a place is not replaced: the member whose place it is would stay for ever', () => {
+test('a pending replacement cannot itself be replaced', () => {
   const config = {
     voters: [ONE, TWO, THREE],
     votersOutgoing: [],
@@ -60,7 +60,7 @@ test('whoever has yet to take a place is not replaced: the member whose place it
 
 const IDS = [ONE, TWO, THREE]
 
-/** A cluster in which THREE is silent, and HEIR has caught up and is to take its place. */
+/** A cluster in which `THREE` is unresponsive and its replacement `HEIR` has caught up. */
 function givingWay(more: {
   readonly voters?: readonly MemberId[]
   readonly learners?: readonly MemberId[]
@@ -90,7 +90,7 @@ function givingWay(more: {
 }
 const OLDER = LEVELS.leaves - 1
 
-test('a replaced member without copies leaves in the step in which its successor gets the vote', () => {
+test('a replaced member without replicas leaves in the step that promotes its successor', () => {
   for (const level of [OLDER, LEVELS.leaves]) {
     const state = givingWay({ isHeld: false, level })
     assert.deepEqual(nextMemberStep(...state), { type: 'propose', change: { type: 'promote', id: HEIR } })
@@ -101,7 +101,7 @@ test('a replaced member without copies leaves in the step in which its successor
   }
 })
 
-test('a replaced member with copies gives its vote away at once, and stays', () => {
+test('a replaced member with replicas gives up its vote at once but stays a member', () => {
   const state = givingWay({})
   assert.deepEqual(nextMemberStep(...state), { type: 'propose', change: { type: 'promote', id: HEIR } })
   const next = { voters: [ONE, TWO, HEIR], learners: [THREE] }
@@ -110,7 +110,7 @@ test('a replaced member with copies gives its vote away at once, and stays', () 
   assert.deepEqual(nextMemberStep(...givingWay({ level: OLDER })), { type: 'takeVote', change: next })
 })
 
-test('before the upgrade is finished, the successor stays in the place of the other until that one has left', () => {
+test('before the upgrade is finished, the successor stays joining until the replaced member has left', () => {
   const after = { voters: [ONE, TWO, HEIR], learners: [THREE], level: OLDER }
   const held = givingWay(after)
   assert.equal(nextMemberStep(...held), undefined)
@@ -123,7 +123,7 @@ test('before the upgrade is finished, the successor stays in the place of the ot
   }
   const promote = { type: 'propose', change: { type: 'promote', id: HEIR } }
   assert.deepEqual(nextMemberStep(...givingWay({ ...after, isHeld: false })), promote)
-  // The next level writes down what the successor's record has said until now.
+  // After the feature level is raised, the leaving member gets its own `leaves` mark.
   const raised = givingWay({ ...after, level: LEVELS.leaves })
   assert.deepEqual(nextMemberStep(...raised), promote)
   assert.deepEqual(planChange({ type: 'promote', id: HEIR }, ...raised), {
@@ -141,7 +141,7 @@ const LEFT = {
   ]),
 }
 
-test('a member that leaves is removed once nothing is on it, and never votes again', () => {
+test('a leaving member is removed once drained, and never votes again', () => {
   assert.equal(nextMemberStep(...givingWay(LEFT)), undefined)
   const remove = { type: 'propose', change: { type: 'remove', id: THREE } }
   assert.deepEqual(nextMemberStep(...givingWay({ ...LEFT, isHeld: false })), remove)
@@ -149,17 +149,17 @@ test('a member that leaves is removed once nothing is on it, and never votes aga
   assert.ok(!promoted.ok && promoted.error.code === 'config-change-refused')
 })
 
-test('a successor can be replaced or removed while the member before it still leaves', () => {
+test('a successor can be replaced or removed while its predecessor is still leaving', () => {
   const next = { type: 'add', id: NEXT, peerUrls: ['http://h:3'], isLearner: false } as const
   assert.ok(planChange({ ...next, replaces: HEIR }, ...givingWay(LEFT)).ok)
   assert.ok(planChange({ type: 'remove', id: HEIR }, ...givingWay(LEFT)).ok)
   const again = planChange({ ...next, replaces: THREE }, ...givingWay(LEFT))
   assert.ok(!again.ok && again.error.code === 'member-exists')
-  // A learner that joins now is the only one, because a member that leaves is none.
+  // A leaving member does not count towards the learner limit.
   assert.ok(planChange({ ...next, isLearner: true, replaces: undefined }, ...givingWay(LEFT)).ok)
 })
 
-test('the only voter keeps its vote until its copies have moved', () => {
+test('a sole voter keeps its vote until its replicas have moved', () => {
   const records = new Map([
     [THREE, recordOf('S3')],
     [HEIR, recordOf('S4', { joining: true, replaces: THREE })],

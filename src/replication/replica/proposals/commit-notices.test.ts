@@ -33,7 +33,7 @@ function createScene(): Scene {
   }
 }
 
-test('a notice waits for an append that takes its place, and not for long', () => {
+test('a commit notice waits briefly for an append that supersedes it', () => {
   const { notices, sent, pass, tell } = createScene()
   tell(5)
   assert.deepEqual(sent, [])
@@ -55,7 +55,7 @@ test('a notice waits for an append that takes its place, and not for long', () =
   assert.deepEqual(sent, ['3:5', '2:7', '3:7'])
 })
 
-test('a follower whose clients wait is told at once, until it has been quiet for a while', () => {
+test('a follower with waiting clients is notified at once, until it has been idle for a while', () => {
   const { notices, sent, pass, tell } = createScene()
   notices.hurry(B, 50)
   tell(5)

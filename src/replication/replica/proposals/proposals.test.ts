@@ -34,7 +34,7 @@ function send(proposals: ReturnType<typeof createProposals>): number[] {
   })
 }
 
-test('a proposal waits once per leader, and is answered once', () => {
+test('a proposal is sent once per leader and answered once', () => {
   const { proposals, seen, add } = start()
   const sequence = add()
   assert.deepEqual(send(proposals), [sequence])
@@ -46,7 +46,7 @@ test('a proposal waits once per leader, and is answered once', () => {
   assert.deepEqual(seen, ['1 ok'])
 })
 
-test('a refusal is passed on only where no other attempt can take effect', () => {
+test('a rejection is returned only if no other attempt can take effect', () => {
   const { proposals, seen, add } = start()
   const first = add()
   send(proposals)
@@ -62,7 +62,7 @@ test('a refusal is passed on only where no other attempt can take effect', () =>
   assert.deepEqual(seen, ['1 too-many-requests', '2 timed-out'])
 })
 
-test('refused by both leaders that were asked: certain, in whichever order the refusals come', () => {
+test('rejection by both leaders is final, in either order', () => {
   const { proposals, seen, add } = start()
   const sequence = add()
   send(proposals)
@@ -77,7 +77,7 @@ test('refused by both leaders that were asked: certain, in whichever order the r
   assert.deepEqual(seen, ['1 disk-full'])
 })
 
-test('a member that refuses is asked again only after the pause, and then in order', () => {
+test('rejected proposals are retried only after the pause, in order', () => {
   const { proposals, add } = start()
   const [first, second] = [add(), add()]
   assert.deepEqual(send(proposals), [first, second])
@@ -104,7 +104,7 @@ test('what was never sent certainly has no effect; what was sent is unknown at i
   assert.deepEqual(seen, ['1 timed-out', '2 no-leader'])
 })
 
-test('closing tells sent from unsent', () => {
+test('closing distinguishes sent from unsent proposals', () => {
   const { proposals, seen, add } = start()
   add()
   send(proposals)

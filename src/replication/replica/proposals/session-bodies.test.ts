@@ -29,7 +29,7 @@ function table(): {
   }
 }
 
-test('answers of every size come back as they were, and one that is too large as a fact', () => {
+test('results of every size are returned intact, and an oversized one is recorded without its body', () => {
   const { apply, answer } = table()
   const sizes = [0, 1, 256, 257, MAX_RESULT_BYTES, MAX_RESULT_BYTES + 1]
   for (const [i, size] of sizes.entries()) apply('s', i + 1, size)
@@ -40,7 +40,7 @@ test('answers of every size come back as they were, and one that is too large as
   assert.equal(answer('s', 7), undefined)
 })
 
-test('large answers of a session are written once each, and go when they fall out', () => {
+test('large results are written once each and deleted on eviction', () => {
   const { engine, apply, answer } = table()
   for (let sequence = 1; sequence <= 3 * RESULTS_PER_SESSION; sequence++) apply('s', sequence, 10_000)
   const sizes = engine.pairs.map(({ value }) => value.length)
@@ -50,7 +50,7 @@ test('large answers of a session are written once each, and go when they fall ou
   assert.equal(answer('s', 2 * RESULTS_PER_SESSION + 1), 10_000)
 })
 
-test('a session that is forgotten leaves nothing behind but that', () => {
+test('an evicted session leaves only the eviction marker', () => {
   const { engine, apply, answer } = table()
   apply('first', 1, 1_000)
   for (let i = 1; i < MAX_SESSIONS; i++) apply(`s${i}`, 1, 0)
@@ -58,7 +58,7 @@ test('a session that is forgotten leaves nothing behind but that', () => {
   assert.equal(answer('first', 1), 1_000)
   apply('one more', 1, 0)
   assert.equal(answer('first', 1), undefined)
-  // Three records of the forgotten session are gone: the session, its last use and its body. Three new ones exist: the
-  // other session, its last use, and the note about the forgotten one.
+  // Three records of the evicted session go (session, LRU entry, body) and three appear (new session, its LRU entry,
+  // the eviction marker).
   assert.equal(engine.pairs.length, before - 3 + 3)
 })

@@ -35,7 +35,7 @@ function createTable(): {
 }
 
 describe('sessions', () => {
-  test('a request that comes again gets the first answer, whatever came between', () => {
+  test('a repeated request gets the first result, whatever came in between', () => {
     const table = createTable()
     assert.equal(table.apply('a', 2), 'new')
     assert.equal(table.apply('a', 1), 'new')
@@ -44,14 +44,14 @@ describe('sessions', () => {
     assert.equal(table.apply('a', 2), 'again at 1')
   })
 
-  test('another request under a number that is taken is refused, whoever came first', () => {
+  test('a different request with a used sequence number is rejected', () => {
     const table = createTable()
     assert.equal(table.apply('a', 1, undefined, 7), 'new')
     assert.equal(table.apply('a', 1, undefined, 8), 'session-stale')
     assert.equal(table.apply('a', 1, undefined, 7), 'again at 1')
   })
 
-  test('requests are told apart by their kind and bytes, but for what servers add', () => {
+  test('request fingerprints cover kind and body, except for server-amended bodies', () => {
     const [one, two] = [utf8('one'), utf8('two')]
     assert.equal(printOf({ kind: 'put', body: one }), printOf({ kind: 'put', body: utf8('one') }))
     assert.notEqual(printOf({ kind: 'put', body: one }), printOf({ kind: 'put', body: two }))
@@ -61,7 +61,7 @@ describe('sessions', () => {
       assert.equal(printOf({ kind, body: one }), printOf({ kind, body: two }))
   })
 
-  test('within a window of open requests every order of arrival is new once; what fell out of it is refused', () => {
+  test('requests within the window run once in any order; older ones are rejected', () => {
     const table = createTable()
     // The numbers arrive from the highest to the lowest of the window. A client never uses a wider range at once.
     for (let sequence = RESULTS_PER_SESSION; sequence >= 1; sequence--) assert.equal(table.apply('a', sequence), 'new')
@@ -72,30 +72,30 @@ describe('sessions', () => {
     assert.match(table.apply('a', 2), /^again/)
   })
 
-  test('an answer that is too large is remembered as a fact', () => {
+  test('an oversized result is recorded without its body', () => {
     const table = createTable()
     assert.equal(table.apply('a', 1, new Uint8Array(MAX_RESULT_BYTES + 1)), 'new')
     assert.equal(table.apply('a', 1), 'session-stale')
   })
 
-  test('a session that may have been forgotten is refused, and one opened since is new', () => {
+  test('a possibly evicted session is rejected, and one opened later is new', () => {
     const table = createTable()
     const old = sessionIdAfter(table.applied, 1n, utf8('old'))
     const idle = sessionIdAfter(table.applied, 1n, utf8('idle'))
     assert.equal(table.apply(old, 1), 'new')
-    // There are so many other sessions that the first one is forgotten.
+    // Open enough sessions to evict the first.
     for (let i = 0; i < MAX_SESSIONS; i++) table.apply(sessionIdAfter(table.applied, 1n, utf8(`n${i}`)), 1)
     // The repeated request must not take effect a second time.
     assert.equal(table.apply(old, 1), 'session-stale')
-    // This session was never used. The cluster cannot know that, so it refuses the request, and the client opens
-    // another session.
+    // This session was never used, but the cluster cannot know that: it rejects the request and the client opens a new
+    // one.
     assert.equal(table.apply(idle, 1), 'session-stale')
     const fresh = sessionIdAfter(table.applied, 1n, utf8('fresh'))
     assert.equal(table.apply(fresh, 1), 'new')
     assert.match(table.apply(fresh, 1), /^again/)
   })
 
-  test('without forgetting, an unknown session is new however old its id', () => {
+  test('without evictions, an unknown session is new however old its id', () => {
     const table = createTable()
     for (let i = 0; i < 100; i++) table.apply(`x${i}`, 1)
     assert.equal(table.apply(sessionIdAfter(0, 1n, utf8('late')), 1), 'new')

@@ -24,13 +24,13 @@ test('a proposal that reaches the log twice is admitted once', () => {
   assert.equal(windows.admit(origin(3)), false)
 })
 
-test('a proposal that its originator has given up is not admitted any more', () => {
+test('a proposal below its server’s completedBelow is no longer admitted', () => {
   const windows = createWindows()
   assert.equal(windows.admit(origin(9, 5)), true)
   assert.equal(windows.admit(origin(4)), false)
 })
 
-test('an earlier run of a server is over once a later one was seen', () => {
+test('proposals of an earlier incarnation are skipped once a later one is seen', () => {
   const windows = createWindows()
   assert.equal(windows.admit(origin(1, 0, 1n)), true)
   assert.equal(windows.admit(origin(1, 0, 2n)), true)

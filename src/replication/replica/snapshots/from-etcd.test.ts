@@ -110,7 +110,7 @@ test('the newest versions, the number of keys and the revision are those of the 
   fc.assert(property, { seed: SEED, numRuns: 100 })
 })
 
-test('leases, users, roles and compaction are taken over', () => {
+test('leases, users, roles and compaction are imported', () => {
   const big = (value: number): Uint8Array => encodeRevision({ main: value, sub: 0, isDeletion: false })
   const { summary, header, pairs } = converted(
     fileOf({
@@ -141,7 +141,7 @@ test('leases, users, roles and compaction are taken over', () => {
   )
 })
 
-test('what Skein cannot keep is refused with its name', () => {
+test('unsupported content is rejected by name', () => {
   const { pairs } = history([{ key: 'x'.repeat(1_901), value: '1' }])
   assert.throws(() => converted(fileOf({ key: pairs })), /1 versions? .*too long for Skein, first of "xxx/)
   assert.throws(() => converted(fileOf({ novel: [] })), { code: 'data-newer', message: /does not know "novel"/ })

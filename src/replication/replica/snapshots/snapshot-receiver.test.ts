@@ -1,4 +1,4 @@
-/** Gives a receiver streams that are cut off, mixed up, forged or too many. */
+/** Feeds a snapshot receiver truncated, reordered, invalid and concurrent streams. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, groupId, logIndex, memberId, spaceId, term, utf8 } from '../../../platform/base/index.ts'
@@ -136,7 +136,7 @@ function rig(): {
   }
 }
 
-test('a whole stream is offered once; what the core does not take is dropped at the end of the turn', () => {
+test('a complete stream is offered once, and dropped at the end of the turn if the core declines it', () => {
   const { receive, told, offered, open } = rig()
   receive(A, start(A, 1), chunk(1, 0, 'a', 'b'), chunk(1, 1, 'c'), end(1, 3))
   assert.deepEqual([told, offered, open()], [['2 1 accepted'], [10], 0])
@@ -144,7 +144,7 @@ test('a whole stream is offered once; what the core does not take is dropped at 
   assert.deepEqual(offered, [10])
 })
 
-test('a sender hears again how far the stream is once the control lane is back: what was told before may be lost', () => {
+test('progress is reported again after the control connection reconnects', () => {
   const { receive, progress, receiver, turn } = rig()
   receive(A, start(A, 1), chunk(1, 0, 'a'), chunk(1, 1, 'b'))
   assert.deepEqual(progress.splice(0), ['2 1 1', '2 1 2'])
@@ -185,7 +185,7 @@ for (const [what, ...frames] of UNSOUND) {
   })
 }
 
-test('a newer stream replaces an older one, whose rest counts for nothing', () => {
+test('a newer stream replaces an older one, whose remaining frames are ignored', () => {
   const { receive, told, offered, open } = rig()
   receive(A, start(A, 1), chunk(1, 0, 'a'))
   receive(B, start(B, 7, 20), chunk(7, 0, 'a'))
@@ -195,7 +195,7 @@ test('a newer stream replaces an older one, whose rest counts for nothing', () =
   assert.deepEqual([told, offered], [['3 7 accepted'], [20]])
 })
 
-test('a stream that does not go on is dropped, and one whose connection is lost at once', () => {
+test('a stalled stream is dropped after the timeout, a disconnected one at once', () => {
   const { receive, pass, open, turn, receiver } = rig()
   receive(A, start(A, 1))
   pass(TIMEOUT_MS - 10)
@@ -211,7 +211,7 @@ test('a stream that does not go on is dropped, and one whose connection is lost 
   assert.equal(open(), 0)
 })
 
-test('two whole ones in a turn: whichever the core takes is there, the other one is dropped', () => {
+test('of two complete snapshots in one turn, the one that the core declines is dropped', () => {
   for (const taken of [10, 20]) {
     const { receiver, turn, offered, open } = rig()
     turn(() => {
@@ -223,7 +223,7 @@ test('two whole ones in a turn: whichever the core takes is there, the other one
   }
 })
 
-test('while one is swapped in none begins, and then one may', () => {
+test('no stream starts while a snapshot is being installed', () => {
   const { receiver, receive, turn, told, open } = rig()
   turn(() => {
     for (const frame of [start(A, 1), chunk(1, 0, 'a'), end(1, 1)]) receiveSnapshot(receiver, A, frame)

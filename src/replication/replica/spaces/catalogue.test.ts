@@ -1,7 +1,4 @@
-/**
- * The catalogue of spaces as replicated state: the changes that it accepts and refuses, and its contents after a
- * restart.
- */
+/** The catalogue of spaces: which changes it accepts or rejects, and its contents after a restart. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, logIndex, type MemberId, memberId, type Result, spaceId, utf8 } from '../../../platform/base/index.ts'
@@ -15,7 +12,7 @@ import { openMemory } from '../../../storage/engine/memory.testkit.ts'
 const HOME = spaceId(1)
 const NO_USERS = { user: () => undefined, rootPasswordHash: () => undefined }
 
-/** Returns the number of the space that was created or deleted, or the code of the refusal. */
+/** Returns the number of the created or deleted space, or the error code. */
 function change(
   engine: Engine,
   catalogue: Catalogue,
@@ -43,7 +40,7 @@ const create = (name: string): Extract<SpaceChange, { type: 'create' }> => {
 
 const remove = (name: string, number: number): SpaceChange => ({ type: 'delete', name, number: groupId(number) })
 
-test('a deletion that arrives late leaves a space alone that was made under the same name since', () => {
+test('a late deletion does not affect a space re-created under the same name', () => {
   const engine = openMemory()
   const catalogue = openCatalogue(engine, HOME)
   assert.equal(change(engine, catalogue, create('orders')), 2)
@@ -73,7 +70,7 @@ test('a space that is deleted and made again has another number, also after a re
   )
 })
 
-test('a name that is taken is refused, and changes nothing', () => {
+test('a duplicate name is rejected without effect', () => {
   const engine = openMemory()
   const catalogue = openCatalogue(engine, HOME)
   change(engine, catalogue, create('orders'))
@@ -83,7 +80,7 @@ test('a name that is taken is refused, and changes nothing', () => {
   assert.equal(catalogue.spaces, before)
 })
 
-test('a placement counts only if it follows from the one that there is', () => {
+test('a placement change is accepted only as a valid transition from the current one', () => {
   const engine = openMemory()
   let catalogue = openCatalogue(engine, HOME)
   change(engine, catalogue, create('orders'))
@@ -106,7 +103,7 @@ test('a placement counts only if it follows from the one that there is', () => {
   assert.deepEqual(catalogue.spaces, before)
 })
 
-test('the zone that leads a space is known after a restart, until any will do, and does not disturb a placement', () => {
+test('the preferred leader zone survives a restart until cleared, and does not disturb placement', () => {
   const engine = openMemory()
   let catalogue = openCatalogue(engine, HOME)
   change(engine, catalogue, create('orders'))
@@ -122,7 +119,7 @@ test('the zone that leads a space is known after a restart, until any will do, a
   assert.equal(change(engine, catalogue, { type: 'lead', number: groupId(9), zone: 'eu-1a' }), 'space-unknown')
 })
 
-test('servers that are drained are known after a restart, until it is taken back', () => {
+test('drained servers survive a restart until the drain is cancelled', () => {
   const engine = openMemory()
   const drain = (server: bigint, isDrained: boolean): readonly MemberId[] => {
     const wanted = { type: 'drain', server: memberId(server), isDrained } as const
@@ -142,7 +139,7 @@ test('names are DNS labels', () => {
   for (const name of ['', '-a', 'a-', 'Orders', 'a.b', 'a_b', 'ä', 'x'.repeat(64)]) assert.ok(!isTaken(name), name)
 })
 
-test('who may use an available space is known after a restart, until the space or the user is deleted', () => {
+test('permissions on an available space survive a restart until the space or user is deleted', () => {
   const engine = openMemory()
   let catalogue = openCatalogue(engine, HOME)
   const users = { ...NO_USERS, user: (name: string) => (name === 'eve' ? undefined : userRecord(name)) }
@@ -174,7 +171,7 @@ test('who may use an available space is known after a restart, until the space o
   }
 })
 
-test('a user keeps its number after a restart, and nobody gets it again', () => {
+test('a user’s number survives a restart and is never reused', () => {
   const engine = openMemory()
   let catalogue = openCatalogue(engine, HOME)
   const users = { ...NO_USERS, user: (name: string) => (name === 'eve' ? undefined : userRecord(name)) }
@@ -198,7 +195,7 @@ test('a user keeps its number after a restart, and nobody gets it again', () => 
 
 const userRecord = (name: string): UserRecord => ({ name, passwordHash: '', passwordRevision: 1, roles: [] })
 
-test('no more than eight parts are cut at once', () => {
+test('at most eight shards are split at once', () => {
   const engine = openMemory()
   const catalogue = openCatalogue(engine, HOME)
   const { copies } = create('users')

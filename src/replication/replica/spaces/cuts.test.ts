@@ -1,7 +1,4 @@
-/**
- * A part hands keys to another one while it is written, through stores alone: random writes, repeated entries
- * and restarts.
- */
+/** Shard splits at the store level, under random writes, duplicate entries and restarts. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -30,7 +27,7 @@ const ALL = new Uint8Array([0])
 type Part = CutState & { readonly engine: SortedEngine }
 
 function opened(engine: SortedEngine): Part {
-  // With so few pairs at once a cut has several pages.
+  // A small batch size, so that a split spans several pages.
   const store = openStore(engine, SPACE, { maxPairsHanded: 2 })
   const cuts = loadCuts(engine, { space: SPACE })
   resumeDiscards(cuts, store)
@@ -43,7 +40,7 @@ function begun(start: Uint8Array): Part {
   return opened(engine)
 }
 
-/** Carries an entry out as it comes from the log. */
+/** Applies a split entry as if it came from the log. */
 function log(part: Part, entry: CutEntry): void {
   const decoded = decodeCutEntry(encodeCutEntry(entry))
   assert.ok(decoded.ok)
@@ -77,7 +74,7 @@ const action: fc.Arbitrary<Action> = fc.oneof(
   { weight: 8, arbitrary: fc.constantFrom(...ENTRIES).map((type) => ({ type })) },
 )
 
-/** Writes as a client does. Returns false if the part does not have the key. */
+/** Writes as a client would. Returns false if the shard does not own the key. */
 function write(part: Part, type: 'put' | 'delete', key: string, value: string): boolean {
   const { bounds, cuts, store, engine } = part
   assert.ok(bounds)
@@ -91,12 +88,12 @@ function write(part: Part, type: 'put' | 'delete', key: string, value: string): 
   return true
 }
 
-test('the heir ends with what the giver had, whatever is written, repeated or restarted meanwhile', () => {
+test('the child ends up with the parent’s data despite writes, duplicates and restarts', () => {
   fc.assert(
     fc.property(fc.array(action, { minLength: 10, maxLength: 80 }), (actions) => {
       let [giver, heir] = [begun(EMPTY), begun(AT)]
       log(heir, { type: 'receive' })
-      /** What both parts must have together. */
+      /** Expected contents of both shards together. */
       const model = new Map<string, string>()
       const earlier: ReturnType<typeof step>[] = []
       let count = 0
@@ -116,7 +113,7 @@ test('the heir ends with what the giver had, whatever is written, repeated or re
           // Some of the entries that are proposed together may be lost.
           for (const [at, next] of steps.entries()) if (one.type === 'step' || (at + count) % 3 > 0) take(next)
         } else if (one.type === 'again') {
-          // A leader that was deposed, or did not hear of an answer, proposes what was proposed before.
+          // A deposed leader, or one that missed a response, re-proposes an earlier entry.
           const old = earlier[count % Math.max(1, earlier.length)]
           if (old !== undefined) take(old)
         } else if (one.type === 'compact') {
@@ -158,7 +155,7 @@ test('the heir ends with what the giver had, whatever is written, repeated or re
   )
 })
 
-test('after the keys were given, the heir gets everything that it lacks at once, and opens', () => {
+test('after cutover the child gets all remaining changes at once and opens', () => {
   const [giver, heir] = [begun(EMPTY), begun(AT)]
   log(heir, { type: 'receive' })
   for (const key of ['m/1', 'm/2', 'n']) write(giver, 'put', key, '1')
@@ -166,7 +163,7 @@ test('after the keys were given, the heir gets everything that it lacks at once,
     const next = step(giver, heir)
     if (next.to !== 'catalogue') log(next.to === 'giver' ? giver : heir, next.entry)
   }
-  // These come while the last entry before `give` is agreed on.
+  // These writes arrive while the last entry before `give` is being committed.
   for (const key of ['m/3', 'm/4', 'm/5', 'a']) write(giver, 'put', key, '1')
   log(giver, { type: 'give', heir: HEIR })
   const steps = stepsOf(giver, heir)
@@ -179,7 +176,7 @@ test('after the keys were given, the heir gets everything that it lacks at once,
   assert.equal(kvs(heir).length, 6)
 })
 
-test('a pair keeps its revisions and its version in the heir, and earlier revisions are compacted there', () => {
+test('a key keeps its revisions and version in the child, where earlier revisions are compacted', () => {
   const [giver, heir] = [begun(EMPTY), begun(AT)]
   log(heir, { type: 'receive' })
   for (const value of ['1', '2', '3']) write(giver, 'put', 'm/1', value)
@@ -193,7 +190,7 @@ test('a pair keeps its revisions and its version in the heir, and earlier revisi
   assert.equal(heir.store.revision, 6)
 })
 
-test('of a cut that is given up and one that gives, the first in the log counts', () => {
+test('of an abort and a cutover, the first in the log wins', () => {
   const [giver, heir]: Part[] = [begun(EMPTY), begun(AT)]
   assert.ok(giver && heir)
   log(heir, { type: 'receive' })
@@ -214,7 +211,7 @@ test('of a cut that is given up and one that gives, the first in the log counts'
   assert.equal(giver.cuts.gifts[0]?.phase, 'closed', 'nobody else is known to have the keys yet')
 })
 
-test('a cut whose heir never begins on the leader’s server is given up, and does not begin any more', () => {
+test('a split whose child never starts on the leader’s server is aborted for good', () => {
   const giver = begun(EMPTY)
   const next = (isStuck: boolean): unknown => stepsOf(giver, undefined, isStuck)[0]
   assert.equal(next(false), undefined)
@@ -225,7 +222,7 @@ test('a cut whose heir never begins on the leader’s server is given up, and do
   assert.equal(giver.cuts.running, undefined)
 })
 
-test('while copies differ, no keys leave a part and none are deleted, but keys that have left get their new part', () => {
+test('while replicas diverge no split starts or deletes keys, but one past cutover completes', () => {
   const { engine } = begun(EMPTY)
   const alarms = openAlarms(engine, SPACE)
   const refused = (): readonly string[] => {
@@ -245,7 +242,7 @@ test('while copies differ, no keys leave a part and none are deleted, but keys t
   assert.deepEqual(refused(), ['begin', 'give', 'discard'])
 })
 
-test('a part refuses what it gave, and names the heir; the heir refuses everybody until it is open', () => {
+test('a parent redirects moved keys to the child, which rejects all requests until it opens', () => {
   const [giver, heir] = [begun(EMPTY), begun(AT)]
   log(heir, { type: 'receive' })
   const read = (part: Part, key: string): unknown => {
@@ -262,7 +259,7 @@ test('a part refuses what it gave, and names the heir; the heir refuses everybod
   assert.deepEqual(read(giver, 'a'), [undefined, undefined])
 })
 
-test('copies have the same hash while they delete at their own pace what the part gave', () => {
+test('replicas have equal hashes while each deletes the moved keys at its own pace', () => {
   const copies = [begun(EMPTY), begun(EMPTY)]
   const heir = begun(AT)
   const hash = (part: Part, revision = 0): unknown => {

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { memberId } from '../../../platform/base/index.ts'
 import { differing } from './comparison.ts'
 
-test('whom a difference is about', () => {
+test('a hash mismatch is blamed on the right replicas', () => {
   const [a, b, c] = [1n, 2n, 3n].map(memberId) as [
     ReturnType<typeof memberId>,
     ReturnType<typeof memberId>,

@@ -1,11 +1,11 @@
-/** When the leader proposes notes of the time. */
+/** When the leader proposes revision timestamps. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { err, failure, term } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import { createTimeNotes } from './time-notes.ts'
 
-test('after a refusal the first note of a space waits for a second, however many turns there are', async () => {
+test('after a rejection, a space’s first timestamp is retried only after a second', async () => {
   const simulation = createSimulation({ seed: 'time-notes' })
   const { clock } = simulation.process('a').world
   let proposed = 0

@@ -1,4 +1,4 @@
-/** What users may do after any changes of users, roles and permissions, compared with a look at every single key. */
+/** Checks authorization after random user, role and permission changes against a per-key model. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -14,7 +14,7 @@ import { openAuth } from './auth.ts'
 import { openMemory } from '../../../storage/engine/memory.testkit.ts'
 
 const NAMES = ['a', 'aa', 'ab', 'b', 'ba', 'c']
-/** Between two of these neighbours nothing begins or ends, so one key stands for all there. */
+/** Probe keys: no range starts or ends between two neighbours, so each represents its interval. */
 const POINTS = NAMES.flatMap((name) => [name, `${name}\0`])
 const USERS = ['root', 'ann', 'bob']
 const ROLES = ['root', 'clerk', 'guest']
@@ -28,7 +28,7 @@ const bytesOf = ({ key, end }: Keys): { readonly key: Uint8Array; readonly range
   key: utf8(key),
   rangeEnd: utf8(end),
 })
-/** Whether a range that is written as in a request has this key. */
+/** Whether a range in request notation contains the key. */
 const has = ({ key, end }: Keys, point: string): boolean =>
   end === '' ? point === key : point >= key && (end === '\0' || point < end)
 
@@ -52,13 +52,13 @@ const wanted: fc.Arbitrary<Wanted> = fc.record({
   attached: fc.subarray(NAMES),
 })
 
-/** The same users and roles, without any ranges that are joined or sorted. */
+/** Reference model of users and roles, without merging or sorting ranges. */
 class Model {
   readonly users = new Map<string, Set<string>>()
   readonly roles = new Map<string, Map<string, Permission>>()
   isEnabled = false
 
-  /** Makes the change. Returns false if it must be refused. */
+  /** Applies the change. Returns false if it must be rejected. */
   apply({ type, user = '', role = '', permission }: AuthChange): boolean {
     const own = this.users.get(user)
     const permissions = this.roles.get(role)
@@ -111,12 +111,12 @@ class Model {
         return (type === PERMISSION_TYPE.readWrite || type === PERMISSION_TYPE[right]) && has(range, point)
       })
     const points = POINTS.filter((point) => has(asked, point))
-    // A range without keys is judged by its beginning.
+    // An empty range is authorized by its start key.
     return (points.length === 0 ? [asked.key] : points).every(isAllowed)
   }
 }
 
-/** Asks in all ways in which a request can name keys. */
+/** Checks authorization through every kind of request that names keys. */
 function check(auth: Auth, model: Model, { user, right, attached, ...asked }: Wanted): void {
   const leases = {
     isAttached: (_lease: bigint, key: Uint8Array) => attached.includes(new TextDecoder().decode(key)),
@@ -145,7 +145,7 @@ function check(auth: Auth, model: Model, { user, right, attached, ...asked }: Wa
   }
   for (const request of requests)
     assert.equal(refusalOfWrite(state, caller, { type: 'txn', request }) === undefined, may, label)
-  // An empty lease says nothing about rights, but its caller must exist.
+  // A lease without keys needs no permission, but the caller must exist.
   const isKnown = !model.isEnabled || model.users.has(user)
   const ofLease = isKnown && attached.every((key) => model.may(user, right, { key, end: '' }))
   assert.equal(refusalOfLeaseUse(state, caller, LEASE, right) === undefined, ofLease, label)
@@ -154,12 +154,12 @@ function check(auth: Auth, model: Model, { user, right, attached, ...asked }: Wa
   assert.equal(refusalOfWrite(state, caller, { type: 'put', request: put }) === undefined, mayPut, label)
   const isRoot = !model.isEnabled || model.users.get(user)?.has('root') === true
   assert.equal(refusalOfRoot(auth, caller) === undefined, isRoot, label)
-  // Whoever was recognised before the last change may not be who it was.
+  // A caller authenticated before the last auth change must be rejected as stale.
   const earlier = refusalOfRead(state, { ...caller, revision: auth.revision - 1 }, range)
   assert.equal(earlier?.code, model.isEnabled ? 'authentication-failed' : undefined)
 }
 
-/** Without these hardly any run would come to users whose rights count. */
+/** Setup without which few runs would reach users whose permissions matter. */
 const BEGINNING: readonly (readonly [AuthChange, readonly Wanted[]])[] = [
   [{ type: 'userAdd', user: 'root' }, []],
   [{ type: 'userGrantRole', user: 'root', role: 'root' }, []],
@@ -188,7 +188,7 @@ test('a user may do exactly what all roles together allow, at every moment and a
         engine.applyBatch(groupId(1), logIndex(++index), (writer) => void results.push(auth.apply(one, writer)))
         const isMade = model.apply(one)
         assert.equal(results[0]?.ok, isMade, JSON.stringify(one))
-        // Whoever goes on reading is judged again whenever this number has changed.
+        // Ongoing reads are re-authorized whenever the change counter moves.
         const hasChanged = before.state !== `${auth.revision} ${auth.isEnabled}`
         assert.equal(auth.changes > before.changes, hasChanged)
         assert.ok(isMade || !hasChanged)

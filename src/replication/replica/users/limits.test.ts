@@ -1,4 +1,4 @@
-/** What users and roles may have, what a change says of itself, and who may use an available space. */
+/** Limits on users and roles, the auth revision, and access to available spaces. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../../../platform/base/index.ts'
@@ -32,12 +32,12 @@ const keys = (first: string, last = ''): Permission => ({
   rangeEnd: utf8(last === '' ? '' : last.padEnd(MAX_KEY_BYTES, '.')),
 })
 
-test('all users and roles together have the same limit, whatever was changed and removed before', () => {
+test('the total size limit for users and roles is unaffected by earlier changes and removals', () => {
   const engine = openMemory()
   const change = changer(engine)
   let auth = openAuth(engine, HOME)
   const tell = (one: AuthChange): void => assert.equal(codeIn(change(auth, one)), 'ok', JSON.stringify(one.type))
-  /** Makes roles with keys as long as possible until there is no room for one more, and returns how many there are. */
+  /** Creates roles with maximum-length keys until the size limit is reached. Returns their number. */
   const fill = (): number => {
     for (let count = 0; ; count++) {
       tell({ type: 'roleAdd', role: `r${count}` })
@@ -76,7 +76,7 @@ test('all users and roles together have the same limit, whatever was changed and
   assert.equal(fill(), most)
 })
 
-test('names, keys and passwords are taken up to their limits, and a user without a password never gets one', () => {
+test('names, keys and passwords are accepted up to their limits, and a passwordless user never gets one', () => {
   const engine = openMemory()
   const [auth, change] = [openAuth(engine, HOME), changer(engine)]
   const tell = (one: AuthChange): string => codeIn(change(auth, one))
@@ -105,13 +105,13 @@ test('names, keys and passwords are taken up to their limits, and a user without
     tell({ type: 'userAdd', user, passwordHash })
     assert.equal(auth.user(user)?.passwordRevision, auth.revision)
     tell({ type: 'userChangePassword', user, passwordHash: 'new' })
-    // Logins from before the change are told by this number.
+    // The password revision identifies auth tokens issued before the change.
     const changed = [passwordHash === '' ? '' : 'new', auth.revision]
     assert.deepEqual([auth.user(user)?.passwordHash, auth.user(user)?.passwordRevision], changed)
   }
 })
 
-test('everything but the beginning of authentication makes a new revision of users and roles', () => {
+test('every auth change except enabling bumps the auth revision', () => {
   const engine = openMemory()
   const [auth, change] = [openAuth(engine, HOME), changer(engine)]
   const grown = (one: AuthChange): number => {
@@ -123,7 +123,7 @@ test('everything but the beginning of authentication makes a new revision of use
     [{ type: 'userAdd', user: 'root', passwordHash: 'x' }, 1],
     [{ type: 'userGrantRole', user: 'root', role: 'root' }, 1],
     [{ type: 'userGrantRole', user: 'root', role: 'root' }, 0],
-    // etcd leaves it as it is, so that logins from before this go on.
+    // As in etcd, enabling auth keeps the revision, so that existing tokens stay valid.
     [{ type: 'enable' }, 0],
     [{ type: 'enable' }, 0],
     [{ type: 'disable' }, 1],
