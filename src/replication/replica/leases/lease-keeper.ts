@@ -42,7 +42,7 @@ export type LeaseKeeperEnvironment = {
   readonly retryAfterMs: number
   readonly now: () => number
   readonly store: () => MvccStore
-  /** Whether no lease may end now, because this cluster follows an etcd or the space is being restored. */
+  /** Whether lease expiry is suspended, because the cluster mirrors an etcd or the space is being restored. */
   readonly isHeld: () => boolean
   readonly transport: Pick<Transport, 'sendControl'>
   /** Proposes a command of this server. `done` is called once the outcome is known, or is certain to stay unknown. */
