@@ -233,7 +233,7 @@ export interface Replica {
   readonly cuts: PartCuts
   /** Subscribes to changes of the shard's split state. Returns an unsubscribe function. */
   onCuts(changed: () => void): () => void
-  /** Says why clients are refused, because the cluster follows an etcd or the space is being restored. */
+  /** The error for clients while the cluster mirrors an etcd or the space is being restored, otherwise undefined. */
   refusalOfClients(): Failure | undefined
   /** Progress of mirroring an etcd. Undefined if the cluster was not created for that. */
   following(): FollowRecord | undefined
