@@ -112,7 +112,7 @@ const filesIn = (folder: string): readonly string[] =>
 
 test('every command in a hint, an error, a finding or an alert exists, with its options', () => {
   // The texts in links/ are labels for key derivation.
-  const files = ['src', 'console', 'deploy']
+  const files = ['src', 'web/console', 'deploy']
     .flatMap(filesIn)
     .filter((path) => !path.startsWith('src/replication/transport/'))
   const texts = files.flatMap((path) => textsIn(path).map((text) => ({ path, text })))

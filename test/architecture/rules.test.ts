@@ -247,13 +247,13 @@ const EXAMPLES: readonly {
       ['src/raft/a.ts', ''],
       ['src/raft/index.ts', 'export {}'],
       ['src/raft/index.ts', '/** Raft. Never: lies. */'],
-      ['src/raft/index.ts', '/** Raft. Promises: (1) much. */'],
-      ['src/raft/index.ts', '/** Raft. Promises: (1) safety. Never: lies. */'],
+      ['src/raft/index.ts', '/** Raft. Guarantees: (1) much. */'],
+      ['src/raft/index.ts', '/** Raft. Guarantees: (1) safety. Never: lies. */'],
     ],
     good: [
       ['src/raft/types.ts', ''],
       ['src/protocol/etcd/etcd-types.ts', ''],
-      ['src/raft/index.ts', '/**\n * Raft. Begin with `a.ts`.\n * Promises: (1) safety.\n * Never: lies.\n */'],
+      ['src/raft/index.ts', '/**\n * Raft. Start with `a.ts`.\n * Guarantees: (1) safety.\n * Never: lies.\n */'],
     ],
   },
   {

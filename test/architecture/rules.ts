@@ -341,7 +341,7 @@ export const RULES: readonly Rule[] = [
   },
   {
     name: 'every module states its guarantees',
-    fix: "open the module's index.ts with what it is for, `Begin with …`, `Promises: (1) …`, `Never: …` and `Source: …`",
+    fix: "open the module's index.ts with what it is for, `Start with …`, `Guarantees: (1) …`, `Never: …` and `Source: …`",
     check(sources) {
       const modules = new Map<string, string[]>()
       for (const { path } of sources) {
@@ -357,10 +357,10 @@ export const RULES: readonly Rule[] = [
         const opening = entry === undefined ? undefined : /^\/\*\*[\s\S]*?\*\//.exec(entry.text)?.[0]
         if (opening === undefined)
           found.push({ path, line: 1, what: entry === undefined ? 'missing' : 'no doc comment' })
-        else if (!/(?:Promises|Guarantees):\s[\s\S]*\(1\)/.test(opening))
-          found.push({ path, line: 1, what: 'no numbered Promises' })
+        else if (!/Guarantees:\s[\s\S]*\(1\)/.test(opening))
+          found.push({ path, line: 1, what: 'no numbered Guarantees' })
         else if (!opening.includes('Never:')) found.push({ path, line: 1, what: 'no Never' })
-        else if (!/\b(?:Begin|Start) with\b/.test(opening)) found.push({ path, line: 1, what: 'no file to begin with' })
+        else if (!/\bStart[\s*]+with\b/.test(opening)) found.push({ path, line: 1, what: 'no file to start with' })
       }
       return found
     },

@@ -67,11 +67,11 @@ async function fillShop(shop: Client): Promise<void> {
 async function stateOf(it: Story, space: Client, { summary }: SpaceBackup): Promise<unknown> {
   const { kvs, count, header } = await space.range({ prefix: '' })
   const changes: string[] = []
-  for await (const change of space.history({ prefix: '' })) changes.push(`${change.revision} ${change.timeMs}`)
+  for await (const change of space.history({ prefix: '' })) changes.push(`${change.kv.modRevision} ${change.timeMs}`)
   const leases: unknown[] = []
   for (const id of await space.leases()) {
     const found = await space.leaseTimeToLive(id, { keys: true })
-    leases.push([id, found?.grantedTtl, found?.keys])
+    leases.push([id, found?.grantedSeconds, found?.keys])
   }
   const hashes: unknown[] = []
   for (const { address } of it.cluster.servers) {

@@ -88,10 +88,7 @@ export type FailureCode =
 /** The `retryable` flag and hint of each error code. The meanings are in `failures.ts`. */
 export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> = {
   'not-leader': kind(true, 'Retry: servers pass requests on once they know the leader.'),
-  'no-leader': kind(
-    true,
-    '`skein status` shows which group lacks a quorum, and which servers are missing: start those.',
-  ),
+  'no-leader': kind(true, 'Start the servers that `skein status` shows as missing.'),
   'timed-out': kind(false, 'Read the key before you write again, or use a session so that retries are recognised.'),
   'outcome-unknown': kind(false, 'Read the key to find out, or use a session so that a retry is recognised.'),
   'too-many-requests': kind(true, 'Slow down and retry with backoff, or spread the load over more servers.'),
