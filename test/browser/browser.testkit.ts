@@ -1,4 +1,4 @@
-/** Opens the installed Chromium for tests, without a window and without a network. */
+/** Launches the installed Chromium for tests, headless and without external network access. */
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -6,24 +6,24 @@ import { type Browser, chromium, type Page } from 'playwright-core'
 
 export type Tab = {
   readonly page: Page
-  /** Errors on the console, exceptions, and requests of the page. Each of these is a mistake. */
+  /** Console errors, exceptions and requests to foreign hosts. Each one is a bug. */
   readonly complaints: readonly string[]
 }
 
-/** Chromium says so itself if a page no longer waits for a server. On a busy machine that is no mistake. */
+/** Chromium logs this when a page abandons a connection attempt, which is normal on a busy machine. */
 const GIVEN_UP = /WebSocket is closed before the connection is established/
 
-/** On a busy machine each step of a page takes long. */
+/** A generous timeout, because page steps are slow on a busy machine. */
 export const PATIENCE_MS = 120_000
 
-/** `more` are further options of Chromium's command line. */
+/** `more` are extra Chromium flags. */
 export async function openBrowser(more: readonly string[] = []): Promise<Browser> {
   const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim()
-  // Chromium has no sandbox if root runs it. That is safe, because the pages are our own.
+  // Chromium's sandbox does not work as root. Disabling it is safe, because the pages are our own.
   return chromium.launch({ executablePath, args: ['--no-sandbox', ...more], timeout: PATIENCE_MS })
 }
 
-/** `own` are the servers that the page may ask. */
+/** `own` are the hosts that the page may contact. */
 export async function openTab(
   browser: Browser,
   options: Parameters<Browser['newPage']>[0] = {},
@@ -44,7 +44,7 @@ export async function openTab(
   return { page, complaints }
 }
 
-/** Returns what axe-core finds that keeps people with disabilities from using the page. */
+/** Returns the accessibility violations that axe-core finds. */
 export async function accessibilityProblems(page: Page): Promise<readonly string[]> {
   await page.evaluate(readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'))
   return page.evaluate(async () => {
@@ -53,7 +53,7 @@ export async function accessibilityProblems(page: Page): Promise<readonly string
       readonly axe: { run(): Promise<{ readonly violations: readonly Found[] }> }
       readonly document: { getAnimations(): readonly { finish(): void }[] }
     }
-    // Otherwise colours would be judged while they change.
+    // Otherwise contrast would be checked in the middle of a transition.
     for (const animation of document.getAnimations()) animation.finish()
     const { violations } = await axe.run()
     return violations.map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html.slice(0, 120)).join(' ')}`)

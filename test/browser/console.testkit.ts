@@ -1,4 +1,4 @@
-/** Three real servers and a browser that looks at their console, for stories of its views. */
+/** Three real servers and a browser, for integration tests of the console's views. */
 import assert from 'node:assert/strict'
 import { after, before } from 'node:test'
 import type { Browser, Page } from 'playwright-core'
@@ -10,11 +10,11 @@ import { serverProcesses, type ServerProcesses } from '../support/processes.test
 export type ConsoleStage = {
   readonly servers: ServerProcesses
   readonly client: Client
-  /** Opens a view by the part of its address that begins with `#`, at one of the servers. */
+  /** Opens a view by its URL fragment, including `#`, on one of the servers. */
   readonly opened: (view: string, at?: number) => Promise<Tab>
 }
 
-/** Call it inside `describe`. What it returns can be used once the tests run. */
+/** Call inside `describe`. The result is usable once the tests run. */
 export function consoleStage(): ConsoleStage {
   let browser: Browser
   let servers: ServerProcesses
@@ -50,7 +50,7 @@ export async function shows(page: Page, words: string): Promise<void> {
   await page.getByText(words, { exact: false }).first().waitFor()
 }
 
-/** Nothing was made of what strangers have written, and everybody can use the page. Closes it. */
+/** Checks that no user data became markup and that the page is accessible, then closes it. */
 export async function isSound({ page, complaints }: Tab): Promise<void> {
   assert.equal(await page.locator('img, body script, body style, iframe').count(), 0)
   for (const colorScheme of ['light', 'dark'] as const) {

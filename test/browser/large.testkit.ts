@@ -1,4 +1,4 @@
-/** Gives a cluster a real amount of data, for views that have to stay quick and readable with it. */
+/** Fills a cluster with a realistic amount of data, to test that console views stay fast and readable. */
 import assert from 'node:assert/strict'
 import { type Client, codecs, type Operation } from '../../src/client/index.ts'
 
@@ -13,7 +13,7 @@ const ERRORS = [
   'Unexpected token < in JSON at position 0, while the answer of the payment service was read',
 ]
 
-/** Runs `act` for 0, 1, … `count - 1`, some at the same time. */
+/** Runs `act` for 0 to `count - 1` with bounded concurrency. */
 async function each(count: number, act: (i: number) => Promise<unknown>): Promise<void> {
   let next = 0
   const work = async (): Promise<void> => {
@@ -29,7 +29,7 @@ export async function fillLarge(client: Client): Promise<void> {
   await each(LARGE.locks, async (i) => client.lock(`deploy/shop-${String(i).padStart(2, '0')}`))
 }
 
-/** Puts many keys with few transactions. `puts` returns those of one thing, which stay together. */
+/** Puts many keys in few transactions. The puts of one item always share a transaction. */
 async function putAll(
   client: Client,
   count: number,
@@ -53,7 +53,7 @@ async function fillKeys(client: Client): Promise<void> {
   await client.put('config/mail', 'smtp.example.com')
 }
 
-/** Dead jobs are written as a worker leaves them, because 5,000 real failures would take minutes. */
+/** Writes dead-letter jobs directly, because 5,000 real failures would take minutes. */
 async function fillQueue(client: Client): Promise<void> {
   const records = client.with({ codec: codecs.json(), prefix: 'mails/' })
   const failedMs = Date.now()

@@ -1,4 +1,4 @@
-/** Pages with a device in Chromium: those of an application that passes their requests on to a cluster. */
+/** Chromium pages with an offline client, served by an application that proxies their requests to a cluster. */
 import { createServer, request as ask, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { fileURLToPath } from 'node:url'
@@ -21,12 +21,12 @@ export type NotePages = {
   readonly browser: Browser
   readonly space: AvailableSpace
   readonly port: number
-  /** Opens a tab in which `notes` is the device. `host` is the name by which the browser knows this machine. */
+  /** Opens a tab whose global `notes` is the offline client. `host` is the host name in its URL. */
   readonly open: (profile: BrowserContext, host?: string) => Promise<Page>
   readonly close: () => Promise<void>
 }
 
-/** `servers` is the size of the cluster, and `more` are further options of Chromium's command line. */
+/** `servers` is the cluster size, and `more` are extra Chromium flags. */
 export async function startNotePages(servers: number, more: readonly string[] = []): Promise<NotePages> {
   const cluster = await startCluster(servers)
   const client = Skein.connect({ endpoints: cluster.endpoints })
@@ -82,7 +82,7 @@ async function serve(space: AvailableSpace, address: string): Promise<Server> {
       incoming.pipe(passed)
     } else {
       outgoing.setHeader('content-type', 'text/html; charset=utf-8')
-      // A page in such a frame has no origin, so its browser gives it neither storage nor locks.
+      // A sandboxed frame has an opaque origin, so it gets neither storage nor Web Locks.
       outgoing.end(url === '/frame' ? '<!doctype html><iframe sandbox="allow-scripts" src="/"></iframe>' : page)
     }
   })
@@ -90,7 +90,7 @@ async function serve(space: AvailableSpace, address: string): Promise<Server> {
   return server
 }
 
-/** Waits until this is true in the page. */
+/** Waits until the expression is true in the page. */
 export async function until(page: Page, isTrue: string): Promise<void> {
   await page.waitForFunction(isTrue, undefined, { polling: 50 })
 }

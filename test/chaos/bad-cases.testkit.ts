@@ -1,6 +1,6 @@
 /**
- * Plays bad cases with servers that are real processes: what clients and machines may do to them. Meanwhile no
- * acknowledged write may be lost, the servers' memory must stay bounded, and other clients must still be served.
+ * Stress cases against real server processes, with misbehaving clients and machines. In each, no acknowledged write may
+ * be lost, memory must stay bounded, and other clients must still be served.
  */
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
@@ -22,15 +22,12 @@ import { dial, ended, rudeCaller } from './rude.testkit.ts'
 import { PREFIX, startBackgroundWrites, type BackgroundWrites } from '../support/background-writes.testkit.ts'
 
 export type CaseReport = {
-  /** What happened, in numbers. */
+  /** A summary of the run, with counts. */
   readonly saw: string
-  /**
-   * The memory of the server that uses the most, in MiB and without mapped files: before the bad case, and at most
-   * during it.
-   */
+  /** The largest server's memory without mapped files, in MiB: before the case, and the peak during it. */
   readonly beforeMiB: number
   readonly peakMiB: number
-  /** What went wrong. The list must be empty. */
+  /** Violations. Must be empty. */
   readonly problems: readonly string[]
 }
 
@@ -39,20 +36,17 @@ type Stage = {
   readonly servers: ServerProcesses
   readonly client: Client
   readonly problems: string[]
-  /** Writes during the bad case, and looks for these writes at the end. */
+  /** Background writes that are verified at the end. */
   readonly background: BackgroundWrites
 }
 
-/** How long to wait for something that must happen in the end. */
+/** The timeout for anything that must happen eventually. */
 const PATIENCE_MS = 120_000
 const MEASURE_MS = 50
 
 type Play = (stage: Stage) => Promise<string>
 
-/**
- * Starts servers and writes in the background, and plays the bad case. Then it looks for everything that was
- * acknowledged, and judges the servers' memory.
- */
+/** Starts servers and background writes, runs the case, then checks acknowledged writes and memory growth. */
 async function stage(
   count: number,
   grownMiB: number,
@@ -107,7 +101,7 @@ async function waitFor(condition: () => boolean | Promise<boolean>): Promise<voi
   }
 }
 
-/** Checks with a write and a read that other clients are served at this moment. */
+/** Checks with a write and a read that other clients are still served. */
 async function serves({ client, problems }: Stage, when: string): Promise<void> {
   try {
     await client.put('served', when)
@@ -118,15 +112,15 @@ async function serves({ client, problems }: Stage, when: string): Promise<void> 
 }
 
 /**
- * Stops the leader under load with SIGSTOP. The others must go on, it must step down once it runs again, and its
- * watcher must miss nothing.
+ * Pauses the leader with SIGSTOP under load. The cluster must fail over, the old leader must step down when resumed,
+ * and its watcher must miss nothing.
  */
 export function stoppedLeader(options: { readonly forMs: number; readonly grownMiB: number }): Promise<CaseReport> {
   return stage(3, options.grownMiB, { valueBytes: 4_096 }, async ({ world, servers, client, problems, background }) => {
     const { endpoints } = servers
     let leader = -1
     let term = 0
-    // There is none during an election.
+    // There is no leader during an election.
     while (leader < 0) {
       const statuses = await Promise.all(endpoints.map((endpoint) => client.status(endpoint)))
       leader = statuses.findIndex(({ header, leader: id }) => header?.memberId === id)
@@ -152,7 +146,7 @@ export function stoppedLeader(options: { readonly forMs: number; readonly grownM
     const before = background.acknowledged.size
     servers.signal(leader, 'SIGSTOP')
     await pause(options.forMs)
-    // The others may stand still as well for a moment, but they need no help of the leader.
+    // The other servers may stall briefly too, but must make progress without the old leader.
     await waitFor(() => background.acknowledged.size >= before + 10)
     const meanwhile = background.acknowledged.size - before
     servers.signal(leader, 'SIGCONT')
@@ -176,7 +170,7 @@ export function stoppedLeader(options: { readonly forMs: number; readonly grownM
   })
 }
 
-/** Opens a watcher that reads many events from the beginning, and another one that reads none of them. */
+/** Opens two watchers on a large backlog: one reads all events, the other none. */
 export function watchBacklog(options: { readonly events: number; readonly grownMiB: number }): Promise<CaseReport> {
   const BATCH = 100
   const fill = async (client: Client, from: number): Promise<void> => {
@@ -225,11 +219,11 @@ const WATCH = {
   fragment: false,
 } as const
 
-/** Opens connections that ask for far more than fits into their buffers, and read nothing. */
+/** Opens connections that request far more than their buffers hold, and never read. */
 export function unreadAnswers(options: {
   readonly connections: number
   readonly calls: number
-  /** If true, the case waits until the server gives up these connections, which takes 20 s. */
+  /** Whether to wait the 20 s until the server drops these connections. */
   readonly isAwaited: boolean
   readonly grownMiB: number
 }): Promise<CaseReport> {
@@ -255,7 +249,7 @@ export function unreadAnswers(options: {
   })
 }
 
-/** Returns how many connections a server has, by its own metrics. */
+/** A server's connection count, from its metrics. */
 async function connectionsOf(servers: ServerProcesses, i: number): Promise<number> {
   const text = await (await fetch(`http://${servers.endpoints[i]}/metrics`)).text()
   const found = /^skein_port_connections(?:\{[^}]*\})? (\d+)/m.exec(text)
@@ -278,9 +272,7 @@ const GARBAGE: readonly [name: string, begin: Buffer][] = [
   ['text', Buffer.from('EHLO mail.example.org\r\n'.repeat(100))],
 ]
 
-/**
- * Sends bytes of no protocol to the port that clients and members share. The server must end each of these connections.
- */
+/** Sends garbage to the shared client and peer port. The server must close each such connection. */
 export function garbage(options: { readonly rounds: number; readonly grownMiB: number }): Promise<CaseReport> {
   return stage(3, options.grownMiB, {}, async (on) => {
     const { servers, problems } = on
@@ -301,10 +293,7 @@ export function garbage(options: { readonly rounds: number; readonly grownMiB: n
   })
 }
 
-/**
- * Opens connections that are slow, half closed or silent. The server must end all of them in time, and serve others
- * meanwhile.
- */
+/** Opens slow, half-closed and silent connections. The server must time them all out while serving others. */
 export function slowConnections(options: { readonly ofEach: number; readonly grownMiB: number }): Promise<CaseReport> {
   const MANNERS: readonly [name: string, begin: Buffer, isClosed: boolean][] = [
     ['says nothing', Buffer.alloc(0), false],
@@ -342,7 +331,7 @@ export function slowConnections(options: { readonly ofEach: number; readonly gro
   })
 }
 
-/** Opens connections of clients that ask once and then stay. */
+/** Opens many connections that make one call and then stay idle. */
 export function idleConnections(options: { readonly count: number; readonly grownMiB: number }): Promise<CaseReport> {
   return stage(1, options.grownMiB, {}, async (on) => {
     const { servers, problems } = on
@@ -358,7 +347,7 @@ export function idleConnections(options: { readonly count: number; readonly grow
     const known = await connectionsOf(servers, 0)
     if (known < options.count) problems.push(`${options.count} connected, and the server knows ${known}`)
     await serves(on, `with ${options.count} idle connections`)
-    // Each connection must still be open, and get an answer.
+    // Each connection must still be open and get a response.
     for (const caller of callers) caller.call('/etcdserverpb.KV/Range', ask)
     await waitFor(() => callers.every(({ messages }) => messages === 2))
     for (const { socket } of callers) socket.destroy()

@@ -1,10 +1,9 @@
 /**
- * `npm run take-over -- --minutes 10 --writes 500` lets clusters take the place of a running etcd, one after the other,
- * while programs write there. It kills `skein follow`, `skein follow finish`, its guard, the etcd and the servers of the
- * new cluster at random moments.
+ * `npm run take-over -- --minutes 10 --writes 500` is a chaos test of live migration from a loaded etcd. It kills
+ * `skein follow`, `skein follow finish`, its guard process, etcd and the new servers at random times.
  *
- * After each attempt either the etcd must take writes, or the cluster must answer clients and have everything that was
- * acknowledged: never both, and never neither. Exits with 1 if anything is wrong.
+ * After each attempt, exactly one side must be serving: either etcd accepts writes, or the new cluster has every
+ * acknowledged write. Exits with 1 on any violation.
  */
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
@@ -25,7 +24,7 @@ import { pause, type ServerProcesses, serverProcesses } from '../support/process
 const CLI = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url))
 const PATIENCE_MS = 120_000
 const PROBE_MS = 5_000
-/** `finish` takes about this long, with the start of its processes. */
+/** The approximate duration of `follow finish`, including process startup. */
 const FINISH_MS = 3_000
 const KINDS = ['finish', 'guard', 'etcd', 'server'] as const
 type Victim = (typeof KINDS)[number]
@@ -34,7 +33,7 @@ export type TakeOverOptions = {
   readonly seed: number
   readonly perSecond: number
   readonly servers: number
-  /** Says who is killed in this attempt. If nobody is, it is the last one. */
+  /** The processes to kill in this attempt. An empty list makes it the last attempt. */
   readonly victims: (attempt: number) => readonly Victim[]
 }
 
@@ -42,14 +41,14 @@ export type TakeOverReport = {
   readonly attempts: number
   readonly opened: number
   readonly writes: number
-  /** For how long the etcd took no writes when nobody was killed. */
+  /** etcd's write downtime in the attempt without kills. */
   readonly pauseMs: number
 }
 
 type Told = (line: string) => void
 type Story = { readonly etcd: EtcdCluster; readonly servers: ServerProcesses; readonly client: Client }
 
-/** What it says of a failure is shown, because it may be the only trace of why nobody has taken over. */
+/** Spawns the CLI with stderr inherited, which may be the only trace of why a takeover failed. */
 const command = (...words: readonly string[]): ChildProcess =>
   spawn(process.execPath, [CLI, ...words], { stdio: ['ignore', 'pipe', 'inherit'] })
 
@@ -60,7 +59,7 @@ async function end(child: ChildProcess): Promise<void> {
   await exit
 }
 
-/** Makes a cluster that is to follow the etcd, from a snapshot, and starts it. */
+/** Restores a new cluster from an etcd snapshot with `--follow`, and starts it. */
 async function makeCluster(etcd: EtcdCluster, count: number): Promise<ServerProcesses> {
   const servers = await serverProcesses(count, ['--election-timeout-ms', '2000'])
   const file = join(servers.directory, 'snapshot.db')
@@ -76,7 +75,7 @@ async function makeCluster(etcd: EtcdCluster, count: number): Promise<ServerProc
   return servers
 }
 
-/** Follows until the command has said how far it is. A follower also looks after what a killed `finish` has left. */
+/** Runs `skein follow` until `ms` after its first progress report. It also cleans up after a killed `finish`. */
 async function followFor({ etcd, servers }: Story, ms: number): Promise<void> {
   const follower = command('follow', etcd.endpoints.join(), '--endpoints', servers.endpoints.join())
   const late = setTimeout(() => follower.kill('SIGKILL'), PATIENCE_MS)
@@ -86,11 +85,11 @@ async function followFor({ etcd, servers }: Story, ms: number): Promise<void> {
   await end(follower)
 }
 
-/** The processes that a process has started. */
+/** The pids of a process's children. */
 const childrenOf = (pid: number): readonly number[] =>
   readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean).map(Number)
 
-/** Finishes, and kills the victims at a random moment. Returns what the command has printed. */
+/** Runs `skein follow finish` and kills the victims at a random time. Returns the command's output. */
 async function finish(
   { etcd, servers }: Story,
   victims: readonly Victim[],
@@ -111,7 +110,7 @@ async function finish(
     },
     async etcd() {
       await etcd.kill(0)
-      // With an alarm it never says that it is healthy.
+      // Not awaited: etcd never reports healthy while an alarm is raised.
       etcd.start(0).catch(() => undefined)
     },
     async server() {
@@ -131,7 +130,7 @@ const succeeds = async (call: Promise<unknown>): Promise<boolean> =>
     () => false,
   )
 
-/** Returns whether the cluster is open. Throws if both sides take writes, or neither, or if anything is lost. */
+/** Returns whether the new cluster is open. Throws if both sides or neither accept writes, or if data is lost. */
 async function judge({ client }: Story, etcd: Client, load: Load): Promise<boolean> {
   const { phase } = await client.maintenance.follow({ type: 'look' })
   const takesWrites = await succeeds(etcd.put('probe', 'x', { timeoutMs: PROBE_MS }))
@@ -165,7 +164,7 @@ export async function takeOverAgain(options: TakeOverOptions, tell: Told): Promi
           isLast = victims.length === 0
           await followFor(story, draws.fraction(item) * 1_000)
           const printed = await finish(story, victims, draws, item + 1)
-          // Servers that were killed are starting, and the next follower does what is left to do.
+          // Wait for killed servers to restart. The next `skein follow` completes the cleanup.
           await insist({ pause }, async () => client.maintenance.follow({ type: 'look' }))
           if (victims.length > 0) await followFor(story, 0)
           isOpen = await judge(story, old, load)

@@ -1,7 +1,6 @@
 /**
- * Records what Prometheus would, while simulated servers go through a story in virtual time, and lets promtool judge
- * the recording by the shipped rules. The metrics are those of real servers, but for the ones that only an operating
- * system knows.
+ * Scrapes simulated servers during a scenario, as Prometheus would, and evaluates the shipped alert rules on the
+ * recording with promtool. All metrics are real, except those that need an operating system.
  */
 import { execFile } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -25,13 +24,10 @@ export const RULES: string = fileURLToPath(new URL('../../../deploy/prometheus/s
 
 const INTERVAL_S = 30
 const MINUTE_MS = 60_000
-/**
- * What the servers said last is repeated for so long, without playing it. Some rules count what has happened in this
- * time, and others wait whether a state lasts.
- */
+/** The last sample is repeated this many times, so that rules with a range or a `for` duration can fire. */
 const AFTER_SAMPLES = 50
 
-/** The values of each series, one for each time that the servers were asked. It is undefined if there was none. */
+/** Each series has one value per scrape, undefined where it was absent. */
 export type Recording = { readonly series: ReadonlyMap<string, (string | undefined)[]>; readonly samples: number }
 
 export type Scene = {
@@ -39,23 +35,23 @@ export type Scene = {
   readonly cluster: SimCluster
   readonly client: Client
   readonly minutes: (count: number) => Promise<void>
-  /** The names of the servers that Prometheus asks. */
+  /** The names of the servers to scrape. */
   readonly targets: Set<string>
-  /** Installs this version on a server that began as one of the last release. It takes effect at its next start. */
+  /** Upgrades a server from the last release to this version, effective at its next start. */
   readonly upgrade: (name: string) => void
 }
 
-/** These know only the protocol of the last release. */
+/** A transport that supports only the last release's protocol. */
 const releasedLinks: CreateLinks = (world, options, handlers) =>
   createLinks(world, { ...options, highestProtocol: protocolOf(RELEASED.at(-1)?.level ?? 0) }, handlers)
 
 export type Cast = {
   readonly servers: number
-  /** The servers begin as those of the last release. */
+  /** The servers start at the last release. */
   readonly areOlder?: boolean
 }
 
-/** Plays the story under a little load of all kinds. */
+/** Runs the scenario under a light mixed load, and records the metrics. */
 export async function record(
   { servers, areOlder = false }: Cast,
   story: (scene: Scene) => Promise<void>,
@@ -148,13 +144,13 @@ export async function record(
   return { series, samples }
 }
 
-/** The metrics that the rules name. Parts of histograms have names of their own. */
+/** The metric names used in the rules, including histogram suffixes. */
 const namesIn = (rules: string): ReadonlySet<string> =>
   new Set(rules.match(/\b(?:etcd|skein|grpc|process)_[a-z_]+/g) ?? [])
 
 /**
- * Writes a series as promtool reads it. When a server does not answer, or tells a figure no more, Prometheus notes that
- * the series has ended. Otherwise its last value would count for five minutes more.
+ * Formats a series for promtool. A missing sample gets a staleness marker, as in Prometheus; otherwise the last value
+ * would persist for five minutes.
  */
 function valuesOf(recorded: readonly (string | undefined)[], samples: number): string {
   const values = Array.from({ length: samples }, (_, at) => recorded[at])
@@ -162,12 +158,12 @@ function valuesOf(recorded: readonly (string | undefined)[], samples: number): s
   return [...told, `${values.at(-1) ?? '_'}x${AFTER_SAMPLES}`].join(' ')
 }
 
-/** Returns the alerts that fire at any time of the recording: when each of them began, and the series that it names. */
+/** The alerts that fire during the recording, each with its start time and labels. */
 export async function firing({ series, samples }: Recording): Promise<readonly string[]> {
   const directory = mkdtempSync(join(tmpdir(), 'skein-alerts-'))
   const file = join(directory, 'recorded.json')
   const lastS = (samples + AFTER_SAMPLES) * INTERVAL_S
-  // One question about the whole time costs promtool much less than one about each moment.
+  // One subquery over the whole range is much cheaper in promtool than one query per step.
   const began = `min_over_time(timestamp(ALERTS{alertstate="firing"})[${lastS}s:${INTERVAL_S}s])`
   const test = {
     interval: `${INTERVAL_S}s`,
@@ -175,7 +171,7 @@ export async function firing({ series, samples }: Recording): Promise<readonly s
     promql_expr_test: [{ expr: began, eval_time: `${lastS}s`, exp_samples: [] }],
   }
   const group_eval_order = ['skein-recorded', 'skein-alerts']
-  // JSON is YAML as well.
+  // JSON is valid YAML.
   writeFileSync(
     file,
     JSON.stringify({ rule_files: [RULES], evaluation_interval: `${INTERVAL_S}s`, group_eval_order, tests: [test] }),
@@ -185,9 +181,9 @@ export async function firing({ series, samples }: Recording): Promise<readonly s
     return []
   } catch (error) {
     const { stdout = '', stderr = '' } = error as { readonly stdout?: string; readonly stderr?: string }
-    // It prints each sample that nobody expected as `{alertname="…", …} 1.23E+03`.
+    // promtool prints each unexpected sample as `{alertname="…", …} 1.23E+03`.
     const found = Array.from(`${stdout}\n${stderr}`.matchAll(/\{(alertname="[^}]*)\} ([\d.E+]+)/g))
-    // Whatever else promtool has to say is a mistake of the recording.
+    // Any other promtool output means that the recording is invalid.
     if (found.length === 0) throw error
     return found.map(([, labels, atS]) => `after ${Number(atS) / 60} minutes: ${labels}`).toSorted()
   } finally {

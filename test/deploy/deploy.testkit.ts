@@ -1,4 +1,4 @@
-/** Renders the chart with Helm, as values that tests can look into. */
+/** Renders the Helm chart into manifests that tests can inspect. */
 import { execFile, execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -14,7 +14,7 @@ export type Manifest = {
   readonly apiVersion: string
   readonly kind: string
   readonly metadata: { readonly name: string; readonly labels?: Readonly<Record<string, string>> }
-  // Tests read everything below this by its path, with `at`.
+  // Tests read all other fields by path, with `at`.
 } & Readonly<Record<string, unknown>>
 
 /** Runs Helm without a home directory, plug-ins, or the user's settings. */
@@ -41,8 +41,8 @@ const template = (settings: readonly string[], isUpgrade: boolean): readonly str
 ]
 
 /**
- * Renders the chart without a cluster, like Argo CD, with settings as after `--set`. Throws what Helm says against
- * them. The cluster key is in a secret unless the settings say something else.
+ * Renders the chart without a cluster, as Argo CD does, with `--set` style settings. Throws Helm's error. By default
+ * the cluster key comes from a secret.
  */
 export function render(settings: readonly string[], isUpgrade = false): readonly Manifest[] {
   const { status, stdout, stderr } = helm(template(['clusterKey.secretName=key', ...settings], isUpgrade))
@@ -50,14 +50,14 @@ export function render(settings: readonly string[], isUpgrade = false): readonly
   return manifestsOf(stdout)
 }
 
-/** Renders the chart as `helm install` or `helm upgrade` does, which ask the cluster at `url`. */
+/** Renders the chart as `helm install` or `helm upgrade` does, against the API server at `url`. */
 export async function renderFor(
   url: string,
   settings: readonly string[],
   isUpgrade: boolean,
 ): Promise<readonly Manifest[]> {
   const options = ['--dry-run=server', '--disable-openapi-validation', '--kube-apiserver', url]
-  // Helm writes notes about the cluster into its home directory.
+  // Helm caches cluster data in its home directory.
   const home = mkdtempSync(join(tmpdir(), 'skein-helm-'))
   const env = { PATH: process.env['PATH'] ?? '', HOME: home, KUBECONFIG: join(home, 'config') }
   try {
@@ -82,8 +82,8 @@ export function lint(settings: readonly string[]): string {
 }
 
 /**
- * Returns the value at `path` (`spec.template.0.name`), and inside it the one at `last`, whose names may have dots.
- * Returns undefined if there is none.
+ * The value at `path` (`spec.template.0.name`) followed by the keys in `last`, which may contain dots. Undefined if
+ * absent.
  */
 export function at(value: unknown, path: string, ...last: readonly string[]): unknown {
   let here = value
@@ -98,10 +98,7 @@ export function find(manifests: readonly Manifest[], kind: string, name: string)
   return found
 }
 
-/**
- * Runs a shell script in which the commands `skein` and `node` are replaced by these. Returns the lines that
- * are printed.
- */
+/** Runs a shell script with `skein` and `node` stubbed, and returns its output lines. */
 export function runScript(
   script: string,
   env: Readonly<Record<string, string>>,

@@ -1,7 +1,4 @@
-/**
- * Answers Helm like a Kubernetes cluster that has a few secrets, so that a chart can be rendered as for an installation
- * or an upgrade. Nothing is installed.
- */
+/** A fake Kubernetes API server with a few secrets, so that Helm can render a chart as for an install or upgrade. */
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
@@ -14,7 +11,7 @@ const KINDS: Readonly<Record<string, readonly string[]>> = {
 }
 const CORE = ['Secret', 'ConfigMap', 'Service', 'ServiceAccount']
 
-/** Returns the answer to a GET, or undefined if the cluster has nothing there. */
+/** The response to a GET, or undefined if there is no such resource. */
 function answer(path: string, secrets: Secrets): object | undefined {
   const [, group, version] = /^\/apis\/([a-z]+)\/(v1)$/.exec(path) ?? []
   const resources = path === '/api/v1' ? CORE : KINDS[group ?? '']

@@ -1,4 +1,4 @@
-/** What each example must show, and a way to run one against a cluster. */
+/** The expected output of each example, and a runner for examples. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
@@ -9,10 +9,7 @@ const GIVE_UP_MS = 240_000
 
 type Shown = (lines: readonly string[]) => void
 
-/**
- * For the lab's examples: the simulation must find the mistake, name a seed that shows it, and find nothing once the
- * mistake is gone.
- */
+/** A lab example must find its bug, print a seed that reproduces it, and pass once the bug is fixed. */
 function showsBoth(wrong: RegExp): Shown {
   return (lines) => {
     assert.match(lines[0] ?? '', wrong)
@@ -98,7 +95,7 @@ export const EXAMPLES: Readonly<Record<string, Shown>> = {
   'proof-of-work'(lines) {
     assert.match(lines[0] ?? '', /^3 pages took \d+ hashes, and checking them takes 3: right$/)
     assert.equal(lines[1], 'with a changed page: wrong')
-    // Nakamoto's paper has the same chances in its section 11.
+    // These probabilities match section 11 of Nakamoto's paper.
     assert.match(lines[2] ?? '', /rewritten in 0\.00019 of 100/)
   },
   'embedded-app': (lines) => assert.deepEqual(lines, ['{"visits":1}', '{"visits":2}', '{"visits":3}', 'buy milk']),
@@ -126,7 +123,7 @@ export const LAB_EXAMPLES: Readonly<Record<string, Shown>> = {
 /** Examples that need another program. `test/integration/coming.long.test.ts` and `test/integration/to-postgresql.long.test.ts` run them. */
 export const WITH_PROGRAMS = ['from-bullmq', 'from-redis', 'moving-sessions', 'to-postgresql'] as const
 
-/** Runs an example as it stands; throws unless it ends well and shows what it should. */
+/** Runs an example, and throws unless it exits cleanly with the expected output. */
 export async function play(name: string, shows: Shown, endpoints: readonly string[]): Promise<void> {
   const { status, stdout, stderr } = await run(name, endpoints)
   assert.deepEqual([status, stderr], [0, ''], stdout)

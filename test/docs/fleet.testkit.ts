@@ -1,4 +1,4 @@
-/** Runs instances of the example shop as processes, and compares what they acknowledged with what was done. */
+/** Runs instances of the example shop as processes, and checks acknowledged orders against completed jobs. */
 import { type ChildProcess, fork } from 'node:child_process'
 import assert from 'node:assert/strict'
 import { fileURLToPath } from 'node:url'
@@ -9,10 +9,10 @@ import { pause } from '../support/processes.testkit.ts'
 const PROGRAM = fileURLToPath(new URL('fleet-instance.js', import.meta.url))
 const LIBRARY = new URL('../../src/index.js', import.meta.url).href
 
-/** An order that was confirmed: the store has one such key for each time that somebody did its job. */
+/** An order confirmation. The store has one such key per completion of the order's job. */
 type Confirmed = { readonly id: string; readonly by: string }
 
-/** On a busy machine it may take longer to elect a leader than a call waits for one. */
+/** Retries a read, because on a busy machine an election may outlast the call's timeout. */
 async function onceLed<T>(read: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
@@ -24,7 +24,7 @@ async function onceLed<T>(read: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Returns what was confirmed so far. An order that was confirmed twice is in the list twice. */
+/** The confirmations so far, including duplicates. */
 async function confirmedIn(client: Client): Promise<readonly Confirmed[]> {
   const entries = await onceLed(async () => client.scan({ prefix: 'shop/sent/' }).all())
   const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
@@ -37,12 +37,12 @@ async function confirmedIn(client: Client): Promise<readonly Confirmed[]> {
 export type Fleet = {
   /** The orders that were acknowledged. */
   readonly ordered: readonly string[]
-  /** `library` is the module of another build's client. */
+  /** `library` is the path of another build's client module. */
   start(name: string, library?: string): void
   kill(name: string): Promise<void>
-  /** Resolves when each of these instances has confirmed so many more orders. */
+  /** Resolves when each of these instances has confirmed `orders` more orders. */
   worked(names: readonly string[], orders: number): Promise<void>
-  /** Ends the ordering, waits until no job is left, and checks that each order was confirmed once. */
+  /** Stops ordering, drains the queue, and checks that each order was confirmed exactly once. */
   finish(): Promise<void>
   close(): void
 }
@@ -96,7 +96,7 @@ export function startFleet(endpoints: readonly string[], client: Client): Fleet 
   }
 }
 
-/** Resolves when the instance takes no more orders. It goes on to confirm them. */
+/** Resolves when the instance stops placing orders. It keeps confirming them. */
 async function closeInstance(child: ChildProcess): Promise<void> {
   const closed = new Promise<void>((resolve) => {
     child.on('message', ({ type }: InstanceReport) => {

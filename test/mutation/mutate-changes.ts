@@ -1,24 +1,23 @@
 /**
- * The small mistakes that `npm run mutate` makes: a step that is left out, two steps in the wrong order, a wrong
- * condition, a wrong limit. Places are found in the syntax tree. What only tells something, such as a line of the
- * server's log, stays as it is.
+ * The mutation operators of `npm run mutate`: omit a statement, swap two, alter a condition or alter a limit. Sites are
+ * found in the syntax tree. Logging and assertions are not mutated.
  */
 import { createHash } from 'node:crypto'
 import { parseSync } from 'oxc-parser'
 import type { Edit } from '../../src/cli/lab/mutants.ts'
 
-/** From the grossest mistake to the finest. */
+/** From the coarsest mutation to the subtlest. */
 export const KINDS = ['left out', 'order', 'condition', 'limit'] as const
 
 export type Change = {
   readonly kind: (typeof KINDS)[number]
-  /** The path begins at the root of the checkout. */
+  /** Relative to the root of the checkout. */
   readonly file: string
   readonly line: number
-  /** What stands there, and what stands there instead. Both may be several lines. */
+  /** The original text and its replacement. Both may span lines. */
   readonly text: string
   readonly instead: string
-  /** The text stands between these positions of the source. */
+  /** The source offsets of `text`. */
   readonly start: number
   readonly end: number
   readonly edit: Edit
@@ -40,7 +39,7 @@ export type Node = {
   readonly body?: unknown
   readonly computed?: unknown
 }
-/** What stands between `start` and `end` is replaced. */
+/** A mutation site: the text between `start` and `end` is replaced. */
 type Place = {
   readonly kind: Change['kind']
   readonly start: number
@@ -48,14 +47,14 @@ type Place = {
   readonly instead: string
 }
 
-/** Around these, TypeScript has more than types. */
+/** TypeScript nodes that wrap a runtime expression. */
 const WRAPPERS = new Set([
   'TSAsExpression',
   'TSNonNullExpression',
   'TSSatisfiesExpression',
   'TSInstantiationExpression',
 ])
-/** Calls that check or tell something, and change nothing. */
+/** Calls that only assert or log. */
 const ONLY_TELLS = /^(?:invariant|failure|unreachable)$|\bdiagnostics\.log$|\bprobe$|\.(?:observe|tell|trace)$/
 const OTHER_OPERATOR: Readonly<Record<string, string>> = {
   '<': '<=',
@@ -69,16 +68,13 @@ const OTHER_OPERATOR: Readonly<Record<string, string>> = {
 }
 const BORDERS = /^[<>]=?$/
 const LEAVES = new Set(['ReturnStatement', 'ThrowStatement', 'ContinueStatement', 'BreakStatement'])
-/**
- * Up to this number one more or less is a mistake. A larger one is a limit, which is missing if it is a thousand times
- * as high.
- */
+/** Literals up to this are mutated by one. Larger ones are limits, and are multiplied by 1,000 to disable them. */
 const SMALL = 16
 
 export const isNode = (value: unknown): value is Node =>
   typeof value === 'object' && value !== null && typeof (value as { type?: unknown }).type === 'string'
 
-/** Returns all changes that can be made to a source, in the order of their places. */
+/** Returns all possible mutations of a source file, in source order. */
 export function changesIn(file: string, source: string): readonly Change[] {
   const places: Place[] = []
   const textOf = ({ start, end }: Pick<Node, 'start' | 'end'>): string => source.slice(start, end)
@@ -91,7 +87,7 @@ export function changesIn(file: string, source: string): readonly Change[] {
     if (!isNode(value) || value.type === 'ImportDeclaration') return
     if (isType(value) && !WRAPPERS.has(value.type)) return
     if (isNode(value.callee) && ONLY_TELLS.test(textOf(value.callee))) return
-    // `x satisfies never` is a statement that only the compiler reads.
+    // `x satisfies never` has no runtime effect.
     if (value.type === 'ExpressionStatement' && (tellsOnly(value, textOf) || isType(value.expression))) return
     placeIn(value, textOf, places)
     for (const [name, each] of Object.entries(value))
@@ -115,13 +111,13 @@ export function changesIn(file: string, source: string): readonly Change[] {
 
 export const isType = (value: unknown): boolean => isNode(value) && value.type.startsWith('TS')
 
-/** Whether a statement is only such a call, perhaps behind `?.`. */
+/** Whether a statement is only a logging or assertion call, possibly with `?.`. */
 function tellsOnly({ expression }: Node, textOf: (node: Node) => string): boolean {
   const inner = isNode(expression) && expression.type === 'ChainExpression' ? expression.expression : expression
   return isNode(inner) && isNode(inner.callee) && ONLY_TELLS.test(textOf(inner.callee))
 }
 
-/** Adds the orders in which two neighbouring steps change places. */
+/** Adds mutations that swap two adjacent statements. */
 function placeSwaps(list: readonly unknown[], textOf: (node: Node) => string, places: Place[]): void {
   for (const [i, one] of list.entries()) {
     const next = list[i + 1]
@@ -132,10 +128,7 @@ function placeSwaps(list: readonly unknown[], textOf: (node: Node) => string, pl
   }
 }
 
-/**
- * Whether two steps only store values, and neither uses what the other one stores. Then their order makes
- * no difference.
- */
+/** Whether two statements are independent assignments, so that their order cannot matter. */
 function areApart(one: Node, other: Node, textOf: (node: Node) => string): boolean {
   const storedBy = ({ expression }: Node): string | undefined => {
     if (!isNode(expression) || /\w\(/.test(textOf(expression).replace(/^\w+\.set\w*\(/, ''))) return undefined
@@ -148,7 +141,7 @@ function areApart(one: Node, other: Node, textOf: (node: Node) => string): boole
   return !textOf(other).includes(first) && !textOf(one).includes(second)
 }
 
-/** Adds what can be changed in this node itself. */
+/** Adds the mutations of this node itself, not of its children. */
 function placeIn(node: Node, textOf: (node: Node) => string, places: Place[]): void {
   const { type, start, end, operator, left, right, argument } = node
   const add = (kind: Change['kind'], instead: string): void => void places.push({ kind, start, end, instead })
@@ -186,7 +179,7 @@ function placeIn(node: Node, textOf: (node: Node) => string, places: Place[]): v
   }
 }
 
-/** Whether the rest is not done if the condition holds. */
+/** Whether this `if` is a guard clause. */
 function isGuard({ consequent, alternate }: Node): boolean {
   if (isNode(alternate) || !isNode(consequent)) return false
   const { body } = consequent
@@ -194,7 +187,7 @@ function isGuard({ consequent, alternate }: Node): boolean {
   return isNode(last) && LEAVES.has(last.type)
 }
 
-/** Takes as much of the source around the place as makes the text occur once, because a mutant is found by its text. */
+/** Widens the edit until its text is unique in the file, because mutants are located by text. */
 function editOf(file: string, source: string, { start, end, instead }: Place): Edit {
   let [from, to] = [start, end]
   while (source.indexOf(source.slice(from, to)) !== source.lastIndexOf(source.slice(from, to))) {
@@ -210,8 +203,8 @@ function editOf(file: string, source: string, { start, end, instead }: Place): E
 }
 
 /**
- * Puts the changes into the order in which they are tried: each kind in turn, and drawn within its kind. A change is
- * drawn by its text, so that the same seed gives nearly the same ones after the source was edited elsewhere.
+ * Orders mutations round-robin by kind, and randomly within a kind. The order hashes each mutation's text, so that a
+ * seed picks nearly the same ones after unrelated edits.
  */
 export function shuffled(changes: readonly Change[], seed: string): readonly Change[] {
   const seen = new Map<string, number>()

@@ -1,6 +1,6 @@
 /**
- * Stands in for `node:test` while `npm run mutate` runs tests: it only collects them, so that a process can run any of
- * them, any number of times. It has what the tests of this project use.
+ * A replacement for `node:test` under `npm run mutate`. It only collects tests, so that a process can run any of them
+ * repeatedly. It supports just the features that this project uses.
  */
 import { mock } from 'node:test'
 
@@ -25,7 +25,7 @@ export type Collected = { readonly name: string; readonly file: File; readonly r
 
 const collected: Collected[] = []
 let file: File = { before: [], after: [], beforeEach: [], afterEach: [] }
-/** While a test runs, the tests that it begins are its own steps. */
+/** The subtests started by the running test. */
 let steps: Promise<void>[] | undefined
 
 /** Returns the tests of a module. */

@@ -1,35 +1,32 @@
 /**
- * Runs tests for `npm run mutate` in another process, which loads them once and then tries many changes. A process that
- * hangs or breaks off is ended with everything that it has started, and another one takes its place.
+ * Runs tests for `npm run mutate` in a worker process that loads them once and tries many mutations. A worker that
+ * hangs or crashes is killed with its process group and replaced.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Answer, Limit, Measured, Question } from './mutate-worker.ts'
 
-/** A change can make a program ask for memory without end. */
+/** A mutation can cause unbounded allocation. */
 const MOST_MEMORY_MIB = 2_048
-/** Without any change a test may take this long. */
+/** The time limit for a test on unmutated code. */
 const LONGEST: Limit = { busyMs: 2 * 60_000, ms: 10 * 60_000 }
-/** A test that takes this much longer than without the change hangs, also if the machine is busy. */
+/** A test that exceeds its baseline by this much counts as hung, even on a busy machine. */
 const SLACK = { times: 5, busyMs: 2_000, ms: 20_000 } as const
 
 export type Runs = {
-  /** Runs each test once without any change. Those that fail then have a `trouble`. */
+  /** Runs each test once on unmutated code. Failing tests get a `trouble`. */
   measure(tell: (test: Measured) => void): Promise<void>
-  /**
-   * Returns the first test that fails with the change, or undefined. `isStatic` says that the change acts while modules
-   * are loaded.
-   */
+  /** Returns the first test that kills the mutation, if any. `isStatic` means that it acts at module load. */
   attempt(change: number, tests: readonly Measured[], isStatic: boolean): Promise<Measured | undefined>
-  /** Returns the changes whose places are reached while the modules are loaded. */
+  /** The mutations whose sites run at module load. */
   reachedByLoading(): readonly number[]
   end(): void
 }
 
 type Process = { readonly child: ChildProcess; readonly stop: () => void }
 
-/** `worker` is the address of `mutate-worker.js`. The folder `scratch` gets all temporary files of the tests. */
+/** `worker` is the URL of `mutate-worker.js`. The tests' temporary files go to `scratch`. */
 export function openRuns(worker: URL, files: readonly string[], scratch: string): Runs {
   let running: Process | undefined
   let loaded: readonly number[] = []
@@ -40,7 +37,7 @@ export function openRuns(worker: URL, files: readonly string[], scratch: string)
     rmSync(scratch, { recursive: true, force: true, maxRetries: 5 })
   }
 
-  /** Hears the answers until one is the last. Returns undefined if the process has ended before. */
+  /** Passes worker messages to `hear` until it returns true. Resolves to undefined if the worker exits first. */
   function listen(child: ChildProcess, hear: (answer: Answer) => boolean): Promise<true | undefined> {
     return new Promise((resolve) => {
       const stop = (value: true | undefined): void => {
@@ -84,7 +81,7 @@ export function openRuns(worker: URL, files: readonly string[], scratch: string)
   async function attempt(change: number, tests: readonly Measured[], isStatic: boolean): Promise<Measured | undefined> {
     const isFresh = isStatic || running === undefined
     const process = isFresh ? await start(isStatic ? change : undefined) : running
-    // Modules that cannot be loaded with the change fail in every test.
+    // A mutation that breaks module loading fails every test.
     if (process === undefined) return tests[0]
     const limits = tests.map(({ test, busyMs, tookMs }) => ({
       test,
@@ -102,7 +99,7 @@ export function openRuns(worker: URL, files: readonly string[], scratch: string)
       return true
     })
     if (answered === undefined || isStatic || !isSure) end()
-    // An earlier change may have left something behind that fails now.
+    // State left by an earlier mutation may have caused the failure, so retry in a fresh worker.
     if (!isSure && !isFresh) return attempt(change, tests, isStatic)
     return tests.find(({ test }) => test === last)
   }
@@ -113,7 +110,7 @@ export function openRuns(worker: URL, files: readonly string[], scratch: string)
 function startProcess(worker: URL, files: readonly string[], scratch: string, change: number | undefined): Process {
   const { NODE_TEST_CONTEXT: _, NODE_V8_COVERAGE: __, SKEIN_CHANGE: ___, ...env } = process.env
   const child = spawn(process.execPath, [`--max-old-space-size=${MOST_MEMORY_MIB}`, fileURLToPath(worker), ...files], {
-    // A group of its own, because tests start servers and other programs.
+    // A separate process group, because tests spawn servers and other programs.
     detached: true,
     stdio: ['ignore', 'ignore', change === undefined ? 'inherit' : 'ignore', 'ipc'],
     env: {
@@ -128,10 +125,10 @@ function startProcess(worker: URL, files: readonly string[], scratch: string, ch
     try {
       process.kill(-(child.pid ?? Number.NaN), 'SIGKILL')
     } catch {
-      // The whole group has ended already.
+      // The process group has already exited.
     }
   }
-  // Nobody else would end the group if this process ends first.
+  // A detached process group would otherwise outlive this process.
   process.once('exit', stop)
   return { child, stop }
 }

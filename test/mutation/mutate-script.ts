@@ -1,7 +1,4 @@
-/**
- * Makes a script of one source, as the build does, but in a moment and without a look at the types: `npm run mutate`
- * writes sources of its own.
- */
+/** Quickly compiles one source file without type checking, for the sources that `npm run mutate` generates. */
 import { transform } from 'esbuild'
 import { parseSync } from 'oxc-parser'
 
@@ -12,7 +9,7 @@ export async function scriptOf(path: string, source: string): Promise<string> {
     ...staticExports.flatMap(({ entries }) => entries.map(({ moduleRequest }) => moduleRequest)),
     ...dynamicImports.map(({ moduleRequest }) => moduleRequest),
   ]
-  // Beside a compiled module lie others that are compiled. Each place counts once, and the last one comes first.
+  // Rewrite relative `.ts` imports to `.js`, once each and last first, so that offsets stay valid.
   const ends = new Set(requests.flatMap((request) => (request ? [request.end] : [])))
   let text = source
   for (const end of [...ends].sort((one, other) => other - one)) {

@@ -1,33 +1,33 @@
 /**
- * The switches in the sources that `npm run mutate` tries: all changes are compiled into the same scripts, and only one
- * of them is on. So a process that has loaded the tests of a room can try one change after the other.
+ * Runtime switches for `npm run mutate` (mutant schemata): all mutations are compiled into the same scripts, and one is
+ * active at a time. So a process can try many mutations without reloading its tests.
  */
 
-/** No change has this number. */
+/** Means that no mutation is active. */
 const NONE = -1
 
 let active = Number(process.env['SKEIN_CHANGE'] ?? NONE)
-/** Nothing is noted while a change is on. */
+/** Coverage is recorded only while no mutation is active. */
 let reached: Set<number> | undefined = active === NONE ? new Set() : undefined
 const constants: (() => void)[] = []
 
-/** Tells whether the change with this number is on. It is asked wherever the change makes a difference. */
+/** Whether this mutation is active. Called at every mutation site. */
 export function isOn(change: number): boolean {
   reached?.add(change)
   return change === active
 }
 
-/** Stands before the name of a constant that is changed, to learn which tests use it. */
+/** Records a use of a mutated constant, to learn which tests depend on it. */
 export function uses(...changes: readonly number[]): void {
   for (const change of changes) reached?.add(change)
 }
 
-/** Computes the constants of one module again whenever another change is on. */
+/** Registers a callback that recomputes a module's constants whenever the active mutation changes. */
 export function onSwitch(compute: () => void): void {
   constants.push(compute)
 }
 
-/** Programs and threads that are started from now on have the same change. */
+/** Activates a mutation, also for processes and threads started from now on. */
 export function switchTo(change: number = NONE): void {
   active = change
   reached = undefined
@@ -35,7 +35,7 @@ export function switchTo(change: number = NONE): void {
   for (const compute of constants) compute()
 }
 
-/** Returns the changes whose places were reached since the last call, and begins anew. */
+/** Returns the mutations whose sites have run since the last call. */
 export function takeReached(): readonly number[] {
   const list = [...(reached ?? [])]
   reached = new Set()

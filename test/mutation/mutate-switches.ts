@@ -1,24 +1,23 @@
 /**
- * Writes many changes into one source, each behind a switch. Constants of a module are computed when it is loaded, so
- * those that take nothing but numbers, texts and each other become variables, which are computed again whenever another
- * change is on.
+ * Writes many mutations into one source file, each behind a runtime switch. Pure module-level constants become
+ * variables that are recomputed whenever the active mutation changes.
  */
 import { parseSync } from 'oxc-parser'
 import { type Change, isNode, isType, type Node } from './mutate-changes.ts'
 
-/** A part of the source that gets something around it, or another text. */
+/** A source range to wrap or replace. */
 type Wrap = { readonly start: number; readonly end: number; readonly around: (text: string) => string }
 type Constant = {
   readonly file: string
   readonly name: string
   readonly keyword: number
-  /** Its value stands between these positions. */
+  /** The source offsets of the constant's initialiser. */
   readonly start: number
   readonly end: number
 }
 export type Numbered = { readonly change: Change; readonly number: number }
 
-/** What only puts values together can be computed any number of times. */
+/** Node types without side effects, which are safe to re-evaluate. */
 const PURE = new Set([
   'Literal',
   'TemplateLiteral',
@@ -36,7 +35,7 @@ const PURE = new Set([
 ])
 const STATEMENTS = new Set<Change['kind']>(['left out', 'order'])
 
-/** Returns the numbers of the changes that the value of each constant depends on, by its name. */
+/** Maps each constant's name to the mutations that its value depends on. */
 export function constantsWith(sources: ReadonlyMap<string, string>, all: readonly Numbered[]): Map<string, number[]> {
   const found = new Map<string, number[]>()
   const constants = [...sources].flatMap(([file, text]) => constantsOf(file, text))
@@ -44,7 +43,7 @@ export function constantsWith(sources: ReadonlyMap<string, string>, all: readonl
     const isAt = ({ file, start, end }: Constant): boolean =>
       file === change.file && start <= change.start && change.end <= end
     const names = new Set(constants.filter(isAt).map(({ name }) => name))
-    // A constant may be made of others, which stand before it.
+    // Include the constants that are derived from this one.
     for (const name of names) {
       found.set(name, [...(found.get(name) ?? []), number])
       for (const { file, start, end, name: other } of constants)
@@ -74,7 +73,7 @@ function isPure(value: unknown): boolean {
   return (PURE.has(value.type) || isType(value)) && Object.values(value).every((each) => isPure(each))
 }
 
-/** `runtime` is the address of the module with the switches. */
+/** `runtime` is the URL of the module with the switches. */
 export function withSwitches(
   file: string,
   source: string,
@@ -99,7 +98,7 @@ function wrapOf({ change: { kind, instead, start, end }, number }: Numbered): Wr
   return { start, end, around }
 }
 
-/** Finds where the values of these constants are used. */
+/** Finds the uses of these constants. */
 function usesOf(file: string, source: string, constants: ReadonlyMap<string, readonly number[]>): Wrap[] {
   const wraps: Wrap[] = []
   const visit = (value: unknown): void => {
@@ -132,10 +131,7 @@ function usesOf(file: string, source: string, constants: ReadonlyMap<string, rea
   return wraps
 }
 
-/**
- * Returns this part of the source with everything that belongs around its parts. The list is in the order of
- * the source.
- */
+/** Renders a source range with all wraps inside it applied. `wraps` is in source order. */
 function render(source: string, from: number, to: number, wraps: readonly Wrap[]): string {
   let text = ''
   let at = from
@@ -157,8 +153,8 @@ function render(source: string, from: number, to: number, wraps: readonly Wrap[]
 }
 
 /**
- * Takes the first of these changes. It leaves out those that overlap an earlier one only in part, such as one step that
- * changes places with two others.
+ * Takes the first mutations up to the limit, skipping any that partly overlap an earlier one, such as two swaps of one
+ * statement.
  */
 export function nested(changes: readonly Change[], most: number): readonly Change[] {
   const taken: Change[] = []

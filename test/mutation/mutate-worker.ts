@@ -1,15 +1,15 @@
 /**
- * A process that has loaded test files and runs single tests of them, with one change or without any. It ends by itself
- * if a test takes too long, because a change can make a loop endless.
+ * The worker of `npm run mutate`: runs single tests with one mutation or none. It kills itself if a test takes too
+ * long, because a mutation can cause an infinite loop.
  */
 import { setImmediate as turn } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import { type Collected, collect, type File } from './mutate-node-test.ts'
 import { switchTo, takeReached } from './mutate-switch.ts'
 
-/** Processor time and time that may pass until a test has ended. */
+/** A test's limits on CPU time and wall time. */
 export type Limit = { readonly busyMs: number; readonly ms: number }
-/** Tests are named by their place in the order of loading. */
+/** Tests are identified by their index in load order. */
 export type Question =
   | { readonly type: 'measure'; readonly from: number; readonly limit: Limit }
   | { readonly type: 'try'; readonly change: number; readonly tests: readonly (Limit & { readonly test: number })[] }
@@ -17,7 +17,7 @@ export type Answer =
   | { readonly type: 'loaded'; readonly reached: readonly number[] }
   | { readonly type: 'begins'; readonly test: number }
   | { readonly type: 'measured'; readonly test: Measured }
-  /** `isSure` is false if the same test now fails without the change as well. */
+  /** `isSure` is false if the same test now also fails without the mutation. */
   | { readonly type: 'done'; readonly noticed?: { readonly test: number; readonly isSure: boolean } }
 export type Measured = {
   readonly test: number
@@ -26,11 +26,11 @@ export type Measured = {
   readonly tookMs: number
   readonly busyMs: number
   readonly reached: readonly number[]
-  /** Why it fails without any change. */
+  /** The error message, if the test fails on unmutated code. */
   readonly trouble?: string
 }
 
-/** The thread sees the processor time of the whole process, also while a test is in a loop. */
+/** The watchdog thread sees the whole process's CPU time, even while a test is in a busy loop. */
 const WATCHDOG = `const { workerData: limits } = require('node:worker_threads')
 setInterval(() => {
   const { user, system } = process.cpuUsage()
@@ -38,7 +38,7 @@ setInterval(() => {
 }, 100)`
 const limits = new Float64Array(new SharedArrayBuffer(16)).fill(Infinity)
 const tests: (Collected & { readonly path: string })[] = []
-/** Ends the test that runs. What fails outside of it belongs to it as well. */
+/** Fails the running test. Uncaught errors are attributed to it. */
 let fail: (why: unknown) => void = () => undefined
 
 const say = (answer: Answer): void => void process.send?.(answer)
@@ -47,7 +47,7 @@ const busyMs = (): number => {
   return (user + system) / 1000
 }
 
-/** Returns why the test failed, or undefined. */
+/** Returns the test's error message, or undefined if it passed. */
 async function run(test: number, begun: Set<File>, limit: Limit): Promise<string | undefined> {
   const each = tests[test]
   if (each === undefined) throw new Error(`there is no test ${test}`)
@@ -113,9 +113,9 @@ process.on('message', (question: Question) => {
 })
 new Worker(WATCHDOG, { eval: true, workerData: limits }).unref()
 for (const path of process.argv.slice(2)) for (const each of await collect(path)) tests.push({ ...each, path })
-// Whatever fails before this ends the process.
+// Installed after loading, so that an error during loading exits the process.
 for (const event of ['uncaughtException', 'unhandledRejection'] as const)
   process.on(event, (error: unknown) => fail(error ?? new Error('a promise was rejected')))
-// A test that waits for nothing never ends.
+// The event loop is empty, so the running test can never complete.
 process.on('beforeExit', () => fail(new Error('it waits for nothing')))
 say({ type: 'loaded', reached: takeReached() })

@@ -1,11 +1,9 @@
 /**
- * `npm run mutate -- src/storage/blobs` shows which mistakes in a room no test would notice. It draws small changes at
- * random places of the room, runs the tests that are nearest, and lists the changes with which all of them pass, the
- * worst first.
+ * Mutation testing: `npm run mutate -- src/chunks` applies random small mutations to a module, runs its tests, and
+ * lists the survivors, worst first.
  *
- * Everything happens in a copy of the checkout, whose scripts have all changes behind switches. So one process loads
- * the tests once, and tries each change with the tests that reach its place, the quickest first. The compiler sees only
- * the changes that are left at the end.
+ * It works in a copy of the checkout with all mutations behind runtime switches. One process loads the tests once, and
+ * tries each mutation with the tests that cover it, fastest first. Only survivors are type-checked.
  */
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join, relative, resolve } from 'node:path'
@@ -30,7 +28,7 @@ const USAGE = `usage: npm run mutate -- PLACE… [--count 60] [--seed 1] [--seco
   --tests    the word that the paths of test files contain, instead of those of the room; may be given again
   --without  leaves out test files, for example slow ones`
 
-/** A change that passed all these tests. */
+/** A mutation that survived all these tests. */
 type Unnoticed = Numbered & { readonly tests: readonly Measured[] }
 type Survivor = Unnoticed & { readonly place: string }
 type Options = {
@@ -42,7 +40,7 @@ type Options = {
   readonly without: readonly string[]
 }
 
-/** Tests that take longer are named, because they are what a run waits for. */
+/** Slower tests are listed, because they dominate the run time. */
 const SLOW_MS = 2_000
 
 const say = (line: string): void => void process.stderr.write(`${line}\n`)
@@ -66,7 +64,7 @@ function optionsOf(): Options | undefined {
   }
 }
 
-/** Returns the sources of a place in a checkout or its copy, by their paths. */
+/** The non-test sources under `place`, keyed by path. */
 function sourcesOf(root: string, place: string): ReadonlyMap<string, string> {
   const whole = join(root, place)
   if (!place.startsWith('src/') || !existsSync(whole)) return new Map()
@@ -81,7 +79,7 @@ function sourcesOf(root: string, place: string): ReadonlyMap<string, string> {
   )
 }
 
-/** Returns the paths of the test files near a place. */
+/** The test files of the module that contains `place`, or those selected by the options. */
 function testsOf(build: string, place: string, { tests, without }: Options): readonly string[] {
   const room = `src/${moduleOf(place.endsWith('.ts') ? place : `${place}/`)}/`
   const isNear = (path: string): boolean =>
@@ -94,7 +92,7 @@ function testsOf(build: string, place: string, { tests, without }: Options): rea
     .map((path) => join(build, path))
 }
 
-/** Lets the tests of a build register, so that they can be run one by one. */
+/** Redirects the build's `node:test` imports to the collector, so that tests can be run one by one. */
 function collectTests(build: string): void {
   const address = addressIn(build, 'mutate-node-test.js')
   for (const name of readdirSync(join(build, 'src'), { recursive: true, encoding: 'utf8' })) {
@@ -106,9 +104,7 @@ function collectTests(build: string): void {
 
 const addressIn = (build: string, name: string): string => pathToFileURL(join(build, 'test', 'mutation', name)).href
 
-/**
- * Draws changes in one place, and puts all of them into the scripts of a build. The first one gets the number `first`.
- */
+/** Picks mutations under `place` and compiles them into the build, numbered from `first`. */
 async function prepare(
   build: string,
   place: string,
@@ -130,7 +126,7 @@ async function prepare(
   return changes
 }
 
-/** Measures the tests, and tells which of them fail without any change. */
+/** Times the tests on unmutated code, and reports those that fail. */
 async function measure(runs: Runs, build: string): Promise<readonly Measured[]> {
   const measured: Measured[] = []
   await runs.measure((test) => {
@@ -155,7 +151,7 @@ function show({ change, tests }: Unnoticed): string {
   return `${file}:${line} ${kind}; ${by}\n${lines('-', text)}\n${lines('+', instead)}\n`
 }
 
-/** Tries the changes of one place, and yields those that nobody notices. `most` are the seconds for each. */
+/** Tries the mutations and yields the survivors. `most` is the time budget for each, in seconds. */
 async function* attempt(
   runs: Runs,
   build: string,
@@ -189,7 +185,7 @@ async function mutate(options: Options): Promise<void> {
   const worker = new URL(addressIn(build, 'mutate-worker.js'))
   const survivors: Survivor[] = []
   const counts = new Map<string, number>()
-  // Ctrl-C shows what was found so far.
+  // Ctrl-C prints the survivors found so far.
   for (const signal of ['SIGINT', 'SIGTERM'] as const)
     process.on(signal, () => {
       list(survivors, counts)
@@ -198,7 +194,7 @@ async function mutate(options: Options): Promise<void> {
   let first = 0
   for (const place of options.places) {
     say(`${place}:`)
-    // The tests of one place also run what was changed in others, so no number is used again.
+    // Mutation numbers are never reused, because one module's tests also run other modules' mutated code.
     const changes = await prepare(build, place, first, options)
     first += changes.length
     const runs = openRuns(worker, testsOf(build, place, options), join(folder, 'scratch'))
@@ -209,7 +205,7 @@ async function mutate(options: Options): Promise<void> {
   list(compilable(survivors), counts)
 }
 
-/** The compiler would notice the others. */
+/** Drops survivors that the type checker would reject. */
 function compilable(survivors: readonly Survivor[]): readonly Survivor[] {
   if (survivors.length === 0) return []
   const named = survivors.map((survivor, i) => ({ survivor, name: `m${i}`, edits: [survivor.change.edit] }))
@@ -220,9 +216,7 @@ function compilable(survivors: readonly Survivor[]): readonly Survivor[] {
     .map(({ survivor }) => survivor)
 }
 
-/**
- * Prints the changes that nobody noticed. The grossest comes first, and of equal ones that which most tests have run.
- */
+/** Prints the survivors: coarsest kind first, then those covered by the most tests. */
 function list(survivors: readonly Survivor[], counts: ReadonlyMap<string, number>): void {
   const sorted = [...survivors].sort(
     (one, other) =>

@@ -1,7 +1,4 @@
-/**
- * Writes in the background while something bad happens, remembers what was acknowledged, and looks for all of it
- * afterwards.
- */
+/** Writes in the background during a fault, and afterwards checks that every acknowledged write survived. */
 import { SkeinError, text } from '../../src/platform/base/index.ts'
 import type { Client } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
@@ -13,7 +10,7 @@ export interface BackgroundWrites {
   /** The revision of each acknowledged write, by its key `witness/N/M`. */
   readonly acknowledged: ReadonlyMap<string, number>
   stop(): Promise<void>
-  /** Asks every endpoint, and returns what was acknowledged and is not there. */
+  /** Reads from every endpoint, and returns the acknowledged writes that are missing. */
   missing(endpoints: readonly string[]): Promise<readonly string[]>
 }
 

@@ -1,4 +1,4 @@
-/** Three real servers with the available space `carts`, which a client asks through each of them. */
+/** Three real servers with the available space `carts`, and one client pinned to each. */
 import type { TestContext } from 'node:test'
 import type { AvailableSpace, Client } from '../../src/index.ts'
 import { Skein, SkeinError } from '../../src/index.ts'
@@ -7,13 +7,13 @@ import { startCluster } from './cluster.testkit.ts'
 
 export type Carts = {
   readonly cluster: TestCluster
-  /** The space as the first, the second and the third server show it. */
+  /** The space through each of the three servers. */
   readonly carts: readonly [AvailableSpace, AvailableSpace, AvailableSpace]
 }
 
 /**
- * Asks again while the answer is `stale`. The copies give each other a second to say what they have, and a machine that
- * stands still for longer does not keep that.
+ * Retries a read that fails with `stale`. Replicas allow each other one second to report, which a stalled machine can
+ * miss.
  */
 export async function whenCertain<T>(read: () => Promise<T>): Promise<T> {
   for (;;) {

@@ -1,4 +1,4 @@
-/** A certificate authority for tests of TLS. It issues and revokes certificates with the `openssl` command. */
+/** A test CA that issues and revokes certificates with the `openssl` command. */
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,7 @@ import type { TestContext } from 'node:test'
 
 const EC_KEY = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes']
 
-/** `openssl ca` keeps a list of revoked certificates, and must be told where. */
+/** `openssl ca` needs a configuration that names its revocation database. */
 const CONFIGURATION = `
 [ca]
 default_ca = own
@@ -25,15 +25,12 @@ commonName = optional
 
 export type Pair = { readonly cert: string; readonly key: string }
 export type Wish = {
-  /**
-   * The subject alternative names, in the form that openssl takes. If left out, the certificate is valid for loopback
-   * addresses.
-   */
+  /** Subject alternative names in openssl's syntax. Default: the loopback addresses. */
   readonly names?: string
-  /** The subject, in the form that openssl takes. If left out, the name is its common name. */
+  /** The subject in openssl's syntax. Default: the name as common name. */
   readonly subject?: string
   readonly days?: number
-  /** Instead of `days`: from when to when it is valid, such as `20300101000000Z`. */
+  /** Instead of `days`: notBefore and notAfter, such as `20300101000000Z`. */
   readonly times?: readonly [from: string, until: string]
   /** The extendedKeyUsage, such as `serverAuth`. The certificate has none if this is left out. */
   readonly usage?: string
@@ -43,14 +40,11 @@ export interface Authority {
   readonly directory: string
   /** The certificate's path, for `--tls-ca`. */
   readonly ca: string
-  /**
-   * Issues a certificate, and returns the paths of NAME.pem and NAME-key.pem. Files of the same name are replaced, each
-   * in one step.
-   */
+  /** Issues a certificate and returns the paths of NAME.pem and NAME-key.pem. Each file is replaced atomically. */
   issue(name: string, wish?: Wish): Pair
-  /** Revokes the newest certificates with these names. Returns the path of a new list of all revoked certificates. */
+  /** Revokes the newest certificates with these names, and returns the path of the new CRL. */
   revoke(...names: readonly string[]): string
-  /** Returns the same kind of list, but one that has expired. */
+  /** Like `revoke`, but the CRL has expired. */
   revokeLongAgo(...names: readonly string[]): string
 }
 

@@ -10,7 +10,7 @@ import type { PageFiles } from '../../src/server/index.ts'
 import { startServer } from '../../src/server/index.ts'
 import { freePorts, openNodeWorld } from '../../src/platform/world/node/index.ts'
 
-/** What does not happen in this time never happens, even on a busy machine. */
+/** A timeout that is long enough even on a busy machine. */
 const PATIENCE_MS = 60_000
 
 export type TestServer = { readonly name: string; readonly address: string; readonly running: RunningServer }
@@ -24,8 +24,8 @@ export type TestCluster = {
 }
 
 /**
- * Starts `count` servers, and waits until all of them know the same leader. `options` may be a function of the server's
- * position. `page` has the files of the console, which is left out by default.
+ * Starts `count` servers and waits until all agree on a leader. `options` may be a function of the server's index.
+ * `page` supplies the console's files, which are omitted by default.
  */
 export async function startCluster(
   count: number,
@@ -85,7 +85,7 @@ export async function startCluster(
   }
 }
 
-/** Looks every few milliseconds until the condition is true. Rejects after the limit. */
+/** Polls until the condition is true. Rejects after `limitMs`. */
 export async function until(condition: () => boolean, limitMs: number = PATIENCE_MS): Promise<void> {
   const end = Date.now() + limitMs
   while (!condition()) {
@@ -106,8 +106,8 @@ export async function allReady(endpoints: readonly string[]): Promise<void> {
 }
 
 /**
- * Resolves once each of these servers lists all members with their names and addresses. A member tells them only after
- * it knows a leader, so they are missing for a moment in a new cluster.
+ * Resolves once each server lists all members with names and addresses, which a member publishes only after it knows a
+ * leader.
  */
 export async function allListed(endpoints: readonly string[], options: Partial<ClientOptions> = {}): Promise<void> {
   const world = openNodeWorld({ onFail: assert.ifError })

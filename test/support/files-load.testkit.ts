@@ -1,20 +1,20 @@
-/** Writes and reads files while servers come and go, and compares every byte that comes back. */
+/** Writes and reads objects while servers restart, and verifies every byte. */
 import assert from 'node:assert/strict'
 import { pause } from './processes.testkit.ts'
 import type { S3Client } from './s3.testkit.ts'
 
-/** Small files are values, and the others are in chunks. The largest one has two. */
+/** The smallest objects are stored inline, and the others in chunks. The largest has two chunks. */
 const SIZES = [1_000, 100_000, 700_000, 9_000_000] as const
 const LARGEST_EVERY = 40
 
 export interface FilesLoad {
   readonly counts: { written: number; read: number; refused: number }
   stop(): Promise<void>
-  /** Reads every file that was written through each server, and waits for servers that cannot answer yet. */
+  /** Reads every written object through each server, retrying until the server responds. */
   readAll(): Promise<void>
 }
 
-/** Returns bytes that only this name has. */
+/** Returns content that is unique to this name. */
 function contentOf(name: string): Buffer {
   const at = Number(name)
   const size = at % LARGEST_EVERY === 0 ? 3 : at % 3
@@ -27,9 +27,7 @@ export function startFilesLoad(s3: S3Client, bucket: string, endpoints: readonly
   let next = 0
   const state: { isOver: boolean; failed?: unknown } = { isOver: false }
 
-  /**
-   * Returns whether the file has come whole. Servers that stop may refuse, and must never answer with anything else.
-   */
+  /** Returns whether the object was read. A stopping server may fail the request, but must never return wrong data. */
   const read = async (name: string, endpoint: string): Promise<boolean> => {
     const answer = await s3('GET', `/${bucket}/${name}`, { endpoint }).catch(() => undefined)
     if (answer === undefined || answer.status >= 500) return false

@@ -1,6 +1,6 @@
 /**
- * A model of the store in its simplest form: the whole list of pairs for every revision. It was written from etcd's
- * documentation and `etcdserver/apply.go`, without any of the store's code, so that the two can be compared.
+ * A reference model of the MVCC store that keeps the full list of pairs for every revision. Written from etcd's
+ * documentation and `etcdserver/apply.go`, independently of the store's code.
  */
 import { compareBytes, equalBytes, toHex } from '../../src/platform/base/index.ts'
 import type {
@@ -17,27 +17,27 @@ import type {
 } from '../../src/protocol/etcd/index.ts'
 import type { Operation } from './mvcc-operations.testkit.ts'
 
-/** The name of an error, or the response without its header and the store's revision at that time. */
+/** An error name, or the response without its header, plus the store's revision. */
 export type ModelAnswer = { readonly error: string } | { readonly response: object; readonly revision: number }
 
 type State = readonly KeyValue[]
 type Interval = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
 
-/** Thrown to end an operation that must leave no trace. */
+/** Aborts an operation without any effect. */
 class Refused extends Error {}
 
 export class Model {
   /** The pairs of each revision. */
   readonly states: State[] = [[], []]
   compacted = -1
-  /** All leases have the same time to live. */
+  /** All leases have the same TTL. */
   readonly leases: Set<bigint>
 
   constructor(leases: readonly bigint[]) {
     this.leases = new Set(leases)
   }
 
-  /** Returns the pairs of the newest state that belong to a lease. */
+  /** The current pairs attached to a lease. */
   attached(id: bigint): State {
     return (this.states.at(-1) as State).filter((pair) => pair.lease === id)
   }
@@ -55,7 +55,7 @@ export class Model {
     }
   }
 
-  /** Returns a range of the state that was the newest one at `revision`. */
+  /** Reads a range as if `revision` were the current one. */
   rangeAt(request: RangeRequest, revision: number): RangeResponse {
     const main = request.revision > 0 ? request.revision : revision
     return rangeOf(request, this.states[main] as State)
@@ -119,7 +119,7 @@ export class Model {
     if (lease !== 0n && !this.leases.has(lease)) throw new Refused('ErrLeaseNotFound')
   }
 
-  /** Checks what is refused before anything runs, in the branches that will run: first all puts, then all ranges. */
+  /** Validates the branches that will run before executing anything: first all puts, then all ranges. */
   #checkBranches(request: TxnRequest): void {
     const ops = chosen(request, this.states.at(-1) as State)
     for (const op of ops) {
@@ -132,7 +132,7 @@ export class Model {
   }
 }
 
-/** A revision that is being made. */
+/** A revision under construction. */
 class Draft {
   state: State
   changed = false
@@ -171,7 +171,7 @@ class Draft {
     return { deleted: gone.length, prevKvs: request.prevKv ? gone : [] }
   }
 
-  /** Comparisons, also those of nested transactions, are about the state before the transaction. */
+  /** All compares, including nested ones, see the state before the transaction. */
   txn(request: TxnRequest): TxnResponse {
     const before = this.#states.at(-1) as State
     const succeeded = request.compare.every((condition) => holds(condition, before))
@@ -269,7 +269,7 @@ function holdsFor({ target, result, operand }: Compare, pair: KeyValue): boolean
   return [order === 0, order > 0, order < 0, order !== 0][result] as boolean
 }
 
-/** Returns the operations of the branches that run. Those of nested transactions stand in their place. */
+/** The operations of the branches that run, with nested transactions flattened. */
 function chosen(request: TxnRequest, state: State): readonly RequestOp[] {
   const succeeded = request.compare.every((condition) => holds(condition, state))
   const ops = succeeded ? request.success : request.failure
@@ -301,10 +301,7 @@ function checkTxn(request: TxnRequest, left: number): void {
 
 type Changes = { readonly puts: ReadonlySet<string>; readonly deletions: readonly Interval[] }
 
-/**
- * Does what etcd's `checkIntervals` does: returns what a branch puts and deletes, and refuses a branch that changes a
- * key twice.
- */
+/** Mirrors etcd's `checkIntervals`: returns a branch's puts and deletes, and rejects one that changes a key twice. */
 function changesOf(ops: readonly RequestOp[]): Changes {
   const puts = new Set<string>()
   const deletions: Interval[] = ops.flatMap((op) => (op.type === 'deleteRange' ? [op.deleteRange] : []))
@@ -325,7 +322,7 @@ function changesOf(ops: readonly RequestOp[]): Changes {
   return { puts, deletions }
 }
 
-/** In this check "\0" does not mean that there is no bound. It is the smallest key, which is an oversight of etcd's. */
+/** Here "\0" is the smallest key instead of meaning unbounded, which mirrors an oversight in etcd. */
 function covers({ key, rangeEnd }: Interval, hex: string): boolean {
   const start = toHex(key)
   return rangeEnd.length === 0 ? hex === start : hex >= start && hex < toHex(rangeEnd)

@@ -1,7 +1,6 @@
 /**
- * Random requests to the store, as arbitraries of fast-check. There are few keys, values and leases, so that requests
- * meet. Revisions are drawn as distances from the store's revision, which is known only when the request is made.
- * `placed` turns these distances into revisions.
+ * fast-check generators of MVCC requests, over few keys, values and leases so that requests collide. Revisions are
+ * generated as offsets, which `placed` resolves against the store's revision when the request runs.
  */
 import fc from 'fast-check'
 import { utf8 } from '../../src/platform/base/index.ts'
@@ -20,19 +19,16 @@ export type Operation =
   | Exclude<MvccOperation, { readonly type: 'do' | 'clock' | 'followed' | 'leaseExpiry' | 'leaseCheckpoints' }>
   | { readonly type: 'range'; readonly request: RangeRequest }
 
-/** The revisions from which drawn distances are counted. */
+/** The base revisions for generated offsets. */
 export type Revisions = { readonly current: number; readonly compacted: number }
 
-/**
- * This lease exists from the beginning, but may be revoked. The other two come and go, and `UNKNOWN_LEASE` is never
- * granted.
- */
+/** This lease exists at the start, but may be revoked. The other two come and go; `UNKNOWN_LEASE` is never granted. */
 export const KNOWN_LEASE = 7n
 export const LEASES: readonly bigint[] = [KNOWN_LEASE, 8n, -9n]
 const UNKNOWN_LEASE = 99n
 export const LEASE_TTL = 1_000_000n
 
-// There must not be more than 12 keys, because etcd's sort does not keep the order of more than 12 equal entries.
+// At most 12 keys, because etcd's sort is unstable beyond 12 entries.
 export const KEYS: readonly Uint8Array[] = ['a', 'b', 'c', 'aa', 'ab', 'a\0', '\0', '\0\0'].map(utf8)
 const HIGH = new Uint8Array([0xff])
 const UNBOUNDED = new Uint8Array([0])
@@ -109,7 +105,7 @@ const compare: fc.Arbitrary<Compare> = fc
     operand,
     odd: rarely,
   })
-  // Mostly the operand belongs to the target, as clients send it.
+  // The operand usually matches the compare target, as with real clients.
   .map(({ odd, result, target, key, rangeEnd, operand }) => {
     const fitting = odd || operand === undefined ? target : COMPARE_TARGET[operand.type]
     return { result, target: fitting, key, rangeEnd, operand }
@@ -169,15 +165,15 @@ const operations = (txn: fc.Arbitrary<TxnRequest>): fc.Arbitrary<Operation> =>
     },
   )
 
-/** Any request that the store can be asked. */
+/** Any request that the store accepts as input. */
 export const operation: fc.Arbitrary<Operation> = operations(anyTxn)
 
-/** Any request that etcd survives. */
+/** Any request that does not crash etcd. */
 export const etcdOperation: fc.Arbitrary<Operation> = operations(anyTxn.map(tamed))
 
 /**
- * Removes what makes etcd panic: a transaction that deletes a key, unseen by its check for overlaps (without upper
- * bound, or in a nested transaction), and then puts it with ignore_value or ignore_lease.
+ * Avoids an etcd panic: a delete that its overlap check misses (unbounded or nested), followed by a put of the key with
+ * ignore_value or ignore_lease.
  */
 function tamed(request: TxnRequest): TxnRequest {
   return deletes(request) ? withoutIgnore(request) : request
@@ -197,7 +193,7 @@ function withoutIgnore(request: TxnRequest): TxnRequest {
   return { ...request, success: request.success.map(tame), failure: request.failure.map(tame) }
 }
 
-/** Returns the operation with revisions in the place of the drawn distances. */
+/** Resolves the operation's revision offsets to revisions. */
 export function placed(operation: Operation, at: Revisions): Operation {
   switch (operation.type) {
     case 'range':

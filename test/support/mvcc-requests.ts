@@ -1,4 +1,4 @@
-/** Short ways to write requests to the store, and to read its answers, in tests. */
+/** Test shorthands for building MVCC requests and reading responses. */
 import type { Result } from '../../src/platform/base/index.ts'
 import { EMPTY, spaceId, text, utf8 } from '../../src/platform/base/index.ts'
 import type { EngineWriter } from '../../src/storage/engine/index.ts'
@@ -90,7 +90,7 @@ export type TestStore = {
   readonly range: (...args: Parameters<typeof rangeRequest>) => RangeResponse | string
   readonly deleteRange: (...args: Parameters<typeof deleteRequest>) => DeleteRangeResponse | string
   readonly txn: (...args: Parameters<typeof txnRequest>) => TxnResponse | string
-  /** Returns the revision that the answer carries. */
+  /** Returns the response's revision. */
   readonly compact: (revision: number) => number | string
   readonly removeOldVersions: (maxVersions: number) => number
 }
@@ -135,7 +135,7 @@ export function testStore(
 /** Runs `write` with a writer, as the engine's applyBatch does. */
 export type Batch = <T>(write: (writer: EngineWriter) => T) => T
 
-/** Does what a server does with a decoded request: validates it, and then applies it or reads. */
+/** Handles a decoded request as a server does: validates it, then applies or reads. */
 export function execute(
   store: MvccStore,
   apply: (write: MvccOperation) => Result<Answered>,

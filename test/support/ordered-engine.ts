@@ -1,7 +1,4 @@
-/**
- * An engine over the memory engine's own map. It is for tests of mvcc and replica with so many pairs that
- * `sorted-engine.ts` would be too slow.
- */
+/** A test engine over the memory engine's ordered map, for tests too large for `sorted-engine.ts`. */
 import { OrderedMap } from '../../src/storage/engine/ordered-map.ts'
 import type { EngineReader, EngineWriter } from '../../src/storage/engine/types.ts'
 

@@ -1,7 +1,4 @@
-/**
- * The simplest engine that keeps the contract of EngineReader and EngineWriter. It is a sorted array, for tests of
- * mvcc.
- */
+/** A minimal EngineReader and EngineWriter over a sorted array, for MVCC tests. */
 import { compareBytes } from '../../src/platform/base/index.ts'
 import type { EngineCursor, EngineReader, EngineWriter } from '../../src/storage/engine/types.ts'
 
@@ -11,7 +8,7 @@ export interface SortedEngine extends EngineReader {
   readonly writer: EngineWriter
   /** All pairs in key order. */
   readonly pairs: readonly Pair[]
-  /** How many cursors were opened and not closed. In lmdb each of them would keep old pages from being used again. */
+  /** The number of unclosed cursors. In lmdb, each would keep old pages from being reused. */
   readonly openCursors: () => number
 }
 

@@ -1,6 +1,6 @@
 /**
- * The contract of the world's interfaces, as tests that run with the Node.js world and with the simulated one. Because
- * both pass, a server need not know in which one it runs.
+ * Contract tests for the `World` interfaces. They run against both Node.js and the simulator, so that server code need
+ * not know which one it runs in.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -23,7 +23,7 @@ export interface Rig {
   /** The host names at which the two processes are dialled. */
   readonly hereHost: string
   readonly thereHost: string
-  /** Starts something, and lets time pass until it calls back. Rejects if that takes more than some seconds. */
+  /** Runs `start` and advances time until it calls back. Rejects after a few seconds. */
   settle<T>(start: (done: (value: T) => void) => void): Promise<T>
   end(): Promise<void>
 }
@@ -32,7 +32,7 @@ export type MakeRig = () => Promise<Rig>
 
 type Closed = { readonly reason: Failure | undefined }
 
-/** One end of a connection. It keeps what it hears, and lets a test wait for it. */
+/** One end of a connection, which records its events so that a test can wait for them. */
 class Ear implements ConnectionHandlers {
   readonly received: Uint8Array[] = []
   drains = 0
@@ -55,7 +55,7 @@ class Ear implements ConnectionHandlers {
     this.closed = { reason }
     this.heard()
   }
-  /** Why the connection ended, or undefined if it ended in order. Fails if it has not ended. */
+  /** The close reason, or undefined for a clean close. Throws if the connection is still open. */
   get reason(): Failure | undefined {
     assert.ok(this.closed)
     return this.closed.reason
@@ -83,7 +83,7 @@ function code<T>(result: Result<T>): string {
   return result.error.code
 }
 
-/** Waits until `met` returns true. It is called after each event at this end. */
+/** Waits until `met` returns true, checking after each event at this end. */
 function until(rig: Rig, ear: Ear, met: () => boolean): Promise<void> {
   return rig.settle<void>((done) => {
     const look = (): void => {
@@ -176,19 +176,18 @@ function streams(name: string, makeRig: MakeRig): void {
     const { dialled, accepted } = await connect(rig)
     accepted.end.pause()
     const chunk = pattern(64 * 1024, 1)
-    // If the process has stood still, the first timer fires before the sockets are looked at, and the second one
-    // after that.
+    // Two timers: after a process stall, the first fires before sockets are polled, and the second after.
     const rest = async (): Promise<void> => {
       await wait(rig, 50)
       await wait(rig, 1)
     }
     let written = 0
     let refusedAt = 0
-    // The sender must be told to stop after a bounded amount, whatever the system buffers.
+    // Backpressure must start after a bounded amount, however much the OS buffers.
     while (refusedAt === 0 && written < 1024) {
       written++
       if (!dialled.end.write(chunk)) {
-        // A buffer that only waits for the system becomes empty by itself. One that stays full does not.
+        // A buffer that is only waiting for the kernel drains by itself; real backpressure persists.
         await rest()
         if (dialled.end.bufferedBytes() > 0 && dialled.drains === 0) refusedAt = written
         dialled.drains = 0
@@ -223,7 +222,7 @@ function streams(name: string, makeRig: MakeRig): void {
 
   on('a side that is closed by the other still delivers what it had queued', async (rig) => {
     const { dialled, accepted } = await connect(rig)
-    // The answer is queued before the end arrives.
+    // The reply is queued before the close arrives.
     accepted.end.write(utf8('answer'))
     await until(rig, dialled, () => dialled.size === 6)
     dialled.end.close()
@@ -576,7 +575,7 @@ function clocks(name: string, makeRig: MakeRig): void {
   })
 }
 
-/** Declares the whole suite as tests of the world that `makeRig` makes. */
+/** Registers the contract tests for the `World` that `makeRig` creates. */
 export function worldContract(name: string, makeRig: MakeRig): void {
   streams(name, makeRig)
   disks(name, makeRig)

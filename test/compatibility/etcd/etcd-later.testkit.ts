@@ -1,8 +1,7 @@
 /**
- * Finds the calls that Debian's etcd 3.4.23 lets through, and the latest 3.5 refuses. For each of them it asks 3.4.23
- * simpler questions, which need the same rights and change nothing. If 3.4.23 refuses one, that refusal is the expected
- * answer.
- * Source: etcd 3.5 `server/etcdserver/apply_auth.go`, `server/etcdserver/v3_server.go`.
+ * Predicts which calls etcd 3.5 rejects although Debian's 3.4.23 allows them. It probes 3.4.23 with side-effect-free
+ * calls that need the same permissions; a rejected probe gives the expected error. Source: etcd 3.5
+ * `server/etcdserver/apply_auth.go`, `server/etcdserver/v3_server.go`.
  */
 import type { Refusal } from './etcd-server.testkit.ts'
 import type { Question, Side, Who } from './etcd-side.testkit.ts'
@@ -19,7 +18,7 @@ type Op = {
 type Txn = { readonly compare?: readonly Keys[]; readonly success?: readonly Op[]; readonly failure?: readonly Op[] }
 
 const LIMITS_OF_USERS = /permission denied|user name is empty|invalid auth token|revision in header is old/
-/** No test grants this lease. So a put with it always fails, but only after etcd has checked the user's rights. */
+/** Never granted, so a put with this lease always fails, but only after etcd's permission check. */
 const NO_LEASE = '987654321'
 
 const ANY_KEY = Buffer.from('a')
@@ -37,8 +36,8 @@ const IS_ROOT: Question = { service: 'Auth', method: 'UserList', request: {} }
 const isUser = (who: Who): Question => ({ service: 'Auth', method: 'UserGet', request: { name: who } })
 
 /**
- * Returns how 3.5 refuses a call if authentication is enabled, or undefined if 3.4.23 answers in the same way. `keysOf`
- * returns the keys of a lease.
+ * etcd 3.5's error for a call with auth enabled, or undefined if 3.4.23 behaves the same. `keysOf` returns a lease's
+ * keys.
  */
 export async function laterRefusal(
   etcd: Side,
@@ -55,8 +54,7 @@ export async function laterRefusal(
 }
 
 /**
- * Returns how 3.5 refuses a permission for no key. 3.4.23 accepts one for an empty range, and panics if the call has no
- * permission at all.
+ * etcd 3.5's error for a permission without keys. 3.4.23 accepts an empty range, and panics on a missing permission.
  */
 export function refusalOfPermission({ method, request }: Question): Refusal | undefined {
   if (method !== 'RoleGrantPermission') return undefined
@@ -70,7 +68,7 @@ function isOpen(rangeEnd: Buffer): boolean {
   return rangeEnd.length === 0 || (rangeEnd.length === 1 && rangeEnd[0] === 0)
 }
 
-/** Returns whether a transaction is malformed. etcd checks that before it checks the user's rights. */
+/** Whether a transaction is malformed, which etcd checks before permissions. */
 async function isMalformed(etcd: Side, { method, request }: Question): Promise<boolean> {
   if (method !== 'Txn') return false
   const compare = (request as Txn).compare ?? []

@@ -1,6 +1,6 @@
 /**
- * A server of Skein and one of Debian's etcd with the same history. Each call goes to both, and their answers must be
- * equal, including revisions.
+ * Differential testing: each call goes to one Skein server and one etcd, and the responses must be equal, including
+ * revisions.
  */
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
@@ -39,7 +39,7 @@ export class Pair {
   readonly skein: Side
   readonly etcd: Side
   readonly version: string
-  /** Counts equal answers by their method, equal refusals by their text, and allowed differences by their name. */
+  /** Coverage counts: equal responses by method, equal errors by text, and allowed differences by name. */
   readonly met: Map<string, number>
   revision = 1
   compacted = 0
@@ -65,7 +65,7 @@ export class Pair {
     return new Pair(await Promise.all([skein, etcd]), directory, met)
   }
 
-  /** Asks both servers, and returns their answer, which must be the same. */
+  /** Calls both servers, asserts that their responses are equal, and returns the response. */
   async same(who: Who, question: Question): Promise<EtcdAnswer> {
     const refusal = await this.laterRefusal(who, question)
     const [actual, expected] = await Promise.all([
@@ -78,7 +78,7 @@ export class Pair {
     return actual
   }
 
-  /** Changes a key with the rights of root, and returns the revision. */
+  /** Changes a key as root, and returns the revision. */
   async change(method: 'Put' | 'DeleteRange', request: Plain): Promise<number> {
     await this.#beTester()
     await this.same('tester', { service: 'KV', method, request })
@@ -93,7 +93,7 @@ export class Pair {
     this.met.set(what, (this.met.get(what) ?? 0) + times)
   }
 
-  /** Returns how the latest 3.5 refuses the call, or undefined if the etcd here answers as 3.5 does. */
+  /** etcd 3.5's error for the call, or undefined if the installed etcd behaves like 3.5. */
   async laterRefusal(who: Who, question: Question): Promise<Refusal | undefined> {
     const refusal = this.isAuthEnabled
       ? await laterRefusal(this.etcd, who, question, (lease) => this.#keysOf(lease))
@@ -140,7 +140,7 @@ export class Pair {
     if (isPassword && request['name'] === 'root') this.#rootPassword = String(request['password'])
   }
 
-  /** Logs in as root if authentication is enabled. */
+  /** Authenticates as root if auth is enabled. */
   async #beTester(): Promise<void> {
     if (!this.isAuthEnabled) return
     const request = { name: 'root', password: this.#rootPassword }

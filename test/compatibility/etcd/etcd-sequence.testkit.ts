@@ -1,6 +1,4 @@
-/**
- * Sends one random sequence of calls to a server of Skein and to etcd, and compares everything that they say.
- */
+/** Sends one random call sequence to Skein and etcd, and compares all responses. */
 import { compareBytes } from '../../../src/platform/base/index.ts'
 import type { RangeRequest, TxnRequest } from '../../../src/protocol/etcd/index.ts'
 import type { Pair } from './etcd-pair.testkit.ts'
@@ -10,10 +8,7 @@ import { BEGINNING } from './etcd-steps.testkit.ts'
 import { Watches } from './etcd-watches.testkit.ts'
 import { placed, placedRevision } from '../../support/mvcc-operations.testkit.ts'
 
-/**
- * Leaves both servers as empty as they were. If it throws, their contents may differ, so no other sequence may use
- * them.
- */
+/** Leaves both servers empty. If it throws, they may have diverged and must not be reused. */
 export async function compare(pair: Pair, { isAuthEnabled, steps }: Sequence): Promise<void> {
   const watches = new Watches(pair)
   try {
@@ -40,8 +35,8 @@ async function take(it: Pair, watches: Watches, step: Step): Promise<void> {
       return
     case 'watch': {
       const revision = placedRevision(step.startRevision, { current: it.revision, compacted: it.compacted })
-      // If a watch filters out all events, nobody can tell when etcd checks whether the start of the watch is
-      // compacted. So such a watch begins at the present.
+      // A watch that filters out all events gives no sign of when etcd checks for compaction, so start it at the
+      // current revision.
       const isDeaf = step.filters.length === 2
       await watches.create(who, step, isDeaf ? 0 : revision === it.compacted ? revision + 1 : revision)
       return
@@ -54,7 +49,7 @@ async function take(it: Pair, watches: Watches, step: Step): Promise<void> {
   }
 }
 
-/** Returns whether a step asks for a range that ends before it begins. etcd-differences.ts says why this matters. */
+/** Whether a step uses a reversed range. etcd-differences.ts says why that matters. */
 function asksBackwards(step: Step): boolean {
   if (step.type === 'watch') return isBackwards(step)
   if (step.type !== 'operation') return false

@@ -32,10 +32,7 @@ export function etcdVersion(): string | undefined {
   }
 }
 
-/**
- * Makes a directory for a test that needs its files only while it runs. The directory is in memory if possible, because
- * syncs cost nothing there.
- */
+/** A temporary directory, in memory if possible so that fsync is free. */
 export function quickDirectory(): string {
   return mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'skein-etcd-'))
 }

@@ -1,6 +1,6 @@
 /**
- * One server, of Skein or of etcd, which several users ask through grpc-js. Ids and terms, which each cluster has for
- * itself, are taken out of its answers.
+ * A grpc-js connection to one Skein or etcd server, shared by several users. Cluster-specific ids and terms are masked
+ * in responses.
  */
 import assert from 'node:assert/strict'
 import type { ServiceError } from '@grpc/grpc-js'
@@ -10,8 +10,8 @@ import { etcdService } from './etcd-proto.ts'
 import type { EtcdAnswer } from './etcd-server.testkit.ts'
 
 /**
- * `nobody` sends no token, and `forger` sends one that no server has issued. `tester` is root too, but logs in again
- * each time. The others are users, and send their last token.
+ * `nobody` sends no token, and `forger` a forged one. `tester` is root, but authenticates again each time. The others
+ * send their latest token.
  */
 export type Who = 'nobody' | 'forger' | 'tester' | 'root' | 'ann' | 'bob'
 
@@ -23,10 +23,7 @@ export class Side {
   readonly address: string
   readonly #client: Client
   readonly #metadata: Readonly<Record<string, string>>
-  /**
-   * The last token of each user. The forged one has the form of etcd's own: the number behind the dot is an index of
-   * the log, and etcd waits until it has applied that index.
-   */
+  /** Each user's latest token. The forged one has etcd's format: the suffix is a log index that etcd waits for. */
   readonly #tokens = new Map<string, string>([['forger', 'abcdefgh.1']])
 
   constructor(address: string, metadata: Readonly<Record<string, string>> = {}) {
@@ -93,13 +90,13 @@ export class Side {
   }
 }
 
-/** Returns the answer without ids and terms. Leases and keys are sorted, because etcd lists them in any order. */
+/** Masks ids and terms, and sorts leases and keys, which etcd lists in any order. */
 function comparable(response: Plain): Plain {
   const { header, leases, keys, ...rest } = response
   const told: Record<string, unknown> = { ...rest, header: plainHeader(header as Plain | null) }
   if (Array.isArray(leases)) told['leases'] = (leases as readonly Plain[]).map(({ ID }) => String(ID)).sort()
   if (Array.isArray(keys)) told['keys'] = (keys as readonly Buffer[]).map((key) => key.toString('latin1')).sort()
-  // The exact time that a live lease has left is not compared, because it depends on the moment of the call.
+  // A live lease's remaining TTL depends on timing, and is not compared.
   if (rest['grantedTTL'] !== undefined && Number(rest['TTL']) > 0) told['TTL'] = 'some time'
   return told
 }

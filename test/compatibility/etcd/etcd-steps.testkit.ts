@@ -1,6 +1,6 @@
 /**
- * Draws random sequences of calls to a whole server, as fast-check arbitraries. The calls are about keys, leases,
- * watches, users and roles. There are only a few names and passwords, so that many calls are about the same users.
+ * fast-check generators of call sequences on keys, leases, watches, users and roles. Few names and passwords are used,
+ * so that calls often collide.
  */
 import fc from 'fast-check'
 import { utf8 } from '../../../src/platform/base/index.ts'
@@ -14,7 +14,7 @@ export type WatchStep = {
   readonly type: 'watch'
   readonly key: Uint8Array
   readonly rangeEnd: Uint8Array
-  /** Either 0, or a distance that `placedRevision` turns into a revision. */
+  /** Either 0, or an offset that `placedRevision` turns into a revision. */
   readonly startRevision: number
   readonly prevKv: boolean
   readonly filters: readonly number[]
@@ -24,7 +24,7 @@ export type Step = { readonly who: Who } & (
   | { readonly type: 'operation'; readonly operation: Operation }
   | { readonly type: 'question'; readonly question: Question }
   | WatchStep
-  /** Cancels one of the user's open watches. `place` says which one. */
+  /** Cancels the user's open watch with the index `place`. */
   | { readonly type: 'cancel'; readonly place: number }
 )
 
@@ -35,8 +35,8 @@ const role = fc.constantFrom('root', 'keeper', 'keeper', 'reader', 'reader', 'no
 const password = fc.constantFrom('one', 'one', 'two', '')
 const key = fc.oneof({ weight: 9, arbitrary: fc.constantFrom(...KEYS) }, fc.constant(utf8('')))
 /**
- * No two ranges begin with the same key. If a role had two such permissions and one of them was granted again, etcd
- * might keep the earlier one beside it, while Skein replaces it.
+ * No two ranges share a start key: if such a permission is granted again, etcd may keep the old one while Skein
+ * replaces it.
  */
 const RANGES: readonly (readonly [key: string, rangeEnd: string])[] = [
   ['a', 'b'],
@@ -63,7 +63,7 @@ const authCall: fc.Arbitrary<Question> = fc.oneof(
   { weight: 3, arbitrary: login },
   ask('Auth', 'AuthEnable', nothing),
   ask('Auth', 'AuthDisable', nothing),
-  // The user root always has a password, because the test must be able to log in as root.
+  // root always has a password, because the test must be able to authenticate as root.
   ask('Auth', 'UserAdd', fc.record({ name, password })),
   ask('Auth', 'UserAdd', fc.constant({ name: 'bob', options: { noPassword: true } })),
   ask('Auth', 'UserGet', fc.record({ name })),
@@ -106,7 +106,7 @@ const watch: fc.Arbitrary<WatchStep> = fc.record({
   filters: fc.constantFrom([], [], [], [0], [1], [0, 1]),
 })
 
-/** The caller matters only if authentication is enabled. Mostly it is a user with rights. */
+/** The caller matters only with auth enabled. It is mostly a user with permissions. */
 const who: fc.Arbitrary<Who> = fc.oneof(
   { weight: 8, arbitrary: fc.constant('root' as const) },
   { weight: 8, arbitrary: fc.constant('ann' as const) },
@@ -140,7 +140,7 @@ const auth = (method: string, request: Plain): Question => ({ service: 'Auth', m
 const grant = (role: string, permType: number, key: string, end: string): Question =>
   auth('RoleGrantPermission', { name: role, perm: { permType, key: Buffer.from(key), rangeEnd: Buffer.from(end) } })
 
-/** Makes users with and without rights, enables authentication, and then logs each user in. */
+/** Creates users with different permissions, enables auth and authenticates each user. */
 export const BEGINNING: readonly Question[] = [
   auth('UserAdd', { name: 'root', password: 'one' }),
   auth('UserGrantRole', { user: 'root', role: 'root' }),
@@ -163,9 +163,7 @@ const by = (user: Who, question: Question): Step => ({ who: user, type: 'questio
 const watching = { type: 'watch', key: utf8('a'), rangeEnd: utf8('b'), prevKv: false, filters: [] } as const
 const emptyTxn: Operation = { type: 'txn', request: { compare: [], success: [], failure: [] } }
 
-/**
- * A sequence of what random sequences seldom have. Every run begins with it, so that these calls are always compared.
- */
+/** Calls that random sequences rarely produce. Every run starts with them, so that they are always compared. */
 export const RARE: Sequence = {
   isAuthEnabled: true,
   steps: [
@@ -177,17 +175,17 @@ export const RARE: Sequence = {
     { who: 'ann', ...watching, startRevision: -1 },
     { who: 'ann', ...watching, startRevision: 0 },
     { who: 'root', type: 'operation', operation: { type: 'compact', request: { revision: 1_000, physical: true } } },
-    // A user without the right to read a key is not told that the revision is compacted either.
+    // A user without read permission must not learn that the revision is compacted.
     {
       who: 'ann',
       type: 'operation',
       operation: { type: 'range', request: { ...RANGE_DEFAULTS, key: utf8('c'), revision: 1 } },
     },
-    // This watch begins in the past, and Skein mostly ends it before etcd has told it anything.
+    // This watch starts in the past, and Skein usually cancels it before etcd has delivered any event.
     { who: 'root', type: 'operation', operation: { type: 'put', request: { ...PUT_DEFAULTS, key: utf8('a') } } },
     { who: 'ann', ...watching, startRevision: 1_000 },
     by('root', auth('RoleRevokePermission', { role: 'keeper', key: Buffer.from('a'), rangeEnd: Buffer.from('b') })),
-    // These calls give Skein the time to end the watch before the test looks at it.
+    // These calls give Skein time to cancel the watch before the test checks it.
     by('root', auth('RoleGet', { role: 'keeper' })),
     by('root', auth('UserList', {})),
   ],

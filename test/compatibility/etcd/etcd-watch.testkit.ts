@@ -1,7 +1,4 @@
-/**
- * A Watch stream through grpc-js, on any server. It keeps the answers in order, without the ids and terms that each
- * cluster has for itself.
- */
+/** A grpc-js Watch stream to any server, which records responses in order for comparison without ids and terms. */
 import assert from 'node:assert/strict'
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js'
 import { Client, credentials, Metadata } from '@grpc/grpc-js'
@@ -80,7 +77,7 @@ export class WatchClient {
     this.#stream.resume()
   }
 
-  /** Waits until `is` returns true for everything that was said so far. */
+  /** Waits until the responses so far satisfy `is`. */
   async until(is: (answers: readonly WatchAnswer[]) => boolean): Promise<readonly WatchAnswer[]> {
     const end = Date.now() + PATIENCE_MS
     while (!is(this.answers)) {
@@ -118,7 +115,7 @@ export class WatchClient {
   }
 }
 
-/** Takes out ids and terms, which each cluster has for itself, and shows bytes as text. */
+/** Masks cluster-specific ids and terms, and shows bytes as text. */
 export function plainAnswers(answers: readonly WatchAnswer[]): unknown {
   return JSON.parse(shown(answers))
 }

@@ -1,6 +1,4 @@
-/**
- * The watches of a random sequence. Skein and etcd must tell each of them the same events.
- */
+/** The watches of a random call sequence. Skein and etcd must deliver the same events to each. */
 import assert from 'node:assert/strict'
 import type { Plain } from './etcd-proto.ts'
 import type { Pair } from './etcd-pair.testkit.ts'
@@ -22,7 +20,7 @@ type Change = { readonly key: Buffer; readonly isPut: boolean; readonly revision
 
 const NO_PUT = 0
 const NO_DELETE = 1
-/** The names that Go prints for the codes of gRPC. */
+/** Go's names for gRPC status codes. */
 const GO_CODES: Readonly<Record<number, string>> = {
   3: 'InvalidArgument',
   7: 'PermissionDenied',
@@ -68,8 +66,8 @@ export class Watches {
   }
 
   /**
-   * Waits until every watch has been told everything. For that it changes a key of each watch, because etcd tells
-   * watches that begin in the past only little by little.
+   * Waits until every watch has caught up, by changing a sentinel key for each. etcd syncs historical watches only
+   * gradually.
    */
   async settle(): Promise<void> {
     const changes: Change[] = []
@@ -90,7 +88,7 @@ export class Watches {
     }
   }
 
-  /** Compares what all watches were told, and ends them. */
+  /** Compares the events of all watches, and closes them. */
   async finish(): Promise<void> {
     await this.settle()
     for (const watch of this.#open) {
@@ -156,18 +154,14 @@ function isToldOf({ step, startRevision }: Watch, { key, isPut, revision }: Chan
   return key.compare(from) >= 0 && (end.equals(Buffer.of(0)) || key.compare(end) < 0)
 }
 
-/**
- * Returns whether a watch has ended. Skein ends a watch whose user may no longer read the keys, while etcd goes on with
- * it. Such a watch counts as ended.
- */
+/** Whether a watch is over, which includes one that only Skein cancelled because its user lost read permission. */
 function isOver({ id, ours, theirs }: Watch): boolean {
   const reason = toldTo(ours, id).end?.cancelReason ?? ''
   return reason.startsWith('rpc error') || (hasEnded(id)(ours.answers) && hasEnded(id)(theirs.answers))
 }
 
 /**
- * Waits until etcd has told a watch what Skein told it before its end. Skein tells the past at once and etcd does so
- * later, so a watch that Skein ends early may still have heard nothing from etcd.
+ * Waits until etcd has delivered as many events as Skein did before cancelling. etcd replays history later than Skein.
  */
 async function caughtUp({ id, ours, theirs }: Watch): Promise<void> {
   const count = toldTo(ours, id).events.length
@@ -176,10 +170,7 @@ async function caughtUp({ id, ours, theirs }: Watch): Promise<void> {
 
 type End = Pick<WatchAnswer, 'compactRevision' | 'cancelReason'>
 
-/**
- * Returns all events of a watch, however they were divided among answers, and how the watch has ended. The events of
- * one revision must come in one answer.
- */
+/** A watch's events regardless of batching, and its cancellation. Asserts that no revision spans two responses. */
 function toldTo(
   client: WatchClient,
   id: string,

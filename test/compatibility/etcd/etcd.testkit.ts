@@ -1,4 +1,4 @@
-/** Starts Debian's etcd for tests that compare, and says whether programs that are not part of Skein are installed. */
+/** Starts Debian's etcd for compatibility tests, and checks whether third-party programs are installed. */
 import type { ChildProcess } from 'node:child_process'
 import { execFileSync, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -6,10 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePorts } from '../../../src/platform/world/node/index.ts'
 
-/**
- * Returns false if the program is installed, and else the reason for `skip` of node:test. Throws in CI, where every
- * program must be installed.
- */
+/** A `skip` reason for node:test, or false if the program is installed. Throws in CI, where it must be. */
 export function missing(program: string): string | false {
   try {
     execFileSync('which', [program], { stdio: 'pipe' })
@@ -23,18 +20,15 @@ export function missing(program: string): string | false {
 
 export type EtcdCluster = {
   readonly endpoints: readonly string[]
-  /** Ends one member, by SIGKILL if no other signal is given. */
+  /** Kills one member, by default with SIGKILL. */
   kill(member: number, signal?: NodeJS.Signals): Promise<void>
-  /** Starts a member that was killed, on the data that it has, and waits until it is healthy. */
+  /** Restarts a killed member with its data, and waits until it is healthy. */
   start(member: number): Promise<void>
   close(): Promise<void>
 }
 
 const PATIENCE_MS = 60_000
-/**
- * A cluster of several members keeps its leader while one of them stands still for a moment. Servers of Skein that are
- * compared with it get the same time.
- */
+/** Long enough to keep the leader through a brief stall. Skein clusters that are compared with etcd use it too. */
 export const ELECTION_TIMEOUT_MS = 3_000
 
 async function healthy(endpoints: readonly string[]): Promise<void> {

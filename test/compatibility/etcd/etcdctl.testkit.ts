@@ -1,7 +1,4 @@
-/**
- * Runs etcdctl, and takes out of its output what each cluster has for itself: ids, addresses, terms, indexes, sizes and
- * times.
- */
+/** Runs etcdctl, and masks cluster-specific output: ids, addresses, terms, indexes, sizes and times. */
 import { spawn } from 'node:child_process'
 import { etcdService } from './etcd-proto.ts'
 import type { Plain } from './etcd-proto.ts'
@@ -10,7 +7,7 @@ export type Outcome = { readonly status: number | null; readonly stdout: string;
 
 /** On a busy machine etcdctl's own timeouts of a few seconds are too short. */
 export const PATIENT: readonly string[] = ['--dial-timeout=20s', '--command-timeout=20s']
-/** A command that takes longer than these timeouts counts as one that hangs. */
+/** A command that takes longer than this counts as hung. */
 const HANG_MS = 60_000
 
 /** Splits a line into words at its spaces, except for those in quotes. */
@@ -40,17 +37,17 @@ export function etcdctl(
       if (status === null) reject(new Error(`etcdctl ${line} did not end within ${limitMs} ms: ${stdout}${stderr}`))
       else resolve({ status, stdout, stderr })
     })
-    // etcdctl may end without reading all of it.
+    // etcdctl may exit without reading all its input.
     child.stdin.on('error', () => {})
     child.stdin.end(input)
   })
 }
 
-/** Takes out what may differ, for commands about keys. */
+/** Normalises the output of key-value commands. */
 export function normalised(line: string, outcome: Outcome): Outcome {
   const { status } = outcome
   const plain = line.includes('-w protobuf') ? plainText(line, outcome) : clean(outcome.stdout)
-  // Before 3.5 etcd's answers about alarms have no header.
+  // Before 3.5, etcd's alarm responses have no header.
   const stdout = line.startsWith('alarm') ? plain.replace(/"header":\{[^}]*\},?/, '') : plain
   // A usage error shows the addresses and ids that etcdctl was given.
   return { status, stdout, stderr: clean(outcome.stderr) }
@@ -67,7 +64,7 @@ function clean(text: string): string {
     .replace(/endpoint:\/\/client-[0-9a-f-]+/g, 'endpoint://CLIENT')
 }
 
-/** Takes out what may differ, for commands about members and endpoints. Lines and records are compared as sets. */
+/** Normalises the output of member and endpoint commands. Lines and records are compared as sets. */
 export function normalisedSet(line: string, outcome: Outcome): Outcome {
   const { status } = outcome
   if (line.includes('-w protobuf')) return { status, stdout: plainText(line, outcome), stderr: clean(outcome.stderr) }
@@ -131,7 +128,7 @@ const RESPONSES: Readonly<Record<string, readonly ['KV' | 'Cluster', string]>> =
   member: ['Cluster', 'MemberList'],
 }
 
-/** Decodes a response that was printed in etcd's own encoding, with etcd's .proto files. */
+/** Decodes `-w protobuf` output with etcd's .proto files. */
 function plainText(line: string, outcome: Outcome): string {
   const [service, method] = RESPONSES[argv(line)[0] as string] as readonly ['KV' | 'Cluster', string]
   const decode = etcdService(service)[method]?.responseDeserialize

@@ -1,4 +1,4 @@
-/** PostgreSQL servers of Debian's packages that Patroni looks after. Each has all of its files in one directory. */
+/** Debian PostgreSQL servers managed by Patroni, each with all its files in one directory. */
 import { execFile, spawn, spawnSync } from 'node:child_process'
 import { mkdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,13 +16,13 @@ import {
 } from '../../support/postgres.testkit.ts'
 
 export type PatroniServer = {
-  /** The databases of one scope are copies of each other. */
+  /** The Patroni cluster name. The databases of one scope are replicas of each other. */
   readonly scope: string
   readonly name: string
   readonly directory: string
   readonly apiPort: number
   readonly sqlPort: number
-  /** Where Patroni finds etcd v3. */
+  /** The etcd v3 endpoints for Patroni. */
   readonly hosts: readonly string[]
 }
 
@@ -43,20 +43,19 @@ export class Database {
     this.#home = join(realpathSync(place.directory), place.name)
     mkdirSync(this.#home, { mode: 0o700 })
     const file = join(this.#home, 'patroni.json')
-    // Patroni reads YAML, of which JSON is a part.
+    // Patroni reads YAML, which includes JSON.
     writeFileSync(file, JSON.stringify(configuration(place, this.#home)))
     give(this.#home, file)
   }
 
-  /** The last lines of Patroni and PostgreSQL. */
+  /** The recent output of Patroni and PostgreSQL. */
   get said(): string {
     return this.#said
   }
 
   /**
-   * Makes an empty database, which Patroni takes over if its scope has none. If Patroni itself made the first one
-   * and did not hear Skein's answer in time, it would wait for ever, because it takes its own note in Skein for
-   * another server's.
+   * Creates an empty database for Patroni to adopt. If Patroni bootstrapped it and timed out on Skein's response, it
+   * would wait forever, mistaking its own key for another server's.
    */
   async create(): Promise<void> {
     await makeDatabase(this.#home)
@@ -68,7 +67,7 @@ export class Database {
       output.setEncoding('utf8').on('data', (text: string) => (this.#said = (this.#said + text).slice(-20_000)))
   }
 
-  /** What its own API says it is; undefined while it is neither. */
+  /** The role that Patroni's REST API reports, or undefined if it is neither. */
   async role(): Promise<'primary' | 'replica' | undefined> {
     for (const role of ['primary', 'replica'] as const) {
       const answer = await fetch(`http://127.0.0.1:${this.place.apiPort}/${role}`).catch(() => undefined)
@@ -78,7 +77,7 @@ export class Database {
     return undefined
   }
 
-  /** Patroni calls it the primary a moment before. */
+  /** Also asks PostgreSQL, because Patroni reports the primary role slightly early. */
   async takesWrites(): Promise<boolean> {
     return (await this.role()) === 'primary' && (await this.sql('SELECT pg_is_in_recovery()')) === 'f'
   }
@@ -88,7 +87,7 @@ export class Database {
     return this.#run('psql', ['-XAt', '-c', statement, address])
   }
 
-  /** SIGKILL to Patroni and all processes of PostgreSQL, as if the machine had lost its power. */
+  /** Kills Patroni and all PostgreSQL processes with SIGKILL, like a power failure. */
   async kill(): Promise<void> {
     await killAll(this.#home)
   }
@@ -110,10 +109,10 @@ function configuration({ scope, name, apiPort, sqlPort, hosts }: PatroniServer, 
     name,
     restapi: { listen: api, connect_address: api },
     etcd3: { hosts },
-    // It would restart the machine.
+    // The watchdog would reboot the machine.
     watchdog: { mode: 'off' },
     bootstrap: {
-      // The shortest time to live that Patroni allows, and the most patience with a busy machine that fits into it.
+      // Patroni's minimum TTL, and the longest retry timeout that fits into it.
       dcs: { ttl: 20, loop_wait: 1, retry_timeout: 9 },
     },
     postgresql: {

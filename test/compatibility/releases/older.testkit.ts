@@ -1,6 +1,6 @@
 /**
- * Builds an older version from this repository's history. It uses the packages of this checkout, so both versions must
- * need the same ones.
+ * Builds an older release from Git history, using this checkout's node_modules, so both must have the same
+ * dependencies.
  */
 import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs'
@@ -20,7 +20,7 @@ export type Release = {
   readonly knowsVersions: boolean
 }
 
-/** Every later version must work with the data, the servers and the clients of these. */
+/** Every later version must be compatible with the data, servers and clients of these releases. */
 export const RELEASES: readonly Release[] = [
   { version: '0.1.0', commit: 'f240efe', knowsSpaces: false, knowsFiles: false, knowsVersions: false },
   { version: '0.2.0', commit: '429339d', knowsSpaces: true, knowsFiles: false, knowsVersions: false },
@@ -38,7 +38,7 @@ export function missing(commit: string): string | false {
   }
 }
 
-/** What a build needs, as far as the older version has it. */
+/** The paths that a build needs. Older releases may lack some. */
 const PARTS = [
   'src',
   'web',
@@ -79,7 +79,7 @@ export function buildOlder(commit: string): string {
 function build(commit: string, directory: string): void {
   const there = execFileSync('git', ['ls-tree', '--name-only', commit], { cwd: ROOT, encoding: 'utf8' }).split('\n')
   const parts = PARTS.filter((part) => there.includes(part))
-  // Tests take as long to compile as the product, and nobody runs them.
+  // Exclude tests, which take as long to compile as the product.
   const left = [':!src/**/*.test.ts', ':!src/**/*.testkit.ts']
   const archive = execFileSync('git', ['archive', commit, ...parts, ...left], { cwd: ROOT, maxBuffer: 2 ** 28 })
   mkdirSync(join(directory, 'dist'))
@@ -100,7 +100,7 @@ type Lock = {
   readonly packages: Readonly<Record<string, { readonly version?: string; readonly dependencies?: object }>>
 }
 
-/** Returns the packages that the product itself needs, with their versions. */
+/** The runtime dependencies, with their versions. */
 function versionsIn(directory: string): readonly string[] {
   const { packages } = JSON.parse(readFileSync(join(directory, 'package-lock.json'), 'utf8')) as Lock
   return Object.keys(packages['']?.dependencies ?? {}).map(

@@ -1,4 +1,4 @@
-/** Known mistakes with copies of available spaces that come and go. */
+/** Mutants in adding and removing the replicas of available spaces. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 export const COPIES_MUTANTS: readonly Mutant[] = [

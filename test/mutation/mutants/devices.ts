@@ -1,4 +1,4 @@
-/** Known mistakes in the writes of devices. Random histories of devices and copies must find each of them. */
+/** Mutants in offline clients' writes, mostly killed by random histories of clients and replicas. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const HISTORIES = {

@@ -1,4 +1,4 @@
-/** Mistakes with old versions of files, and with the rules that end them. */
+/** Mutants in object versioning and lifecycle rules. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const found = (check: string, seeds: number): { scenario: string; check: string; seeds: number } => ({

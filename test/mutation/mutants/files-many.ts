@@ -1,4 +1,4 @@
-/** Mistakes that show only with very many files, or after a whole day. */
+/** Object storage mutants that show only with very many objects, or after a whole day. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 export const MANY_FILES_MUTANTS: readonly Mutant[] = [

@@ -1,7 +1,4 @@
-/**
- * Mistakes with files: a condition that holds too early, a write that counts twice or too late, and reads of old or
- * foreign content.
- */
+/** Object storage mutants: preconditions checked too early, duplicate or late writes, and stale or foreign reads. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const found = (check: string, seeds: number): { scenario: string; check: string; seeds: number } => ({

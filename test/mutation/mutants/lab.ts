@@ -1,6 +1,6 @@
 /**
- * Mistakes that only some checks of the lab look for: what servers say about themselves, what their small files hold,
- * holders that die, addresses that change, and members that are changed again before they start.
+ * Mutants that only specific lab invariants catch: status reports, identity files, dying lock holders, address changes,
+ * and changes to members that have not started yet.
  */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 

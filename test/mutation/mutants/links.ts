@@ -1,4 +1,4 @@
-/** Mistakes in the connections between members. */
+/** Mutants in the transport between members. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 export const LINKS_MUTANTS: readonly Mutant[] = [

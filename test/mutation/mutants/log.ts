@@ -1,4 +1,4 @@
-/** Mistakes in the log, and in how it uses the disk. */
+/** Mutants in the write-ahead log and its use of the disk. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const SCAN = 'src/storage/wal/scan.ts'

@@ -1,4 +1,4 @@
-/** Known mistakes in notaries and in the check of their proofs. Most are mistakes that other systems have made. */
+/** Mutants in the notary and in proof verification. Most are bugs that other systems have had. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 export const NOTARY_MUTANTS: readonly Mutant[] = [

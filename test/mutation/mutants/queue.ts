@@ -1,4 +1,4 @@
-/** Mistakes in how servers hand out jobs, and in the time of the cluster. */
+/** Mutants in server-side job dispatch and in the cluster time. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const TAKEN = {

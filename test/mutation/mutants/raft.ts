@@ -1,4 +1,4 @@
-/** Mistakes in consensus. */
+/** Mutants in Raft. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const COMMIT = 'src/raft/commit.ts'

@@ -1,4 +1,4 @@
-/** Bugs in situations that random campaigns rarely reach. Each has a test that brings its situation about on purpose. */
+/** Mutants in situations that random simulation rarely reaches. Each has a test that sets up its situation directly. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 export const RARE_MUTANTS: readonly Mutant[] = [

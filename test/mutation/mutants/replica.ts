@@ -1,4 +1,4 @@
-/** Mistakes in the replica: forwarding, applied proposals, snapshots, leases. */
+/** Mutants in the replica: forwarding, proposal deduplication, snapshots and leases. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const COMMANDS = 'src/replication/replica/applying/apply-command.ts'

@@ -1,7 +1,4 @@
-/**
- * Mistakes with spaces. Copies and spaces can be deleted and created again, and what belongs to an earlier one must
- * never reach a later one.
- */
+/** Mutants in spaces. Replicas and spaces can be recreated, and state must never leak into a later generation. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const CATALOGUE = { file: 'src/replication/replica/spaces/catalogue.test.ts' } as const

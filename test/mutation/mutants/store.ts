@@ -1,4 +1,4 @@
-/** Mistakes in the versioned store, its watches, and the routing of reads. */
+/** Mutants in the MVCC store, its watches and the routing of reads. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const HUB = 'src/storage/mvcc/watch-hub.ts'

@@ -1,4 +1,4 @@
-/** Mistakes about who may do what: beyond one space, with a login that has ended, and after a call was passed on. */
+/** Authorization mutants: privilege beyond one space, revoked auth tokens and forwarded calls. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const USERS = 'src/cluster/member/users/users.ts'

@@ -1,7 +1,4 @@
-/**
- * Known mistakes in watches, bounded reads and times to live of available spaces. Random histories must find each
- * of them.
- */
+/** Mutants in the watches, bounded-staleness reads and TTLs of available spaces. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const WATCHES = {

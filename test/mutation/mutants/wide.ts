@@ -1,4 +1,4 @@
-/** Mistakes with wide spaces, whose keys are in several parts. */
+/** Mutants in sharded spaces and shard splits. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const PARTS = {
