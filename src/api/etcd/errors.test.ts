@@ -5,7 +5,7 @@ import { ETCD_ERRORS } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { toStatus } from './errors.ts'
 
-test("a failure that names etcd's error is told in etcd's words, and Skein's code travels beside it", () => {
+test('a named etcd error gets etcd’s code and text, with Skein’s code in a trailer', () => {
   for (const [name, { code, message }] of Object.entries(ETCD_ERRORS)) {
     const status = toStatus(failure('timed-out', 'in our words', { etcd: name }))
     assert.deepEqual([status.code, status.message], [code, message])
@@ -19,7 +19,7 @@ test("a failure that names etcd's error is told in etcd's words, and Skein's cod
   )
 })
 
-test("what etcd has no words for is told in Skein's, and never with code ok", () => {
+test('an error unknown to etcd keeps Skein’s text and never gets code ok', () => {
   const status = toStatus(failure('space-unknown', 'there is no space "x"'))
   assert.deepEqual([status.code, status.message], [GRPC_STATUS.notFound, 'skein: there is no space "x"'])
   assert.equal(toStatus(failure('disk-failed', 'x')).code, GRPC_STATUS.internal)

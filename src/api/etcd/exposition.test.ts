@@ -14,7 +14,7 @@ const gauge = (name: string, value: number, labels?: Metric['labels']): Metric =
 })
 
 describe('exposition', () => {
-  test('what is written is what is read', () => {
+  test('metrics round-trip through the text format', () => {
     const label = 'a "b" \\ c\nd\te ü'
     const families = parseExposition(
       exposition([gauge('one', 1), gauge('two', 2.5, { x: label, y: '' }), gauge('two', -1, { x: 'z', y: '1' })]),
@@ -52,7 +52,7 @@ describe('exposition', () => {
     assert.equal(parseExposition(text).length, 1)
   })
 
-  test('the reader of this test refuses what a scraper would', () => {
+  test('the test’s parser rejects what a scraper would', () => {
     const head = '# HELP h H.\n# TYPE h histogram\n'
     for (const lines of [
       'h_bucket{le="1"} 2\nh_bucket{le="+Inf"} 1\nh_sum 1\nh_count 1\n',

@@ -1,4 +1,4 @@
-/** A call is judged by the rights of the user who has to have them, also if they are taken back while it is under way. */
+/** Calls are authorized against the right user, even if a permission is revoked mid-call. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, ok } from '../../platform/base/index.ts'
@@ -7,7 +7,7 @@ import { guarded, guardedSpaces, guardedStream } from './guard.ts'
 
 const DENIED = failure('permission-denied', 'not root')
 
-test('a stream for root ends with the first message after the right was taken back, and leaves nothing open', () => {
+test('a root stream closes and cleans up on the first message after revocation', () => {
   let isRoot = true
   const seen: string[] = []
   const requests = { users: { refusal: () => (isRoot ? undefined : DENIED) } }
@@ -23,12 +23,12 @@ test('a stream for root ends with the first message after the right was taken ba
   assert.deepEqual(seen, ['message', 'cancelled', 'finished'])
 })
 
-test('a change of spaces is judged by the users that a leader has confirmed', () => {
+test('space changes are authorized against linearizably read users', () => {
   let isRoot = true
   const seen: string[] = []
   const clusterUsers = {
     refusal: () => (isRoot ? undefined : DENIED),
-    // This server had not heard yet that the right was taken back.
+    // The revocation reaches this server only with the linearizable read.
     look(_by: unknown, _deadlineMs: number, done: (looked: unknown) => void) {
       isRoot = false
       done(ok({}))
@@ -39,10 +39,10 @@ test('a change of spaces is judged by the users that a leader has confirmed', ()
   assert.deepEqual(seen, ['refused'])
 })
 
-test('the user root of a space changes no members, and the user root of the cluster does', () => {
+test('the cluster’s root may change members, a space’s root may not', () => {
   const root = { refusal: () => undefined }
   const stranger = { refusal: () => DENIED }
-  // The cluster has users, so it refuses somebody without a login.
+  // Auth is enabled, so anonymous callers are rejected.
   const clusterRoot = { refusal: (need: string) => (need === 'user' ? DENIED : undefined) }
   const outcome = (call: string, users: object, clusterUsers: object): string => {
     let seen = 'nothing'

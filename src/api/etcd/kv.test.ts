@@ -6,7 +6,7 @@ import type { Requests } from '../../cluster/member/index.ts'
 import { encodeTxnRequest, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { kvHandlers } from './kv.ts'
 
-test('large answers to transactions that come together leave one after the other, as the client takes them', () => {
+test('large concurrent transaction responses are sent at the client’s pace', () => {
   const body = new Uint8Array(1_000_000)
   const requests = {
     term: () => 1,

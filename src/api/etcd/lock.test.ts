@@ -1,7 +1,4 @@
-/**
- * The Lock service waits for its clients by a watch of its own. A server that rejoins by a snapshot finds the revision of
- * that watch compacted.
- */
+/** The Lock service waits with an internal watch, whose revision is compacted when the server installs a snapshot. */
 import assert from 'node:assert/strict'
 import { utf8 } from '../../platform/base/index.ts'
 import { connectClient, createServerConnection } from '../../client/index.ts'

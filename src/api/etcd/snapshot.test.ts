@@ -6,7 +6,7 @@ import { createSnapshotService } from './snapshot.ts'
 
 const OLDER = failure('unimplemented', 'not every server knows it')
 
-/** Returns the format in which the server makes the snapshot, or the reason for a refusal. */
+/** Returns the chosen snapshot format, or the error message. */
 function formatFor(metadata: Readonly<Record<string, string>>, { isUpgraded = true } = {}): string {
   let answer = ''
   const requests = {
@@ -28,7 +28,7 @@ test("etcd's clients get etcd's format, and Skein's get what they ask for", () =
   assert.equal(formatFor({ 'skein-backup': 'etcd' }), 'etcd')
 })
 
-test('until the upgrade is finished all get the format of Skein, as from the older servers', () => {
+test('all clients get Skein’s format until the upgrade is finished', () => {
   assert.equal(formatFor({ 'user-agent': 'grpc-go/1.26.0' }, { isUpgraded: false }), 'skein')
   assert.match(formatFor({ 'skein-backup': 'etcd' }, { isUpgraded: false }), /not every server knows it/)
 })

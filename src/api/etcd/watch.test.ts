@@ -1,4 +1,4 @@
-/** What a watch sends while its client reads slowly, and what it tells about its position. */
+/** Watch flow control, fragmentation and progress notifications. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, spaceId, utf8 } from '../../platform/base/index.ts'
@@ -14,7 +14,7 @@ import { createWatchService } from './watch.ts'
 
 const VALUE_BYTES = 1_000_000
 
-/** A store with the watch service on it, and a client that takes one response after the other. */
+/** A store with the watch service, and a client that reads one response at a time. */
 function open() {
   const engine = createSortedEngine()
   const store = openStore(engine, spaceId(1), { onWritten: (changes) => hub.record(changes) })
@@ -84,7 +84,7 @@ const deletion: MvccOperation = {
   request: { key: utf8('k'), rangeEnd: utf8('l'), prevKv: false },
 }
 
-test('events of one revision leave as the client takes them, however large the pairs before them are', () => {
+test('one revision’s events are sent at the client’s pace, however large their previous values', () => {
   const { sent, state, apply, put, create, next } = open()
   for (let i = 0; i < 12; i++) put(`k${String(i).padStart(2, '0')}`, VALUE_BYTES)
   create('k', {})
@@ -110,14 +110,14 @@ test('events of one revision leave as the client takes them, however large the p
   assert.equal(state.isPaused, false)
 })
 
-test('a watch that is cancelled while its events leave in parts is over after the last part', () => {
+test('a watch cancelled between fragments closes after the last one', () => {
   const { sent, stream, apply, put, create, next } = open()
   for (let i = 0; i < 5; i++) put(`k${i}`, VALUE_BYTES)
   create('k', {})
   create('other', {})
   sent.length = 0
   apply(deletion)
-  // The client asked for that before it was told to wait.
+  // The client sent the cancel before the stream was paused.
   stream.onMessage(encodeWatchRequest({ type: 'cancel', cancel: { watchId: 0 } }))
   for (let i = 0; i < 10; i++) next()
   const told = sent.map(({ events, fragment, canceled }) => [events.length, fragment, canceled])
@@ -131,7 +131,7 @@ test('a watch that is cancelled while its events leave in parts is over after th
   assert.equal(sent.at(-1)?.watchId, 1)
 })
 
-test('without fragments a response that would be too large ends the watch, and says why', () => {
+test('an oversized unfragmented response cancels the watch with a reason', () => {
   const { sent, apply, put, create } = open()
   for (let i = 0; i < 68; i++) put(`k${i}`, VALUE_BYTES)
   create('k', { fragment: false })
@@ -139,7 +139,7 @@ test('without fragments a response that would be too large ends the watch, and s
   assert.match(sent.at(-1)?.cancelReason ?? '', /more than 67108864 bytes.*watch with fragments/)
 })
 
-test('quiet watches hear how far they are after a compaction, also if they could not be told at once, and at the end', () => {
+test('idle watches get progress after a compaction, even if blocked at the time, and at shutdown', () => {
   const { store, service, sent, state, apply, put, create, next } = open()
   create('k', {})
   create('q', {})

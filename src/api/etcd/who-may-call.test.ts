@@ -1,7 +1,4 @@
-/**
- * This test has its own list of who may make which call, and compares the port with it. A new call fails here until somebody has decided
- * who may make it.
- */
+/** Checks every RPC against an independent authorization table. A new RPC fails here until it is added. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Failure } from '../../platform/base/index.ts'
@@ -14,11 +11,11 @@ import { AVAILABLE_PATHS, DESCRIBE_PATH, FILES_PATHS, SPACE_PATHS } from '../../
 import type { World } from '../../platform/world/index.ts'
 import { etcdServices, guardedSpaces, guardedValues } from './index.ts'
 
-/** The callers, by their certificates. The space that is called has users of its own, and so has `default`. */
+/** Callers, identified by certificate. Both the target space and `default` have users. */
 const CALLERS = ['nobody', 'user', 'root', 'user of default', 'root of default'] as const
 type Caller = (typeof CALLERS)[number]
 
-/** These calls look at the rights of their caller by themselves, or have an answer for everybody. */
+/** RPCs that are public or do their own authorization. */
 const ALL = CALLERS
 const USERS = ['user', 'root'] as const
 const ROOT = ['root'] as const
@@ -52,15 +49,12 @@ const WHO: ReadonlyMap<string, readonly Caller[]> = new Map([
   ...each('etcdserverpb.Maintenance/', CLUSTER, 'Downgrade Defragment MoveLeader'),
   ...each('skein.v1.Server/', CLUSTER, 'FinishUpgrade Follow'),
 ])
-/**
- * If `default` has no users, everybody may change the cluster, but only the user root of a space may burden
- * its servers.
- */
+/** If `default` has no users, anyone may change the cluster, but these expensive RPCs still need the space's root. */
 const BURDENS = ['/etcdserverpb.Maintenance/Defragment', '/etcdserverpb.Maintenance/MoveLeader']
 
 const DENIED = failure('permission-denied', 'not allowed', { etcd: 'ErrPermissionDenied' })
 
-/** Requests that only know who calls. Whatever else is asked of them throws. */
+/** A `Requests` stub that only authenticates. Any other use throws. */
 function requestsOf(told: {
   readonly hasClusterUsers: boolean
   readonly following?: Failure
@@ -90,7 +84,7 @@ function requestsOf(told: {
   }) as Requests
 }
 
-/** Makes calls, and returns the answers with which they ended before anything was done. */
+/** Makes calls and returns the status of those rejected before reaching their handler. */
 function caller(requests: Requests) {
   const later: (() => void)[] = []
   const clock = { monotonicMs: () => 0, wallMs: () => 0, setTimer: () => ({ cancel: () => undefined }) }
@@ -117,7 +111,7 @@ function caller(requests: Requests) {
 
 const isDenied = (status: GrpcStatus | undefined): boolean => status?.message.endsWith(': permission denied') === true
 
-test('each call lets exactly those through who may make it', () => {
+test('each RPC admits exactly the permitted callers', () => {
   const { paths, ask } = caller(requestsOf({ hasClusterUsers: true }))
   assert.deepEqual(paths.toSorted(), [...WHO.keys()].sort())
   for (const [path, who] of WHO)
@@ -134,7 +128,7 @@ test('each call lets exactly those through who may make it', () => {
   )
 })
 
-test('a stream learns who calls when it begins, and etcd’s own form is kept for the errors that it does not translate', () => {
+test('streams resolve their caller on open, and untranslated errors keep etcd’s form', () => {
   let looked = 0
   const { ask } = caller(requestsOf({ hasClusterUsers: true, onLook: () => void looked++ }))
   for (const path of ['/etcdserverpb.Watch/Watch', '/etcdserverpb.Lease/LeaseKeepAlive']) ask(path, 'user')
@@ -146,7 +140,7 @@ test('a stream learns who calls when it begins, and etcd’s own form is kept fo
   assert.deepEqual(texts, [...Array.from({ length: 4 }, () => untranslated), 'etcdserver: permission denied'])
 })
 
-test('if only a space has users, they do not keep others from changing the cluster', () => {
+test('a space’s users do not restrict cluster changes if default has none', () => {
   const { ask } = caller(requestsOf({ hasClusterUsers: false }))
   for (const [path, who] of WHO) {
     const expected = BURDENS.includes(path) ? ROOT : who === CLUSTER ? ALL : who
@@ -158,7 +152,7 @@ test('if only a space has users, they do not keep others from changing the clust
   }
 })
 
-test('while the cluster follows an etcd, only calls about the cluster and its users have an answer', () => {
+test('while mirroring an etcd, only cluster and auth RPCs are served', () => {
   const following = failure('following', 'the cluster follows an etcd')
   const { paths, ask } = caller(requestsOf({ hasClusterUsers: true, following }))
   const isRefused = (path: string): boolean => ask(path, 'root')?.message.includes(following.message) === true
@@ -181,7 +175,7 @@ test('while the cluster follows an etcd, only calls about the cluster and its us
   ])
 })
 
-/** Returns for each call those callers whom its guard lets through. */
+/** Returns the callers that each RPC's guard admits. */
 function passing(
   guarded: ReadonlyMap<string, UnaryHandler>,
   begun: () => number,
@@ -197,7 +191,7 @@ function passing(
   return new Map(Array.from(guarded, ([path, handler]) => [path, CALLERS.filter((one) => isPast(handler, one))]))
 }
 
-test('only root changes spaces and files, and every user has access keys of his own', () => {
+test('only root manages spaces and object storage, and users manage their own access keys', () => {
   let begun = 0
   const paths = [...Object.values(SPACE_PATHS), ...Object.values(FILES_PATHS)]
   const guarded = guardedSpaces(
@@ -223,7 +217,7 @@ test('only root changes spaces and files, and every user has access keys of his 
     )
 })
 
-test('each call of an available space needs its right, and a new one the right to write', () => {
+test('each available-space RPC needs its permission, and unlisted ones need write', () => {
   let begun = 0
   const rights: Readonly<Record<string, readonly string[]>> = { user: ['read', 'any'], root: ['read', 'write', 'any'] }
   const users = {

@@ -1,7 +1,6 @@
 /**
- * Stories about a cluster in the simulated world: what is done to it is told step by step, what its clients saw is
- * remembered, and at the end of every story the cluster is mended and must have kept what it acknowledged, on every
- * server.
+ * Harness for simulated cluster tests. It records acknowledged writes, and after each test heals all faults and checks
+ * that every server has them.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -25,28 +24,27 @@ export type Story = {
   readonly simulation: Simulation
   readonly cluster: SimCluster
   readonly logged: readonly Logged[]
-  /** How often this was logged, by whomever, with all of these fields. */
+  /** Counts log records, from any process, with this event and these fields. */
   count(event: string, fields?: LogFields): number
-  /** Hears what is logged from now on. */
+  /** Subscribes to future log records. */
   onLog(listener: (logged: Logged) => void): void
-  /** Waits for something to be true. */
   until(what: string, condition: () => boolean, limitMs?: number): Promise<void>
   /** Waits for a leader that all servers that are up agree on. */
   leader(): Promise<SimServer>
   followers(): Promise<readonly SimServer[]>
-  /** 'ok', or the code of the failure. What is acknowledged must be there at the end. */
+  /** Returns 'ok' or the error code. An acknowledged write is verified at the end of the test. */
   put(server: SimServer, key: string, value: string, timeoutMs?: number): Promise<string>
-  /** The value, undefined where there is none, or `!` and the code of the failure. */
+  /** Returns the value, undefined if absent, or `!` and the error code. */
   get(server: SimServer, key: string, how?: 'linearizable' | 'serializable'): Promise<string | undefined>
-  /** Of all revisions up to the present one. */
+  /** Compacts up to the current revision. */
   compact(server: SimServer): Promise<void>
-  /** From now on the server has lost what it acknowledged: it is not asked at the end. */
+  /** Marks the server as having lost its data, which excludes it from the final check. */
   lose(server: SimServer): void
-  /** 'ok', or the code of the failure. */
+  /** Returns 'ok' or the error code. */
   moveLeader(from: SimServer, to: SimServer): Promise<string>
-  /** Keys with this prefix that have been written more than once. */
+  /** Counts the keys with this prefix that were written more than once. */
   versionsAboveOne(server: SimServer, prefix: string): Promise<number>
-  /** Puts that must all be acknowledged: enough of them compact the log. */
+  /** Makes puts that must all succeed, e.g. to trigger log compaction. */
   fill(server: SimServer, count: number, sizeBytes?: number): Promise<void>
 }
 
@@ -54,13 +52,13 @@ export type StoryOptions = {
   readonly servers?: number
   readonly seed?: number
   readonly server?: Partial<ServerOptions>
-  /** What the cluster reports as wrong, and is meant to. */
+  /** Expected cluster problems. */
   readonly problems?: RegExp
-  /** Names of the invariants that are meant to break. */
+  /** Names of the invariants expected to be violated. */
   readonly findings?: readonly string[]
 }
 
-/** Small bounds, so that little data is compacted and sent as a snapshot. */
+/** Small limits, so that little data triggers log compaction and snapshots. */
 export const SMALL: Readonly<Partial<ServerOptions>> = {
   tuning: {
     keepEntries: 64,
@@ -91,7 +89,7 @@ export function story(name: string, options: StoryOptions, tell: (story: Story) 
     const cluster = createSimCluster(simulation, options.servers ?? 3, { ...SMALL, ...options.server })
     const clients = new Map<string, Client>()
     const acknowledged = new Map<string, string>()
-    /** Of keys whose last write may or may not have taken effect. */
+    /** Keys whose last write has an unknown outcome. */
     const unknown = new Set<string>()
     const lost = new Set<SimServer>()
     let filled = 0

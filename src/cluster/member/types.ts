@@ -1,4 +1,4 @@
-/** How a server is configured, and what it reports to the program that runs it. */
+/** A server's options, events and status. */
 import type { Failure, GroupId, InvariantViolation, MemberId } from '../../platform/base/index.ts'
 import type { Address, TlsOptions } from '../../platform/world/index.ts'
 import type { CreateLinks } from '../../replication/transport/index.ts'
@@ -9,203 +9,156 @@ import type { Levels } from './members/levels.ts'
 import type { Remembered } from './past/remembered.ts'
 
 export type ServerOptions = {
-  /** This server's name. It is unique in the cluster, and one of `cluster`'s names if that is given. */
+  /** This server's name: unique in the cluster, and listed in `cluster` if that is given. */
   readonly name: string
-  /** The directory of this server's files. It is made if it does not exist. */
+  /** The data directory, created if missing. */
   readonly dataDirectory: string
-  /** The address at which clients and members connect. There is one port for everything. */
+  /** The listen address, shared by clients and peers. */
   readonly listen: Address
-  /**
-   * Further ports, each for one space: addresses to listen at, by the names of spaces. Clients that cannot send Skein's
-   * metadata, such as etcd's, use a space through them.
-   */
+  /** Extra listen addresses by space name, for clients that cannot send Skein's metadata, such as etcd's. */
   readonly listenSpaces?: Readonly<Record<string, Address>>
-  /** The address that other servers and clients connect to. The default is the listening address. */
+  /** The address advertised to peers and clients. Default: the listen address. */
   readonly advertise?: Address
   /**
-   * Begins a cluster of these servers. All of them are given the same list, in any order, because the ids of the
-   * cluster and its members are derived from it. It counts at the first start only; afterwards the cluster itself
-   * decides on its members.
+   * Bootstraps a cluster of these servers. Give each the same list, in any order: cluster and member ids derive from
+   * it. Used only at first start.
    */
   readonly cluster?: readonly BootstrapMember[]
   /**
-   * Instead of `cluster`: addresses of a running cluster that this server joins. It adds itself if the cluster has no
-   * member at its address yet. It counts at the first start only.
+   * Alternative to `cluster`: endpoints of a running cluster to join. The server adds itself unless a member has its
+   * address. Used only at first start.
    */
   readonly join?: readonly Address[]
   /**
-   * The cluster's shared secret of 32 bytes. Members prove to each other that they have it. If it is left out, the one
-   * in the data directory counts, and a server that begins alone draws it there at its first start.
+   * The 32-byte shared secret that authenticates members. Default: the key in the data directory, which a standalone
+   * server generates at first start.
    */
   readonly clusterKey?: Uint8Array
-  /** Gives clusters different ids whose servers have the same names. */
+  /** Distinguishes the ids of clusters with the same server names, like etcd's `--initial-cluster-token`. */
   readonly clusterToken?: string
   readonly engine?: 'lmdb' | 'memory'
-  /**
-   * A server that hears nothing from a leader for this long starts an election. The default is 1000, the minimum 50.
-   */
+  /** The Raft election timeout. Default: 1000, minimum: 50. */
   readonly electionTimeoutMs?: number
-  /** How often the leader shows that it lives. The default is 100, the maximum a fifth of the election timeout. */
+  /** The Raft heartbeat interval. Default: 100, at most a fifth of the election timeout. */
   readonly heartbeatIntervalMs?: number
   /**
-   * While small writes follow each other closely, copies that a majority does not need get them up to so many
-   * milliseconds later, several together. The default is 5, the maximum 100. With 0 all copies get each write at once.
+   * Lazy replication: during bursts of small writes, followers outside the quorum get them in batches, delayed by up to
+   * this long. Default: 5, maximum: 100; 0 disables it.
    */
   readonly spareCopyDelayMs?: number
   /**
-   * TLS on the port. With `requestClientCert`, clients need a certificate, and members need one besides the cluster
-   * key. Probes over plain HTTP (`/livez`, `/readyz`, `/health`, `/version`) need none.
+   * TLS for the listener. `requestClientCert` enables mTLS for clients and peers, except for the health probes
+   * (`/livez`, `/readyz`, `/health`, `/version`).
    */
   readonly tls?: TlsOptions
-  /**
-   * TLS between members: the certificate that this server shows, and the names that the others' certificates must have.
-   * Options that are left out are those of `tls`.
-   */
+  /** Peer TLS: this server's certificate and the names allowed in peers' certificates. Default: `tls`. */
   readonly peerTls?: TlsOptions
-  /** Allows a public address without TLS, so that anybody on the network can read along. */
+  /** Allows listening on a non-loopback address without TLS. */
   readonly insecure?: boolean
-  /**
-   * How long a request may take before it is answered `timed-out`, in milliseconds. As in etcd, the default is 5000 and
-   * two election timeouts.
-   */
+  /** Time after which a request fails with `timed-out`. Default, as in etcd: 5000 plus two election timeouts. */
   readonly requestTimeoutMs?: number
-  /**
-   * The size of the database, in bytes, from which on writes that would make it larger are refused: etcd's
-   * `--quota-backend-bytes`. The default, also for 0, is 2 GiB. A negative number means no quota.
-   */
+  /** The storage quota, like etcd's `--quota-backend-bytes`. Default (also for 0): 2 GiB. Negative: no quota. */
   readonly quotaBytes?: number
-  /** How long an unused login lasts, in milliseconds: etcd's `--auth-token-ttl`. The default is 5 minutes. */
+  /** Idle lifetime of an auth token, like etcd's `--auth-token-ttl`. Default: 5 minutes. */
   readonly authTokenTtlMs?: number
-  /**
-   * Logins get JSON Web Tokens that are signed with these keys: etcd's `--auth-token jwt`. All servers need the same.
-   */
+  /** Issues JWTs signed with these keys, like etcd's `--auth-token jwt`. Must match on all servers. */
   readonly jwt?: JwtOptions
-  /**
-   * How slowly passwords are hashed: etcd's `--bcrypt-cost`, from 4 to 31. Each step takes twice as long. The default
-   * is 10.
-   */
+  /** Password hashing cost, like etcd's `--bcrypt-cost`: 4 to 31, each step doubling the time. Default: 10. */
   readonly bcryptCost?: number
   /**
-   * How much history to keep: etcd's `--auto-compaction-retention`. 0 keeps everything. If this is left out, the oldest
-   * history goes by itself once a space uses half of its quota.
+   * History retention, like etcd's `--auto-compaction-retention`; 0 keeps everything. By default, the oldest history is
+   * compacted once a space uses half its quota.
    */
   readonly autoCompaction?: AutoCompaction
-  /**
-   * How often the leader compares the replicas, in milliseconds. It raises the alarm CORRUPT if they differ. If this is
-   * left out, it never compares them.
-   */
+  /** Interval of the leader's replica hash check, which raises the CORRUPT alarm on a mismatch. Default: off. */
   readonly corruptCheckMs?: number
   /**
-   * After a server has been away for this time, in milliseconds, its copies of spaces are made again on other servers.
-   * The default is 10 minutes. `Infinity` turns it off.
+   * How long a server may be unreachable before its replicas are rebuilt elsewhere. Default: 10 minutes; `Infinity`
+   * disables it.
    */
   readonly replaceAfterMs?: number
-  /**
-   * The zone in which this server runs, and its machine. The copies of a space are spread over different zones and
-   * machines if there are several.
-   */
+  /** This server's failure domains. A space's replicas are spread across zones and machines. */
   readonly zone?: string
   readonly machine?: string
-  /**
-   * The origins whose web pages may call this server by plain HTTP from a browser. The default is none. etcd's is
-   * `['*']`, which lets any page that a user opens read and write the store.
-   */
+  /** Allowed CORS origins. Default: none. etcd's default `['*']` lets any web page read and write the store. */
   readonly cors?: readonly string[]
   /**
-   * Further names, without ports, by which plain HTTP may ask this server if it listens on a loopback address without
-   * TLS. Addresses, names without a dot, names below `localhost` and the hosts of members are always accepted; others
-   * could belong to a web page that has let its name point to this machine. Programs for S3 may put the name of a
-   * bucket before each of these names.
+   * Extra allowed `Host` names (no ports) on a loopback listener without TLS, which rejects others to prevent DNS
+   * rebinding. IP addresses, dotless names, `*.localhost` and members' hosts are always allowed. S3 clients may prefix
+   * these names with a bucket.
    */
   readonly httpHosts?: readonly string[]
   /** Restrictions that etcd's flags can ask for. `skein etcd` sets them. */
   readonly access?: AccessRules
-  /**
-   * Serves the console to everybody who reaches this server. Without it, a server that other machines reach serves the
-   * console only if calls need a user or clients need certificates.
-   */
+  /** Serves the console to everyone. Otherwise a non-loopback server serves it only with auth or mTLS enabled. */
   readonly console?: boolean
-  /** Limits of memory and disk. The defaults are for a server that has its machine to itself. */
+  /** Memory and disk limits. The defaults assume a dedicated machine. */
   readonly tuning?: Partial<Tuning>
-  /** Connects to these members, by name, at other addresses than those that they tell. Tests put proxies there. */
+  /** Addresses to dial instead of the advertised ones, by member name. Tests use this for proxies. */
   readonly dialOverrides?: Readonly<Record<string, Address>>
-  /** Lets a new cluster begin like one of an older version, which has to finish its upgrade. This is for tests. */
+  /** For tests: starts a new cluster without raising its feature level, as if upgraded from an older version. */
   readonly beginsAsOlder?: boolean
-  /** Observes the consensus of this server while it works. The lab checks its invariants with it. */
+  /** Observes the home group's replica, for the lab's invariants. */
   readonly witness?: ReplicaObserver | undefined
-  /** Gives the observer of a space's copy each time that this server, whose id is `self`, opens one. */
+  /** Supplies an observer for each space replica that the server `self` opens. */
   readonly witnessOf?: (space: GroupId, self: MemberId) => ReplicaObserver
-  /** Replaces the connections between members. The lab loses and changes messages that way. */
+  /** Replaces the peer transport. The lab uses this to drop and alter messages. */
   readonly createLinks?: CreateLinks
 }
 
 export type AccessRules = {
-  /** A client certificate only admits its client: its common name is not taken as a user. */
+  /** Client certificates only admit a connection: the common name is not used as a user name. */
   readonly ignoresCommonNames?: boolean
   /** Turns the JSON gateway off. */
   readonly disablesGateway?: boolean
-  /** HTTP requests other than gRPC are answered only if their Host header, without the port, is one of these. */
+  /** Allowed `Host` header values (without port) for HTTP requests other than gRPC. */
   readonly hostWhitelist?: readonly string[]
 }
 
-/** The options of a member that runs. Its key is the one that was given or kept. */
+/** The options of a running member, with the cluster key resolved. */
 export type MemberOptions = ServerOptions & Required<Pick<ServerOptions, 'clusterKey'>>
 
 export type JwtOptions = {
-  /** As RFC 7518 calls it: RS256, PS256, ES256, HS256, or one of these with 384 or 512. */
+  /** The RFC 7518 algorithm: RS256, PS256, ES256, HS256, or their 384 and 512 variants. */
   readonly signMethod: string
-  /**
-   * The contents of the key's file, in PEM, or the secret of `HS…`. A server without it takes tokens and issues none.
-   */
+  /** The private key in PEM, or the secret for `HS…`. Without it the server only verifies tokens. */
   readonly privateKey?: Uint8Array
   /** The public key. It is needed only if there is no private key. */
   readonly publicKey?: Uint8Array
-  /** How long a login lasts, in milliseconds. The default is 5 minutes. */
+  /** Token lifetime. Default: 5 minutes. */
   readonly ttlMs?: number
 }
 
-/** Limits that can be changed. `LIMITS` has the defaults. */
+/** Tunable limits. `LIMITS` has the defaults. */
 export type Tuning = {
-  /** How many log entries are kept for followers that are a little behind. */
+  /** Log entries retained for lagging followers. */
   readonly keepEntries: number
-  /** The size of the log, in bytes, above which entries are no longer kept for followers. */
+  /** Log size above which entries are no longer retained for followers. */
   readonly maxHeldLogBytes: number
-  /** A checkpoint of the storage engine starts when it has this many bytes that are not on disk. */
+  /** Dirty bytes that trigger a storage engine checkpoint. */
   readonly checkpointBytes: number
-  /** The longest time, in milliseconds, that such bytes wait for a checkpoint. */
+  /** Maximum time that dirty bytes wait for a checkpoint. */
   readonly checkpointDelayMs: number
-  /** With this many bytes that are not on disk, the server applies nothing more until the disk has caught up. */
+  /** Dirty bytes at which applying stalls until the checkpoint catches up. */
   readonly maxOverlayBytes: number
-  /** The length, in bytes, at which the log begins another file. */
+  /** WAL segment size. */
   readonly segmentBytes: number
-  /** A snapshot that makes no progress for this long is given up, in milliseconds. */
+  /** A snapshot transfer is aborted after this long without progress. */
   readonly snapshotTimeoutMs: number
-  /**
-   * How much of a write over many keys is done in one turn. A key that is read counts once, a key that changes
-   * several times.
-   */
+  /** Work per turn for a write over many keys. Reading a key costs one step, changing it several. */
   readonly stepsPerSlice: number
-  /**
-   * How long a part of a wide space keeps what it gave to another part, for watches that lack it. The default is
-   * 600,000 ms.
-   */
+  /** How long a parent shard keeps split-off keys for lagging watches. Default: 600,000. */
   readonly givenKeptMs: number
-  /**
-   * The size, in bytes, at which a part of a wide space is cut by itself. The default is half of the quota, and 1 GiB
-   * at most. `Infinity` turns it off.
-   */
+  /** Shard size that triggers a split. Default: half the quota, at most 1 GiB; `Infinity` disables it. */
   readonly cutBytes: number
-  /** The number of writes per second from which on a part of a wide space is cut by itself. The default is 1,000. */
+  /** Write rate that triggers a shard split. Default: 1,000. */
   readonly cutWritesPerSecond: number
-  /**
-   * How often watches that asked for progress notifications get one while nothing happens. The default is
-   * etcd's, 600,000.
-   */
+  /** Progress notification interval for idle watches. Default, as in etcd: 600,000. */
   readonly watchProgressMs: number
   /**
-   * Objects of up to `inlineBytes` are values, and larger ones are in files of `chunkBytes`, with a checksum for each
-   * `blockBytes`. Within `scrubMs` each server reads everything once, to find damage. `dayMs` is how long a day is for
-   * rules that end files. Whatever goes through all files reads `pageRecords` records at once, which is at least 2.
+   * Object storage. Objects up to `inlineBytes` are stored inline, larger ones in chunks of `chunkBytes` with a
+   * checksum per `blockBytes`. `scrubMs` is the scrub period, `dayMs` the length of a day in lifecycle rules, and
+   * `pageRecords` (at least 2) the page size of full scans.
    */
   readonly files: {
     readonly inlineBytes?: number
@@ -218,7 +171,7 @@ export type Tuning = {
 }
 
 export type ServerEvent =
-  /** The leader has changed. `name` is its name in the cluster's list. Both are undefined while nobody leads. */
+  /** The leader changed. `leader` and `name` are undefined while there is none. */
   | {
       readonly type: 'leader'
       readonly leader: MemberId | undefined
@@ -226,11 +179,11 @@ export type ServerEvent =
       readonly term: number
     }
   | { readonly type: 'peer-refused'; readonly reason: Failure }
-  /** A message for the operator. The server goes on. */
+  /** A non-fatal warning for the operator. */
   | { readonly type: 'warning'; readonly message: string }
   /**
-   * The cluster goes on without this server, which stops by itself and never starts again on this directory. Either it
-   * was removed (`member-removed`), or it had begun the cluster alone and has lost its disk since (`wrong-instance`).
+   * The server stops and can never restart on this directory: it was removed (`member-removed`), or it bootstrapped
+   * alone and has since lost its disk (`wrong-instance`).
    */
   | { readonly type: 'removed'; readonly reason: Failure }
   | { readonly type: 'failed'; readonly violation: InvariantViolation }
@@ -239,17 +192,11 @@ export interface RunningServer {
   readonly memberId: MemberId
   readonly address: Address
   readonly status: () => ServerStatus
-  /**
-   * Raises the cluster's level if a function needs it. Functions of the server that need a level call this by
-   * themselves.
-   */
+  /** Raises the cluster feature level if a feature needs it. The server's own features call this themselves. */
   readonly need: Levels['need']
-  /** Returns what this server knows of the past of all servers. */
+  /** This server's view of the cluster's event history. */
   readonly remembered: () => Remembered
-  /**
-   * Stops gracefully: hands over leadership, answers or refuses open requests, and has everything on disk before
-   * it closes.
-   */
+  /** Stops gracefully: transfers leadership, completes or rejects pending requests, and flushes to disk. */
   stop(done: () => void): void
 }
 
@@ -258,7 +205,7 @@ export type ServerStatus = {
   readonly memberId: MemberId
   readonly leader: MemberId | undefined
   readonly role: string
-  /** Whether this server has a copy of the data but no vote. */
+  /** Whether this server is a non-voting replica. */
   readonly isLearner: boolean
   readonly term: number
   readonly lastIndex: number
@@ -267,8 +214,6 @@ export type ServerStatus = {
   readonly commitIndex: number
   readonly appliedIndex: number
   readonly revision: number
-  /**
-   * The cluster's level, which says which functions of newer versions it may use: see platform/base/levels.ts. It never falls.
-   */
+  /** The cluster feature level, which gates features of newer versions (base/levels.ts). It never decreases. */
   readonly level: number
 }

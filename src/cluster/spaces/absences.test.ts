@@ -21,7 +21,7 @@ function watching() {
   return { state, absences, lookAfter }
 }
 
-test('a server whose connection ends while this one stands still has not been away for that time, however long it was', () => {
+test('a pause of this process never counts as a peer’s downtime', () => {
   for (const pauseMs of [1, EVERY_MS, 1_094, 4 * EVERY_MS, 4 * EVERY_MS + 1, 3_600_000]) {
     const { state, absences, lookAfter } = watching()
     assert.equal(lookAfter(EVERY_MS), 0)
@@ -33,7 +33,7 @@ test('a server whose connection ends while this one stands still has not been aw
   }
 })
 
-test('an absence grows between looks, leaves out a long pause of this server, and ends with a connection', () => {
+test('downtime grows between polls, excludes long local pauses, and resets on connect', () => {
   const { state, absences, lookAfter } = watching()
   state.isUp = false
   assert.equal(absences.knows(OTHER), false)

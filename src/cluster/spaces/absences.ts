@@ -1,25 +1,24 @@
 /**
- * Measures for how long other servers have been away, by looking at them now and then. It errs towards less, because
- * copies that move for nothing cost time and put data at risk: an absence begins with the first look that finds it, and
- * the time in which this server stood still does not count.
+ * Measures by polling how long other servers have been unreachable. It underestimates, because needless replica moves
+ * are costly and risky: downtime starts at the first failed poll and excludes pauses of this process.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 
-/** The pause between two looks is longer while changes are written. If so many looks are left out, this server stood still. */
+/** A gap of this many polling intervals means that this process was paused. Catalogue writes cause shorter gaps. */
 const STOOD_STILL_LOOKS = 4
 
 export interface Absences {
-  /** Notes which of these servers are reached now. */
+  /** Polls the reachability of these servers. */
   look(servers: readonly MemberId[]): void
-  /** Returns 0 if the server is reached, and otherwise at least 1. */
+  /** The server's downtime: 0 if reachable, otherwise at least 1. */
   awayMs(server: MemberId): number
-  /** Whether some look has included this server. */
+  /** Whether this server was ever polled. */
   knows(server: MemberId): boolean
 }
 
-/** `everyMs` is the usual time between two looks. */
+/** `everyMs` is the polling interval. */
 export function createAbsences(nowMs: () => number, isUp: (server: MemberId) => boolean, everyMs: number): Absences {
-  /** For each server, how long it had been away at the last look. It is undefined if that look has reached it. */
+  /** Each server's downtime at the last poll, or undefined if it was reachable. */
   const absentMs = new Map<MemberId, number | undefined>()
   let lookedMs = nowMs()
 

@@ -1,7 +1,4 @@
-/**
- * Answers what a person asks about the places of copies: to have more or fewer of them, to move one, and to free a
- * server of them.
- */
+/** Operator requests on replica placement: change the replication factor, move a replica, drain a server. */
 import type { Done, Failure, MemberId, Result } from '../../platform/base/index.ts'
 import { err, failure, memberId, ok } from '../../platform/base/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
@@ -15,19 +12,16 @@ import { isConnected } from './views.ts'
 import type { Site } from '../placement/index.ts'
 
 export interface SpaceMoves {
-  /**
-   * Changes how many copies there should be. They are added or removed afterwards. Failures:
-   * space-unknown, invalid-request.
-   */
+  /** Sets the replication factor; replicas follow asynchronously. Errors: space-unknown, invalid-request. */
   resize(
     ask: { readonly name: string; readonly copies: number },
     session: ClientSession | undefined,
     deadlineMs: number,
     done: Done<SpaceView>,
   ): void
-  /** Resizes the space only if its record is still this one. Failures: config-change-refused, and those of any write. */
+  /** Resizes the space only if `record` is still current. Errors: config-change-refused, and those of any write. */
   resizeFrom(record: SpaceRecord, wanted: number, deadlineMs: number, done: Done<SpaceView>): void
-  /** Begins to move a copy. Failures: space-unknown, invalid-request, member-not-found, config-change-refused. */
+  /** Starts moving a replica. Errors: space-unknown, invalid-request, member-not-found, config-change-refused. */
   move(
     ask: { readonly name: string; readonly from: bigint; readonly to: bigint },
     session: ClientSession | undefined,
@@ -35,9 +29,9 @@ export interface SpaceMoves {
     done: Done<SpaceView>,
   ): void
   /**
-   * Makes all copies leave the member, or with `undo` lets copies come to it again. Answers with all spaces, also the
-   * one for files. With `diskLost` no copy of an available space there is waited for. Failures: member-not-found, and
-   * invalid-request if a server answers whose disk is said to be lost.
+   * Drains a member, or cancels that with `undo`. Returns all spaces, including the object metadata space. `diskLost`
+   * abandons its replicas of available spaces. Errors: member-not-found, and invalid-request if `diskLost` names a
+   * reachable server.
    */
   drain(
     ask: { readonly member: bigint; readonly undo: boolean; readonly diskLost: boolean },
@@ -47,7 +41,7 @@ export interface SpaceMoves {
   ): void
 }
 
-/** Writes a change to the catalogue, and answers with the space after the change. */
+/** Commits a catalogue change and returns the updated space. */
 export type ChangeCatalogue = (
   asked: SpaceChange,
   session: ClientSession | undefined,
@@ -55,10 +49,7 @@ export type ChangeCatalogue = (
   done: Done<SpaceView>,
 ) => void
 
-/**
- * Chooses servers for copies and writes them to the catalogue. If one of them leaves the cluster at this moment, the
- * leader refuses the change, and others are chosen.
- */
+/** Retries a placement if a chosen server has concurrently left the cluster. */
 export function choosingServers<T>(attempt: (done: Done<T>) => void, done: Done<T>): void {
   attempt((made) => (!made.ok && made.error.code === 'member-not-found' ? attempt(done) : done(made)))
 }
@@ -76,7 +67,7 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
   const limit = (deadlineMs: number): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
 
-  /** Computes the space's new copies from the newest catalogue. */
+  /** Plans and commits a space's new replicas from a linearizable read of the catalogue. */
   const replace = (
     name: string,
     session: ClientSession | undefined,
@@ -135,7 +126,7 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
           : `${directory.nameOf(memberId(id))} answers, so its disk is there`
         return done(err(failure('invalid-request', why)))
       }
-      // A cluster of this level has no spaces, and saying what is lost must not raise it.
+      // At feature level 0 there are no spaces, and reporting a lost disk must not raise the level.
       if (diskLost && home.status().membership.level === 0) return list(deadlineMs, done)
       const drained = (): void => {
         if (!diskLost) return list(deadlineMs, done)
@@ -156,9 +147,7 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
 
 type AskedPlan = Pick<SpaceRecord, 'wanted' | 'copies'>
 
-/**
- * Says that each part of a wide space has copies of its own. Returns undefined if there is no wide space of this name.
- */
+/** The error for naming a sharded space where a shard is required. Undefined if `name` is not a sharded space. */
 export function partsOf(name: string, spaces: readonly SpaceRecord[]): Failure | undefined {
   const part = spaces.find((one) => one.part !== undefined && spaceNameOf(one) === name)
   if (part === undefined) return undefined

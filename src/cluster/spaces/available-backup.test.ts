@@ -1,4 +1,4 @@
-/** Backups of available spaces are loaded at several copies, while connections are lost. */
+/** Restoring backups of available spaces through several replicas while connections fail. */
 import assert from 'node:assert/strict'
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
 import type { AvailableSpace } from '../../client/index.ts'
@@ -46,7 +46,7 @@ const shown = async (space: AvailableSpace, name: string): Promise<unknown> => [
   await space.set(name).values(),
 ]
 
-story('what a backup has counts once, however many answers are lost', {}, async (it) => {
+story('a restore is applied once, however many responses are lost', {}, async (it) => {
   await begin(it)
   const space = cartsAt(it, ...NAMES)
   for (let i = 0; i < 60; i++) {
@@ -60,7 +60,7 @@ story('what a backup has counts once, however many answers are lost', {}, async 
     assert.deepEqual(await untilEqual(it, async (one) => shown(one, `${i}`), NAMES), [5, ['dark'], []], `${i}`)
 })
 
-story('of a value that is in several records the last one counts, whichever copies take them', {}, async (it) => {
+story('a value’s last record wins, whichever replicas receive the records', {}, async (it) => {
   await begin(it)
   const spaces = NAMES.map((name) => cartsAt(it, name))
   for (let i = 0; i < 20; i++) {
@@ -72,7 +72,7 @@ story('of a value that is in several records the last one counts, whichever copi
     assert.deepEqual(await untilEqual(it, async (one) => shown(one, `${i}`), NAMES), [6, ['light'], []], `${i}`)
 })
 
-story('a backup is not said to be loaded if nobody can tell whether it counts once', {}, async (it) => {
+story('a restore does not report success if exactly-once cannot be confirmed', {}, async (it) => {
   await begin(it)
   const space = cartsAt(it, ...NAMES)
   cutOff(it, 'S3')

@@ -1,7 +1,4 @@
-/**
- * Bad cases of available spaces: full disks, spaces that are deleted elsewhere, clocks that are years apart,
- * lost answers.
- */
+/** Available spaces under faults: full disks, deletion during a partition, clock skew, lost responses. */
 import assert from 'node:assert/strict'
 import type { AvailableSpace } from '../../client/index.ts'
 import { cartsAt, clientOf, cutOff, untilEqual } from './available.testkit.ts'
@@ -21,7 +18,7 @@ async function begin(it: Story): Promise<void> {
   await it.until('three copies', () => it.count('copy-serves') === 3)
 }
 
-story('a disk that is full refuses writes at its server only, which catches up when there is room', {}, async (it) => {
+story('only the server with a full disk rejects writes, and it catches up once space is freed', {}, async (it) => {
   await begin(it)
   const [full] = it.cluster.servers
   assert.ok(full)
@@ -29,7 +26,7 @@ story('a disk that is full refuses writes at its server only, which catches up w
   disk.capacityBytes = disk.usedBytes
   const text = 'x'.repeat(500)
   let code = 'ok'
-  // The write that fills the disk waits there for room, so its outcome is unknown.
+  // The write that fills the disk blocks, so its outcome is unknown.
   for (let i = 0; i < 200 && code !== 'disk-full'; i++)
     code = await codeOf(cartsAt(it, 'S1').register(`r${i}`).put(text, { timeoutMs: 1_000 }))
   assert.equal(code, 'disk-full')
@@ -43,30 +40,26 @@ story('a disk that is full refuses writes at its server only, which catches up w
   assert.equal(await untilEqual(it, views, NAMES), 4)
 })
 
-story(
-  'a space that is deleted while a server is cut off leaves nothing in the next one of its name',
-  {},
-  async (it) => {
-    await begin(it)
-    await cartsAt(it, 'S1').set('ann').add('old')
-    const heal = cutOff(it, 'S1')
-    await it.simulation.sleep(5_000)
-    const others = clientOf(it, ['S2', 'S3'])
-    await others.spaces.delete('carts')
-    await others.spaces.create('carts', { kind: 'available' })
-    await cartsAt(it, 'S2', 'S3').set('ann').add('new')
-    // Nobody can tell this server that the space is gone.
-    await cartsAt(it, 'S1').set('ann').add('late')
-    heal()
-    await it.until('the old copy is deleted', () => it.count('copy-leaves') === 3)
-    assert.deepEqual(await untilEqual(it, items, NAMES), ['new'])
-    await it.simulation.sleep(5_000)
-    assert.deepEqual(await untilEqual(it, items, NAMES), ['new'])
-  },
-)
+story('a space deleted during a partition leaks nothing into its next generation', {}, async (it) => {
+  await begin(it)
+  await cartsAt(it, 'S1').set('ann').add('old')
+  const heal = cutOff(it, 'S1')
+  await it.simulation.sleep(5_000)
+  const others = clientOf(it, ['S2', 'S3'])
+  await others.spaces.delete('carts')
+  await others.spaces.create('carts', { kind: 'available' })
+  await cartsAt(it, 'S2', 'S3').set('ann').add('new')
+  // The partitioned server does not know that the space is deleted.
+  await cartsAt(it, 'S1').set('ann').add('late')
+  heal()
+  await it.until('the old copy is deleted', () => it.count('copy-leaves') === 3)
+  assert.deepEqual(await untilEqual(it, items, NAMES), ['new'])
+  await it.simulation.sleep(5_000)
+  assert.deepEqual(await untilEqual(it, items, NAMES), ['new'])
+})
 
 story(
-  'a server that was away for a year, and one whose clock is a year ahead, bring nothing back',
+  'neither a year of downtime nor a clock a year ahead resurrects data',
   { server: { replaceAfterMs: 1e12 } },
   async (it) => {
     await begin(it)
@@ -80,7 +73,7 @@ story(
     await it.leader()
     for (let i = 0; i < 100; i++) await cartsAt(it, 'S2').set('ann').delete(`book ${i}`)
     await cartsAt(it, 'S2').register('theme').put('dark')
-    // The clock of S3 is a year behind, and its text replaces the later one because it has seen that.
+    // S3's clock is a year behind, but its write wins because it causally follows the other.
     assert.equal(await untilEqual(it, async (space) => space.register('theme').get(), ['S2', 'S3']), 'dark')
     await cartsAt(it, 'S3').register('theme').put('blue')
     away?.start()
@@ -90,7 +83,7 @@ story(
   },
 )
 
-story('two starts from one image of a disk never give their writes the same name', {}, async (it) => {
+story('two starts from one disk image never reuse a dot', {}, async (it) => {
   await begin(it)
   await it.simulation.sleep(3_000)
   const [server] = await it.followers()
@@ -99,7 +92,7 @@ story('two starts from one image of a disk never give their writes the same name
   for (const item of ['book', 'pen']) {
     server.crash({ silent: false })
     restore()
-    // It writes before the others can tell it what its last start has written.
+    // The server writes before it can learn of its previous incarnation's writes.
     const heal = cutOff(it, server.name)
     server.start()
     await it.simulation.sleep(1_000)
@@ -110,7 +103,7 @@ story('two starts from one image of a disk never give their writes the same name
   assert.deepEqual(await untilEqual(it, items, NAMES), ['book', 'pen'])
 })
 
-story('an addition whose answer is lost counts once at most', {}, async (it) => {
+story('an increment with a lost response is applied at most once', {}, async (it) => {
   await begin(it)
   let [least, most] = [0, 0]
   for (let i = 0; i < 40; i++) {
@@ -119,7 +112,7 @@ story('an addition whose answer is lost counts once at most', {}, async (it) => 
     it.simulation.resetConnections('operator', 'S1')
     const code = await added
     if (code === 'ok') least++
-    // A connection that never stood has brought nothing to the server.
+    // A connection that was never established delivered nothing.
     if (code !== 'unreachable') most++
     assert.ok(['ok', 'outcome-unknown', 'unreachable'].includes(code), code)
   }
@@ -128,11 +121,11 @@ story('an addition whose answer is lost counts once at most', {}, async (it) => 
   assert.ok(sum >= least && sum <= most, `${sum} of ${least} to ${most}`)
 })
 
-story('a copy gets what was written during a long cut also while others go on writing', {}, async (it) => {
+story('a replica catches up after a long partition while writes continue', {}, async (it) => {
   await begin(it)
   await untilEqual(it, views, NAMES)
   const heal = cutOff(it, 'S1')
-  // More than the log keeps, and more than one copy sends before the other one has confirmed any of it.
+  // More than the log retains, and more than a replica sends unacknowledged.
   const large = 'x'.repeat(40_000)
   for (let i = 0; i < 40; i++) await cartsAt(it, 'S1').register(`large ${i}`).put(large)
   for (let i = 0; i < 100; i++) await cartsAt(it, 'S1').counter('alone').add(1)
@@ -148,14 +141,14 @@ story('a copy gets what was written during a long cut also while others go on wr
   }
 })
 
-story('a counter that copies bring past 2^63 together is never negative, and takes no more', {}, async (it) => {
+story('a counter merged past 2^63 never goes negative and rejects further increments', {}, async (it) => {
   await begin(it)
   const heal = cutOff(it, 'S1')
   const most = Number.MAX_SAFE_INTEGER
   const sides = [cartsAt(it, 'S1'), cartsAt(it, 'S2')]
   await Promise.all(sides.flatMap((side) => Array.from({ length: 600 }, () => side.counter('bytes').add(most))))
   heal()
-  // Until then both sides show the same, because each has added as much.
+  // Wait for the merge: both sides added the same amount, so they look equal already.
   await it.simulation.sleep(5_000)
   const shown = async (space: AvailableSpace): Promise<string> =>
     space

@@ -1,7 +1,6 @@
 /**
- * What becomes of writes to a copy of an available space that has to go while its server is cut off. The copy stays in
- * the list until the server is back, or until a person says that its disk is lost. Nobody can tell the server, which
- * takes writes all the time.
+ * Draining a partitioned replica of an available space, which keeps accepting writes. It stays listed until its server
+ * returns or an operator declares its disk lost.
  */
 import assert from 'node:assert/strict'
 import type { Client } from '../../client/index.ts'
@@ -14,7 +13,7 @@ const FOUR = { servers: 4 } as const
 
 type Left = {
   readonly away: SimServer
-  /** The servers that have a copy after the drained one was given up. */
+  /** The servers with a replica after the drained one was abandoned. */
   readonly holders: readonly SimServer[]
   /** The rest of the cluster. */
   readonly others: readonly SimServer[]
@@ -24,10 +23,7 @@ type Left = {
 const copiesOf = async (client: Client): Promise<readonly string[]> =>
   (await client.spaces.list()).find(({ name }) => name === 'carts')?.copies.map(({ name }) => name) ?? []
 
-/**
- * Makes a space, cuts one of its servers off, says that its disk is lost, and waits until its copy is not listed any
- * more. Then the server takes a write.
- */
+/** Partitions a replica's server, declares its disk lost, waits until the replica is unlisted, then writes to it. */
 async function writeAtUnlisted(it: Story): Promise<Left> {
   await it.leader()
   const made = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 2 })
@@ -41,7 +37,7 @@ async function writeAtUnlisted(it: Story): Promise<Left> {
     it,
     others.map(({ name }) => name),
   )
-  // The others take a moment to notice that the server is gone.
+  // Wait for the peers to detect the partition.
   await it.simulation.sleep(5_000)
   await client.spaces.drain(away.running.memberId, { diskLost: true })
   const end = it.simulation.nowMs + 60_000
@@ -62,7 +58,7 @@ const items = async (it: Story, servers: readonly SimServer[]): Promise<readonly
     servers.map(({ name }) => name),
   )
 
-/** The server reaches only one that has no copy, and hears from that one that its own copy has to go. */
+/** Heals the link only to a server without a replica, from which the server learns that its own is unlisted. */
 async function healToOneWithout(it: Story, { away, holders, others }: Left): Promise<Client> {
   const free = others.find((server) => !holders.includes(server))
   const leader = it.cluster.leader()
@@ -74,7 +70,7 @@ async function healToOneWithout(it: Story, { away, holders, others }: Left): Pro
   return clientOf(it, [free.name])
 }
 
-story('a server that only clients reach stays a member until its writes are elsewhere', FOUR, async (it) => {
+story('a server that only clients reach stays a member until its writes are replicated', FOUR, async (it) => {
   await it.leader()
   const made = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 2 })
   const away = it.cluster.servers.find(({ name }) => name === made.copies[0]?.name)
@@ -86,7 +82,7 @@ story('a server that only clients reach stays a member until its writes are else
   const heal = cutOff(it, away.name)
   await it.simulation.sleep(5_000)
   await cartsAt(it, away.name).set('ann').add('pen')
-  // Nobody says that the disk is lost, so the removal waits, however long the server is away.
+  // Without `--disk-lost` the removal waits indefinitely.
   await assert.rejects(client.memberRemove(id, { timeoutMs: 30_000 }), /--disk-lost/)
   await it.simulation.sleep(60_000)
   await assert.rejects(client.memberRemove(id, { timeoutMs: 30_000 }), /--disk-lost/)
@@ -100,7 +96,7 @@ story('a server that only clients reach stays a member until its writes are else
   assert.deepEqual(await items(it, having), ['pen'])
 })
 
-story('a drained server hands over what it took alone before it deletes its copy', FOUR, async (it) => {
+story('a drained server replicates its isolated writes before deleting its replica', FOUR, async (it) => {
   const left = await writeAtUnlisted(it)
   const { away, others, holders, heal } = left
   const awayNow = async (): Promise<readonly string[]> => {
@@ -120,7 +116,7 @@ story('a drained server hands over what it took alone before it deletes its copy
   assert.deepEqual(await awayNow(), [])
 })
 
-story('a server that is to have a copy again goes on with the one that it still has', FOUR, async (it) => {
+story('a server that is reassigned a replica reuses its existing data', FOUR, async (it) => {
   const left = await writeAtUnlisted(it)
   const { away, holders, heal } = left
   const client = await healToOneWithout(it, left)
@@ -136,7 +132,7 @@ story('a server that is to have a copy again goes on with the one that it still 
   assert.deepEqual(await items(it, [away, stays]), ['pen'])
 })
 
-story('a copy moves while clients write all the time, and while values end', FOUR, async (it) => {
+story('a replica moves under continuous writes and expiring values', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('carts', { kind: 'available', copies: 3 })
@@ -168,7 +164,7 @@ story('a copy moves while clients write all the time, and while values end', FOU
   assert.equal(await untilEqual(it, async (space) => space.counter('views').get(), names), added)
 })
 
-story('a copy that its server has not noted yet is not relied on', FOUR, async (it) => {
+story('a replica is not relied on until its server has persisted it', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('carts', { kind: 'available', copies: 1 })
@@ -188,7 +184,7 @@ story('a copy that its server has not noted yet is not relied on', FOUR, async (
   assert.deepEqual(await items(it, [to]), ['pen'])
 })
 
-/** Makes a space, and begins to move one of its copies to a server whose disk has only so much room. */
+/** Creates a space and starts moving a replica to a server with limited disk space. */
 async function moveToFull(
   it: Story,
   roomBytes: number,
@@ -208,7 +204,7 @@ async function moveToFull(
   return { holders, full }
 }
 
-story('bounded reads are answered while a copy cannot begin, because the disk there is full', FOUR, async (it) => {
+story('bounded-staleness reads succeed while a full disk blocks a new replica', FOUR, async (it) => {
   const { holders } = await moveToFull(it, 1_000, async (server) => {
     await cartsAt(it, server).set('ann').add('pen')
   })
@@ -219,7 +215,7 @@ story('bounded reads are answered while a copy cannot begin, because the disk th
 
 const SHORT_LOG = { servers: 4, server: { tuning: { keepEntries: 20 } } } as const
 
-story('a server can be drained that was filling a copy which was withdrawn', SHORT_LOG, async (it) => {
+story('a server can be drained after its half-filled replica was withdrawn', SHORT_LOG, async (it) => {
   const { holders, full } = await moveToFull(it, 1_500_000, async (server) => {
     const space = cartsAt(it, server)
     for (let i = 0; i < 40; i++) await space.register(`large ${i}`).put('x'.repeat(100_000))

@@ -1,17 +1,14 @@
-/**
- * Several available spaces that all have to compare their copies after a long cut, though an engine allows only some
- * views at once.
- */
+/** Several available spaces need anti-entropy after a long partition, with only a few engine snapshots to share. */
 import assert from 'node:assert/strict'
 import { clientOf, cutOff } from './available.testkit.ts'
 import { story } from '../member/scenario.testkit.ts'
 
 const NAMES = ['a', 'b', 'c', 'd', 'e'] as const
 const WRITES = 30
-/** Copies compare if they are behind by more entries than these. */
+/** Replicas that lag by more than `keepEntries` need anti-entropy. */
 const tuning = { keepEntries: 8, checkpointBytes: 50_000_000, checkpointDelayMs: 200, segmentBytes: 10_000_000 }
 
-story('all copies of five large spaces agree after a long cut', { server: { tuning } }, async (it) => {
+story('all replicas of five large spaces converge after a long partition', { server: { tuning } }, async (it) => {
   await it.leader()
   for (const name of NAMES) await clientOf(it).spaces.create(name, { kind: 'available' })
   await it.until('all copies serve', () => it.count('copy-serves') === 3 * NAMES.length)

@@ -1,4 +1,4 @@
-/** The next step of a move of an available space's copies, as each server computes it. */
+/** Each server's next step in a replica move of an available space. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MemberId } from '../../platform/base/index.ts'
@@ -15,7 +15,7 @@ const copy = (server: MemberId, state: SpaceCopy['state']): SpaceCopy => ({
   reason: 'asked',
 })
 
-test('a copy that leaves goes only once those that stay have everything that it has', () => {
+test('a leaving replica is removed only once the remaining ones have all its data', () => {
   const copies = [copy(ONE, 'leaving'), copy(TWO, 'stays'), copy(THREE, 'joining')]
   const next = (...holders: readonly MemberId[]): readonly SpaceCopy[] | undefined =>
     nextCopies({ copies }, ONE, {
@@ -27,7 +27,7 @@ test('a copy that leaves goes only once those that stay have everything that it 
   assert.deepEqual(next(TWO), copies.slice(1))
 })
 
-test('a copy that is not listed any more stays until others have everything, and asks them meanwhile', () => {
+test('an unlisted replica is kept, and prompts its peers, until they have all its data', () => {
   const copies = [copy(TWO, 'stays'), copy(THREE, 'leaving')]
   let asked = 0
   const isDone = (...holders: readonly MemberId[]): boolean =>
@@ -43,7 +43,7 @@ test('a copy that is not listed any more stays until others have everything, and
   assert.deepEqual([isDone(TWO), asked], [true, 2])
 })
 
-test('copies that join stay if all complete copies left with their servers', () => {
+test('joining replicas become permanent if all complete ones are lost', () => {
   const isLost = ({ server }: SpaceCopy): boolean => server === ONE
   const joining = [copy(TWO, 'joining'), copy(THREE, 'joining')]
   assert.equal(withoutLost({ copies: joining }, isLost), undefined)
@@ -54,7 +54,7 @@ test('copies that join stay if all complete copies left with their servers', () 
   const next = copy(TWO, 'leaving')
   assert.deepEqual(withoutLost({ copies: [copy(ONE, 'leaving'), next] }, isLost), [next])
   assert.equal(withoutLost({ copies: [copy(ONE, 'leaving')] }, isLost), undefined)
-  // A copy has to leave before it can vanish from the list.
+  // A replica is marked leaving before it is unlisted.
   const states = withoutLost({ copies: [copy(ONE, 'stays'), next] }, isLost)?.map(({ state }) => state)
   assert.deepEqual(states, ['leaving', 'leaving'])
 })

@@ -1,13 +1,12 @@
 /**
- * Carries out the moves of copies of available spaces, which the catalogue asks for. Nobody leads such a space, so each
- * server does what its own copy needs:
+ * Carries out replica moves in available spaces. These have no leader, so each server advances its own replica:
  *
- * - A copy that joins stays as soon as it has everything that another copy had.
- * - A copy that leaves takes no more writes, and goes once copies that stay have confirmed everything that it has.
+ * - A joining replica becomes permanent once it has caught up with another.
+ * - A leaving replica rejects writes, and is removed once the remaining replicas have acknowledged all its data.
  *
- * A server that is to give its copy away and cannot be reached goes on taking writes, because nobody can tell it. So
- * the copy stays in the list until the server is back, or until a person says that its disk is lost (lost-copies.ts). A
- * copy that vanished from the list all the same stays on its server until the others have its writes (`isHandedOver`).
+ * An unreachable server does not know that it should leave and still accepts writes. So its replica stays listed until
+ * it returns or an operator declares its disk lost (lost-copies.ts). Even an unlisted replica is kept until its writes
+ * are replicated (`isHandedOver`).
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
@@ -20,10 +19,7 @@ import type { ComparedCopy } from './available.ts'
 import { withoutLost } from './lost-copies.ts'
 import type { SpaceKeeping } from './keeping.ts'
 
-/**
- * Returns the copies that the space has after the next step, as far as this server can tell. Returns undefined if there
- * is no step to take now.
- */
+/** The replica list after this server's next step, or undefined if there is none. */
 export function nextCopies(
   { copies }: Pick<SpaceRecord, 'copies'>,
   self: MemberId,
@@ -40,13 +36,10 @@ export function nextCopies(
 const staying = (copies: readonly SpaceCopy[]): readonly MemberId[] =>
   copies.flatMap(({ server, state }) => (state === 'stays' ? [server] : []))
 
-/**
- * Returns whether the listed copies have everything of a copy that has vanished from the list. If they do not, it makes
- * them ask for it.
- */
+/** Whether the listed replicas have all data of an unlisted one. If not, triggers anti-entropy. */
 export function isHandedOver({ copies }: Pick<SpaceRecord, 'copies'>, here: ComparedCopy): boolean {
   if (here.canGo(staying(copies))) return true
-  // The others may have forgotten the copy when it vanished from the list.
+  // The peers may have dropped this replica when it was unlisted.
   here.askAgain()
   return false
 }
@@ -56,7 +49,7 @@ export function moveAvailableCopies({ member, home, available }: SpaceKeeping): 
   const { world, self, tasks } = member
   const { electionTimeoutMs } = member.settings
 
-  /** Older versions let servers leave the cluster whose copies were still in the list. */
+  /** Older versions could remove a member whose replicas were still listed. */
   const isGone = ({ server }: SpaceCopy): boolean => !home.status().membership.members.some(({ id }) => id === server)
 
   const step = (ended: EndStep): void => {

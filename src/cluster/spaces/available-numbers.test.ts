@@ -1,4 +1,4 @@
-/** Extreme numbers from a device of an available space get an answer, and break no invariant of a server. */
+/** Extreme numbers from an offline client get a response and violate no server invariant. */
 import assert from 'node:assert/strict'
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
 import { story } from '../member/scenario.testkit.ts'
@@ -14,7 +14,7 @@ import { cartsAt, clientOf } from './available.testkit.ts'
 
 const HUGE = Number.MAX_SAFE_INTEGER
 
-story('a device that sends zero or huge numbers is answered', { servers: 1 }, async (it) => {
+story('an offline client that sends zero or huge numbers gets a response', { servers: 1 }, async (it) => {
   await it.leader()
   const { clusterId: life } = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 1 })
   const carts = cartsAt(it, 'S1')

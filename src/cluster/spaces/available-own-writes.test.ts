@@ -1,4 +1,4 @@
-/** One client that knows all servers of an available space: what it does last must count, whichever server it asks. */
+/** A client's last write to an available space wins, whichever servers it uses. */
 import assert from 'node:assert/strict'
 import type { AvailableSpace, Client } from '../../client/index.ts'
 import { clientOf } from './available.testkit.ts'
@@ -12,7 +12,7 @@ async function open(it: Story): Promise<{ readonly client: Client; readonly cart
   return { client, carts: client.space('carts', { kind: 'available' }) }
 }
 
-story('what a client does last counts, although it knows several servers', {}, async (it) => {
+story('a client’s last write wins across several servers', {}, async (it) => {
   const { client, carts } = await open(it)
   const wrong: string[] = []
   for (let i = 0; i < 150; i++) {
@@ -34,7 +34,7 @@ story('what a client does last counts, although it knows several servers', {}, a
   assert.deepEqual(wrong, [])
 })
 
-story('it counts also while the servers are stopped one after the other, as in an upgrade', {}, async (it) => {
+story('a client’s last write wins during a rolling restart', {}, async (it) => {
   const { client, carts } = await open(it)
   const wrong: string[] = []
   for (let i = 0; i < 24; i++) {
@@ -57,7 +57,7 @@ story('it counts also while the servers are stopped one after the other, as in a
   assert.deepEqual(wrong, [])
 })
 
-story('it counts also if the server is lost and the next one does not have it yet', {}, async (it) => {
+story('a client’s last write wins after failover to a lagging server', {}, async (it) => {
   const { client, carts } = await open(it)
   const wrong: string[] = []
   let isLate = 0
@@ -68,7 +68,7 @@ story('it counts also if the server is lost and the next one does not have it ye
     const used = (await carts.distance())[0]?.name
     const home = it.cluster.servers.find(({ name }) => name === used)
     const others = it.cluster.servers.filter((server) => server !== home)
-    // One of the others gets what follows from the third server alone, which takes a quarter of a second.
+    // One peer receives the next writes only via the third server, which takes 250 ms.
     const far = others[i % 2]
     assert.ok(home && far)
     it.simulation.partition(home.name, far.name)

@@ -1,4 +1,4 @@
-/** The quota of an available space: it has it to itself at each server, as strong spaces have. */
+/** Each available space has its own quota on each server, like a strong space. */
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../platform/base/index.ts'
 import { cartsAt, clientOf } from './available.testkit.ts'
@@ -17,7 +17,7 @@ const refusalOf = async (call: Promise<unknown>): Promise<SkeinError | undefined
   )
 
 story(
-  'an available space takes writes while others are large, until it is full itself, and again once values are deleted',
+  'an available space accepts writes until its own quota is full, and again after deletes',
   { server: { ...SMALL, quotaBytes: QUOTA_BYTES } },
   async (it) => {
     await it.leader()
@@ -30,7 +30,7 @@ story(
     const [first, second] = [cartsAt(it, 'S1'), cartsAt(it, 'S2')]
     await first.counter('views').add(1)
 
-    // What other copies took counts as well, and a value that replaces another one takes no more room.
+    // Replicated writes count too, and an overwrite takes no extra space.
     for (let i = 0; i < 50; i++) await second.register('theme').put(VALUE)
     let written = 0
     while ((await refusalOf(second.register(`large ${written}`).put(VALUE))) === undefined) written++
@@ -44,7 +44,7 @@ story(
     }
     assert.equal(await refusalOf(client.space('orders').put('small', '1')), undefined)
 
-    // Servers count their spaces after some seconds, which changes nothing.
+    // The periodic size scan must not change the result.
     await it.simulation.sleep(20_000)
     assert.equal((await refusalOf(first.register('one more').put(VALUE)))?.code, 'quota-exceeded')
     for (let i = 0; i < written; i++) await first.register(`large ${i}`).delete()

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { cartsAt, clientOf, cutOff, untilEqual } from './available.testkit.ts'
 import { story } from '../member/scenario.testkit.ts'
 
-story('a program that reads a set and then follows its watch ends up with what the set has', {}, async (it) => {
+story('reading a set and then applying its watch events yields the set’s contents', {}, async (it) => {
   await it.leader()
   const made = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 2 })
   const names = made.copies.map(({ name }) => name)
@@ -25,7 +25,7 @@ story('a program that reads a set and then follows its watch ends up with what t
   const heal = cutOff(it, names[0] as string)
   await it.simulation.sleep(5_000)
   await there.set('ann').delete('book')
-  // More than the log keeps, so that the copies have to compare all that they have.
+  // More than the log retains, which forces full anti-entropy.
   for (let i = 0; i < 300; i++) await there.counter('others').add(1)
   heal()
   await untilEqual(it, async (space) => space.counter('others').get(), names)
@@ -35,7 +35,7 @@ story('a program that reads a set and then follows its watch ends up with what t
   await reading
 })
 
-story('a client reads and watches at the same copy, also while copies are cut off from each other', {}, async (it) => {
+story('a client reads and watches on the same replica, even during a partition', {}, async (it) => {
   const names = ['S1', 'S2', 'S3']
   await it.leader()
   await clientOf(it).spaces.create('carts', { kind: 'available' })

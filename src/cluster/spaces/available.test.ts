@@ -1,6 +1,4 @@
-/**
- * Available spaces in a cluster of whole servers: who takes writes while others are cut off, and what becomes of them.
- */
+/** Available spaces in a simulated cluster: writes during partitions, and convergence afterwards. */
 import assert from 'node:assert/strict'
 import type { SkeinError } from '../../platform/base/index.ts'
 import type { AvailableSpace, Client } from '../../client/index.ts'
@@ -8,7 +6,7 @@ import { cartsAt, clientOf, cutOff, untilEqual } from './available.testkit.ts'
 import type { Story } from '../member/scenario.testkit.ts'
 import { story } from '../member/scenario.testkit.ts'
 
-/** Says that the server's disk is lost. The others notice only after a moment that it is dead. */
+/** Declares the server's disk lost, once its peers have detected that it is down. */
 async function sayLost({ simulation }: Story, client: Client, id: bigint): Promise<void> {
   const isTaken = async (): Promise<boolean> =>
     client.spaces.drain(id, { diskLost: true }).then(
@@ -18,63 +16,59 @@ async function sayLost({ simulation }: Story, client: Client, id: bigint): Promi
   while (!(await isTaken())) await simulation.sleep(1_000)
 }
 
-story(
-  'copies move with everything that they have, also away from a server that leaves for good',
-  { servers: 4 },
-  async (it) => {
-    await it.leader()
-    const client = clientOf(it)
-    const made = await client.spaces.create('carts', { kind: 'available', copies: 2 })
-    for (let i = 0; i < 50; i++) await client.space('carts', { kind: 'available' }).set('ann').add(`book ${i}`)
-    const holders = made.copies.map(({ name }) => name)
-    const free = it.cluster.servers.find(({ name }) => !holders.includes(name))
-    const idOf = (name: string | undefined): bigint =>
-      it.cluster.servers.find((one) => one.name === name)?.running?.memberId ?? 0n
-    const listed = async (): Promise<readonly string[]> => {
-      const space = (await client.spaces.list()).find(({ name }) => name === 'carts')
-      return space?.copies.map(({ name, state }) => `${name}${state === undefined ? '' : ` ${state}`}`).toSorted() ?? []
-    }
-    const untilListed = async (names: readonly (string | undefined)[]): Promise<void> => {
-      const end = it.simulation.nowMs + 60_000
-      while ((await listed()).join() !== names.map(String).toSorted().join()) {
-        assert.ok(it.simulation.nowMs < end, `${(await listed()).join()} instead of ${names.join()}`)
-        await it.simulation.sleep(50)
-      }
-    }
-    await client.spaces.move('carts', idOf(holders[0]), idOf(free?.name))
-    await untilListed([free?.name, holders[1]])
-    assert.equal(
-      (
-        await cartsAt(it, free?.name ?? '')
-          .set('ann')
-          .values()
-      ).length,
-      50,
-    )
-
-    // The other copy's server dies and is removed.
-    const dead = it.cluster.servers.find(({ name }) => name === holders[1])
-    const id = idOf(dead?.name)
-    dead?.crash()
-    it.lose(dead as never)
-    await sayLost(it, client, id)
-    const remove = async (): Promise<string> =>
-      client.memberRemove(id).then(
-        () => 'ok',
-        (error: SkeinError) => error.code,
-      )
-    // The first attempt may have gone to the dead server.
-    while (['config-change-refused', 'outcome-unknown'].includes(await remove())) await it.simulation.sleep(1_000)
+story('replicas move with all their data, also off a permanently removed server', { servers: 4 }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  const made = await client.spaces.create('carts', { kind: 'available', copies: 2 })
+  for (let i = 0; i < 50; i++) await client.space('carts', { kind: 'available' }).set('ann').add(`book ${i}`)
+  const holders = made.copies.map(({ name }) => name)
+  const free = it.cluster.servers.find(({ name }) => !holders.includes(name))
+  const idOf = (name: string | undefined): bigint =>
+    it.cluster.servers.find((one) => one.name === name)?.running?.memberId ?? 0n
+  const listed = async (): Promise<readonly string[]> => {
     const space = (await client.spaces.list()).find(({ name }) => name === 'carts')
-    assert.ok(space?.copies.every(({ name }) => name !== dead?.name))
-    const last = it.cluster.servers.filter((server) => server !== dead)
-    for (const { name } of last) assert.equal((await cartsAt(it, name).set('ann').values()).length, 50)
-  },
-)
+    return space?.copies.map(({ name, state }) => `${name}${state === undefined ? '' : ` ${state}`}`).toSorted() ?? []
+  }
+  const untilListed = async (names: readonly (string | undefined)[]): Promise<void> => {
+    const end = it.simulation.nowMs + 60_000
+    while ((await listed()).join() !== names.map(String).toSorted().join()) {
+      assert.ok(it.simulation.nowMs < end, `${(await listed()).join()} instead of ${names.join()}`)
+      await it.simulation.sleep(50)
+    }
+  }
+  await client.spaces.move('carts', idOf(holders[0]), idOf(free?.name))
+  await untilListed([free?.name, holders[1]])
+  assert.equal(
+    (
+      await cartsAt(it, free?.name ?? '')
+        .set('ann')
+        .values()
+    ).length,
+    50,
+  )
+
+  // The other replica's server dies and is removed.
+  const dead = it.cluster.servers.find(({ name }) => name === holders[1])
+  const id = idOf(dead?.name)
+  dead?.crash()
+  it.lose(dead as never)
+  await sayLost(it, client, id)
+  const remove = async (): Promise<string> =>
+    client.memberRemove(id).then(
+      () => 'ok',
+      (error: SkeinError) => error.code,
+    )
+  // The first attempt may have gone to the dead server.
+  while (['config-change-refused', 'outcome-unknown'].includes(await remove())) await it.simulation.sleep(1_000)
+  const space = (await client.spaces.list()).find(({ name }) => name === 'carts')
+  assert.ok(space?.copies.every(({ name }) => name !== dead?.name))
+  const last = it.cluster.servers.filter((server) => server !== dead)
+  for (const { name } of last) assert.equal((await cartsAt(it, name).set('ann').values()).length, 50)
+})
 
 const NAMES = ['S1', 'S2', 'S3']
 
-story('a server that is cut off goes on taking writes, and all copies agree afterwards', {}, async (it) => {
+story('a partitioned server accepts writes, and all replicas converge afterwards', {}, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('carts', { kind: 'available' })
@@ -107,7 +101,7 @@ story('a server that is cut off goes on taking writes, and all copies agree afte
   assert.equal(await untilEqual(it, city, NAMES), 'Oslo')
 })
 
-story('a bounded read is answered by a copy that reaches all others, or refused', {}, async (it) => {
+story('a bounded-staleness read is served by a replica that reaches all others, or rejected', {}, async (it) => {
   await it.leader()
   await clientOf(it).spaces.create('carts', { kind: 'available' })
   const [first, second] = [cartsAt(it, 'S1'), cartsAt(it, 'S2')]
@@ -115,7 +109,7 @@ story('a bounded read is answered by a copy that reaches all others, or refused'
   it.simulation.partition('S1', 'S2')
   await it.simulation.sleep(5_000)
   await second.counter('views').add(1)
-  // S3 reaches both.
+  // Server S3 still reaches both other replicas.
   assert.equal(await first.counter('views').get({ atMostStaleMs: 0 }), 1)
   const heal = cutOff(it, 'S1')
   await it.simulation.sleep(5_000)
@@ -130,7 +124,7 @@ story('a bounded read is answered by a copy that reaches all others, or refused'
   assert.equal(await first.counter('views').get({ atMostStaleMs: 0 }), 2)
 })
 
-story('a server without a copy says as well who is away if a read is bounded', { servers: 4 }, async (it) => {
+story('a forwarded bounded-staleness read also names the unreachable servers', { servers: 4 }, async (it) => {
   await it.leader()
   const { copies } = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 2 })
   const holders = copies.map(({ name }) => name)

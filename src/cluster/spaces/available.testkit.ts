@@ -1,4 +1,4 @@
-/** What stories about available spaces share: clients of single servers, cuts, and copies that have to become equal. */
+/** Test helpers for available spaces: per-server clients, partitions and convergence. */
 import assert from 'node:assert/strict'
 import type { AvailableSpace, Client } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
@@ -13,7 +13,7 @@ export function clientOf({ simulation, cluster }: Story, names?: readonly string
 export const cartsAt = (it: Story, ...names: readonly string[]): AvailableSpace =>
   clientOf(it, names).space('carts', { kind: 'available' })
 
-/** Cuts a server off from all others. Clients still reach it. Returns what heals the cut. */
+/** Partitions a server from its peers, but not from clients. Returns a heal function. */
 export function cutOff({ simulation, cluster }: Story, name: string): () => void {
   const others = cluster.servers.filter((server) => server.name !== name)
   for (const other of others) simulation.partition(name, other.name)
@@ -22,7 +22,7 @@ export function cutOff({ simulation, cluster }: Story, name: string): () => void
   }
 }
 
-/** Resolves with what all of these servers show, once they show the same. */
+/** Waits until these servers converge, and returns the value. */
 export async function untilEqual<T>(
   it: Story,
   read: (space: AvailableSpace) => Promise<T>,

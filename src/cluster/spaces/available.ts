@@ -1,6 +1,6 @@
 /**
- * The copies of available spaces on this server. They share its log, engine and links; here each gets the messages,
- * link events and disk events that are its own. `catalogue-follower.ts` opens and closes them as the catalogue says.
+ * The local replicas of available spaces. They share the WAL, engine and peer connections; this file dispatches
+ * messages and events to each. `catalogue-follower.ts` opens and closes them.
  */
 import type { ClusterId, Failure, GroupId, MemberId, Result } from '../../platform/base/index.ts'
 import { err, failure, ok, spaceId } from '../../platform/base/index.ts'
@@ -17,73 +17,60 @@ import type { ValueReads } from './value-reads.ts'
 import { createValueReads } from './value-reads.ts'
 import type { RefusalOfValues } from './value-users.ts'
 
-/** What can be asked of an available space at a server that has a copy. */
+/** The interface of a local replica of an available space. */
 export type AvailableCopy = Pick<CausalCopy, 'write' | 'watch' | 'confirm' | 'waitFor' | 'devices'> &
   ValueReads & {
     readonly name: string
     readonly clusterId: ClusterId
     readonly memberId: MemberId
-    /** Says why a user of `default` may not read or write this space. Returns undefined if the user may. */
+    /** An error if this user of `default` may not read or write the space. */
     readonly refusalOf: RefusalOfValues
     /**
-     * Calls back once this copy has everything that all others had `ms` ago. Failure: stale, with the servers that
-     * are away.
+     * Bounded staleness: calls back once this replica has all that the others had `ms` ago. Errors: stale, naming the
+     * unreachable servers.
      */
     readonly fresh: (ms: number, done: (result: Result<void>) => void) => void
-    /** Returns undefined if the copy has room for these further bytes, and quota-exceeded if it has not. */
+    /** Returns quota-exceeded if `addedBytes` do not fit. */
     readonly refusalOfSize: (addedBytes: number) => Failure | undefined
     readonly deviceTokens: DeviceTokens
     /**
-     * Whether the catalogue lists a copy on this server. If not, others have everything that it had, unless its disk
-     * was lost.
+     * Whether the catalogue lists a replica on `server`. If not, its writes are replicated, unless its disk was lost.
      */
     readonly isAt: (server: MemberId) => boolean
-    /** Asks how far the copies are apart. The one here comes first. */
+    /** Measures each replica's lag, the local one first. */
     readonly distance: (done: (copies: readonly CopyDistanceView[]) => void) => void
   }
 
-/** What the moves of copies have to know of a copy: whether it has what others have, and the reverse. */
+/** The replication state that replica moves depend on. */
 export type ComparedCopy = Pick<CausalCopy, 'hasAllOf' | 'canGo' | 'askAgain'>
 
 export interface AvailableCopies {
   /**
-   * Recovers the copy, or begins it. `beforeStart` is called once the log has the copy, which tells and hears nothing
-   * until `start` is called: others delete what they believe is here.
+   * Recovers or creates the replica. `beforeStart` runs once it is in the WAL. It exchanges no messages until `start`,
+   * because peers delete data that they believe is stored here.
    */
   open(space: SpaceRecord, done: () => void, beforeStart?: (start: () => void) => void): void
   isOpen(space: GroupId): boolean
-  /** Lets clients use the copy from now on. */
+  /** Opens the replica to clients. */
   serve(space: GroupId): void
   /**
-   * Returns the copy here if clients may use it. A copy that joins is left out because it does not have everything yet,
-   * and one that leaves because it must not get more.
+   * The local replica, if it serves clients. A joining one is incomplete, and a leaving one must take no more writes.
    */
   get(space: GroupId): AvailableCopy | undefined
-  /**
-   * Returns how many writes the copy here has, its own and those of others, and how much it has grown. Returns
-   * undefined if there is no copy.
-   */
+  /** The local replica's write count (from all actors) and growth, if it exists. */
   figuresOf(space: GroupId): { readonly writes: number; readonly grownBytes: number } | undefined
-  /**
-   * Returns how far the copies are apart, as far as the copy here knows. That copy comes first. The list is empty if
-   * there is none.
-   */
+  /** Each replica's lag as known locally, the local one first. Empty without a local replica. */
   distances(space: GroupId): readonly CopyDistanceView[]
-  /**
-   * Returns what the copy here knows of the others, from which its moves follow. Returns undefined if there is no copy.
-   */
+  /** The local replica's replication state, if it exists. */
   comparedWithOthers(space: GroupId): ComparedCopy | undefined
   close(space: GroupId): void
-  /** Lets the copies look for others to exchange writes with. Call it after each change of the catalogue. */
+  /** Refreshes the replicas' peer lists. Call it after each catalogue change. */
   look(): void
   onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'causal' }>): void
   onUp(peer: MemberId): void
   onDown(peer: MemberId): void
   onDrain(peer: MemberId): void
-  /**
-   * Calls back once the copies on other servers have what was written here, as far as they can be reached, or after
-   * a second.
-   */
+  /** Calls back once reachable replicas have the local writes, or after a second. */
   handOver(done: () => void): void
   closeAll(): void
 }
@@ -96,7 +83,7 @@ export type AvailableCopiesContext = Pick<MemberContext, 'world' | 'options' | '
   readonly home: () => Replica | undefined
   readonly directory: Pick<Directory, 'nameOf'>
   readonly past: Pick<Past, 'tellOfSpace'>
-  /** Returns how large the space is on this server, or undefined until it has been counted. */
+  /** The space's local size, or undefined until measured. */
   readonly sizeOf: (space: GroupId) => number | undefined
 }
 
@@ -105,7 +92,7 @@ type Open = {
   readonly face: AvailableCopy
   readonly stopListening: () => void
   isServing: boolean
-  /** Whether its disk has kept it from storing writes for a while. */
+  /** Whether writes are stalled on the disk. */
   isStuck: boolean
 }
 
@@ -117,13 +104,11 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
   const readsOf = createValueReads(world)
   const deviceTokens = createDeviceTokens(options.clusterKey)
   const copies = new Map<GroupId, Open>()
-  /** Copies that have just begun here. They are empty, and know of no other copy. */
+  /** New replicas that have not started yet: empty, with no known peers. */
   const beginning = new Set<GroupId>()
   let isClosed = false
 
-  /**
-   * Leaves out the copies of removed servers, which may stay in the catalogue for long if there is no place for others.
-   */
+  /** The listed replicas, except those on removed servers, which can linger if there is no replacement. */
   const listed = (space: GroupId): SpaceRecord['copies'] => {
     const replica = home()
     const record = replica?.spaces().find(({ number }) => number === space)
@@ -186,7 +171,7 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
           waitFor: copy.waitFor,
           fresh: (ms, done) =>
             copy.within(ms, (late) => done(late.length === 0 ? ok() : err(stale(ms, late.map(nameOf))))),
-          // A copy that has just begun has only what it has grown by, and a recovered one is counted soon.
+          // Until the first size scan, use the growth since opening, which is exact for a new replica.
           refusalOfSize: (added) => overQuota(sizeOf(number) ?? Math.max(0, copy.grownBytes), added, quotaBytes),
           devices: copy.devices,
           deviceTokens,
@@ -224,8 +209,8 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
     },
     onFrame(from, { group, message }) {
       copies.get(group)?.copy.onMessage(from, message)
-      // Other servers' reads with a bound on their age wait for this answer, and the disk here may be full for a long
-      // time.
+      // Answer for a replica that has not started: peers' bounded-staleness reads wait for this, and a full disk may
+      // delay the start.
       if (beginning.has(group) && message.type === 'what')
         transport.of(group).sendBulk(from, {
           type: 'causal',

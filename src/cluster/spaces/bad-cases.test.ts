@@ -1,4 +1,4 @@
-/** Spaces whose servers, disks or lives are lost: each goes on, or says clearly why it cannot. */
+/** Spaces that lose servers or disks, or are recreated, keep working or fail with a clear error. */
 import assert from 'node:assert/strict'
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
@@ -19,7 +19,7 @@ function clientOf({ simulation, cluster }: Story): Client {
 const holdersOf = (it: Story, { copies }: SpaceInfo): readonly SimServer[] =>
   it.cluster.servers.filter((server) => copies.some(({ name }) => name === server.name))
 
-story('a space that has lost most of its copies refuses, and the others work', SIX, async (it) => {
+story('a space without a quorum rejects requests while others work', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const orders = await client.spaces.create('orders')
@@ -29,8 +29,7 @@ story('a space that has lost most of its copies refuses, and the others work', S
   await client.space('carts').put('a', '1')
   assert.equal(lost.length, 3, 'the two spaces have no server in common')
   for (const server of lost.slice(0, 2)) server.crash()
-  // A leader that has lost the others notices it after an election timeout. Until then the outcome of a write
-  // is unknown.
+  // A leader detects quorum loss after an election timeout. Until then a write's outcome is unknown.
   await it.simulation.sleep(5_000)
   await assert.rejects(client.space('orders').put('a', '2', { timeoutMs: 15_000 }), { code: 'no-leader' })
   await client.space('carts').put('a', '2')
@@ -45,13 +44,12 @@ story('a space that has lost most of its copies refuses, and the others work', S
     ],
   )
   for (const server of lost.slice(0, 2)) server.start()
-  // While all servers know that nobody can lead, calls are refused at once, so the copies have to find each
-  // other first.
+  // Calls fail fast while no leader is possible, so wait for the replicas to reconnect.
   await it.simulation.sleep(3_000)
   await client.space('orders').put('a', '3')
 })
 
-story('a copy that moves to a full disk waits for room, while its space works', { servers: 4 }, async (it) => {
+story('a replica moving to a full disk waits while its space keeps working', { servers: 4 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders')
@@ -80,7 +78,7 @@ story('a copy that moves to a full disk waits for room, while its space works', 
   assert.equal((await orders.range({ prefix: '' })).kvs.length, 40)
 })
 
-/** Waits until the copies of the space stay where they are, none of them on these servers. */
+/** Waits until the space's replicas have settled, none on these servers. */
 async function settled(it: Story, client: Client, count: number, without: readonly SimServer[] = []): Promise<void> {
   const end = it.simulation.nowMs + 60_000
   for (;;) {
@@ -93,7 +91,7 @@ async function settled(it: Story, client: Client, count: number, without: readon
   }
 }
 
-story('no space is made while all servers are drained', { servers: 3 }, async (it) => {
+story('no space is created while all servers are drained', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('first', { copies: 1 })
@@ -105,7 +103,7 @@ story('no space is made while all servers are drained', { servers: 3 }, async (i
 })
 
 story(
-  'more copies are made although one has just died',
+  'the replication factor is raised although a replica has just died',
   { servers: 5, server: { replaceAfterMs: 5_000 } },
   async (it) => {
     await it.leader()
@@ -120,7 +118,7 @@ story(
   },
 )
 
-story('of fewer copies those stay that answer', { servers: 5 }, async (it) => {
+story('lowering the replication factor keeps the reachable replicas', { servers: 5 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders', { copies: 5 })
@@ -131,7 +129,7 @@ story('of fewer copies those stay that answer', { servers: 5 }, async (it) => {
   await settled(it, client, 3, dead)
 })
 
-story('a removal that would lose the majority moves no copy', { servers: 3 }, async (it) => {
+story('a removal that would lose the quorum moves no replica', { servers: 3 }, async (it) => {
   const leader = await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')
@@ -146,7 +144,7 @@ story('a removal that would lose the majority moves no copy', { servers: 3 }, as
   assert.deepEqual(it.count('copy-leaves'), 0)
 })
 
-story('drained copies wait for a server that restarts', { servers: 4 }, async (it) => {
+story('a drain waits for a restarting server', { servers: 4 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders')
@@ -162,7 +160,7 @@ story('drained copies wait for a server that restarts', { servers: 4 }, async (i
   await settled(it, client, 3, holders.slice(0, 1))
 })
 
-story('a space that is made while its server is removed has a leader, or is refused', { servers: 4 }, async (it) => {
+story('a space created during its server’s removal gets a leader or is rejected', { servers: 4 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('first', { copies: 1 })
@@ -183,7 +181,7 @@ story('a space that is made while its server is removed has a leader, or is refu
   }
 })
 
-story('a server that is down is not replaced while a space would lose its majority', { servers: 3 }, async (it) => {
+story('a down server is not replaced if a space would lose its quorum', { servers: 3 }, async (it) => {
   const leader = await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders', { copies: 2 })
@@ -203,7 +201,7 @@ story('a server that is down is not replaced while a space would lose its majori
   assert.equal(text((await client.space('orders').get('a'))?.value ?? new Uint8Array()), '1')
 })
 
-story('a server is not replaced while nobody knows whether a copy has left its group', { servers: 4 }, async (it) => {
+story('a server is not replaced while a replica’s removal from its group is in doubt', { servers: 4 }, async (it) => {
   const leader = await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders')
@@ -211,7 +209,7 @@ story('a server is not replaced while nobody knows whether a copy has left its g
   const free = it.cluster.servers.find((server) => !holdersOf(it, made).includes(server))
   assert.ok(free)
   if (leader !== free) assert.equal(await it.moveLeader(leader, free), 'ok')
-  // The group has removed one of its three copies, and its leader dies before the catalogue knows that.
+  // The group has removed one of three replicas, and its leader dies before updating the catalogue.
   let down: SimServer | undefined
   it.onLog(({ process, event }) => {
     if (event !== 'copy-moves' || down !== undefined) return
@@ -234,7 +232,7 @@ story('a server is not replaced while nobody knows whether a copy has left its g
   assert.equal(text((await client.space('orders').get('a'))?.value ?? new Uint8Array()), '1')
 })
 
-story('a watch ends with a reason if its space is deleted and made again', SIX, async (it) => {
+story('a watch closes with a reason if its space is deleted and recreated', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')

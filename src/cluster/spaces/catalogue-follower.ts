@@ -1,13 +1,12 @@
 /**
- * Makes the copies of spaces on this server what the catalogue says: begins those that it names here, and deletes those
- * that it does not name any more.
+ * Reconciles the local replicas with the catalogue: creates those listed for this server and deletes the rest.
  *
- * A copy that this server has begun earlier is opened at once, so that spaces work while the home group has no
- * majority. Beginning and deleting wait until a leader has confirmed that this server's catalogue is the newest. An old
- * one could name a copy that was deleted since, which must not vote again, or lack one that holds acknowledged writes.
+ * Existing replicas open at once, so spaces work while the home group has no quorum. Creation and deletion wait for a
+ * linearizable read of the catalogue: a stale one could list a deleted replica, which must never vote again, or omit
+ * one that holds acknowledged writes.
  *
- * The copy of an available space may have taken writes alone after it had vanished from the catalogue. So it stays
- * open, without serving clients, until the other copies have everything that it has.
+ * An unlisted replica of an available space may have unreplicated writes. It stays open, without serving clients, until
+ * its peers have them.
  */
 import type { GroupId, Result } from '../../platform/base/index.ts'
 import { spaceId } from '../../platform/base/index.ts'
@@ -22,15 +21,15 @@ import { createLocalCopies } from './serving.ts'
 import type { WantedCopy } from './group-options.ts'
 import { spaceGroupOptions } from './group-options.ts'
 
-/** The pause before the catalogue is confirmed again, or a copy opened again, after a failure. */
+/** Retry delay after failing to confirm the catalogue or open a replica. */
 const RETRY_MS = 500
 
 export interface Copies {
-  /** Begins what has to be done for the catalogue. Call it when that has changed, or is known for the first time. */
+  /** Reconciles with the catalogue. Call it at startup and after each catalogue change. */
   look(): void
-  /** Returns what can be asked of the copy here. Undefined if there is none, or none that serves yet. */
+  /** The API of the local replica, if it is serving. */
   get(space: GroupId): Requests | undefined
-  /** Returns the copies that serve here, for the other servers. */
+  /** The serving local replicas, as announced to peers. */
   served(): readonly ServedCopy[]
   close(): void
 }
@@ -39,7 +38,7 @@ export type CopiesContext = LocalCopiesContext & { readonly held: HeldCopies }
 
 type Follower = CopiesContext & {
   readonly locals: LocalCopies
-  /** Copies that are being opened or deleted. */
+  /** Replicas being opened or deleted. */
   readonly busy: Set<GroupId>
   isConfirming: boolean
   isClosed: boolean
@@ -68,7 +67,7 @@ export function createCopies(context: CopiesContext): Copies {
   }
 }
 
-/** Returns the copies that the catalogue names on this server. */
+/** The replicas that the catalogue assigns to this server. */
 function wantedHere({ home, member }: SpaceKeeping): ReadonlyMap<GroupId, WantedCopy> {
   const wanted = new Map<GroupId, WantedCopy>()
   for (const space of home.spaces()) {
@@ -78,12 +77,12 @@ function wantedHere({ home, member }: SpaceKeeping): ReadonlyMap<GroupId, Wanted
   return wanted
 }
 
-/** Returns whether nothing is open here for the space, or on its way. */
+/** Whether the space has no local replica that is open, opening or being deleted. */
 function isFree({ busy, locals, keeping }: Follower, space: GroupId): boolean {
   return !busy.has(space) && !locals.has(space) && !keeping.available.isOpen(space)
 }
 
-/** Returns whether a copy of the space has to begin here. */
+/** Whether this server has no replica of the space, open or on disk. */
 function isNew(follower: Follower, space: GroupId): boolean {
   return isFree(follower, space) && !follower.held.list.some((one) => one.space === space)
 }
@@ -123,10 +122,7 @@ function confirm(follower: Follower): void {
   })
 }
 
-/**
- * Begins and deletes copies. It must run in the turn in which the catalogue was confirmed, because the catalogue may
- * change afterwards.
- */
+/** Creates and deletes replicas. Must run in the turn of the linearizable read, before the catalogue can change. */
 function settle(follower: Follower): void {
   const { keeping, held, busy } = follower
   const wanted = wantedHere(keeping)
@@ -141,20 +137,18 @@ function settle(follower: Follower): void {
   for (const one of wanted.values()) if (isNew(follower, one.space.number)) begin(follower, one)
 }
 
-/** Opens a copy that an earlier run of the server has begun. */
+/** Reopens a replica created by an earlier incarnation. */
 function goOn(follower: Follower, one: WantedCopy): void {
   const { groups, world } = follower.keeping.member
   const { number, name } = one.space
   follower.busy.add(number)
   if (groups.has(number)) return open(follower, one)
-  // The space stays in `busy`, so that this copy is never begun again: it would deny what it has acknowledged.
+  // The space stays in `busy`, so the replica is never recreated empty, which would lose acknowledged writes.
   const message = `the log holds nothing of this server's copy of space ${name}: its files are missing`
   return world.diagnostics.log('error', 'copy-lost', { space: name, message })
 }
 
-/**
- * Deletes a copy of an available space that is not wanted here any more, as soon as others have everything that it has.
- */
+/** Deletes an unlisted replica of an available space once its writes are replicated. */
 function handOver(follower: Follower, one: HeldCopy, space: SpaceRecord): void {
   const { available } = follower.keeping
   const copy = available.comparedWithOthers(one.space)
@@ -163,7 +157,7 @@ function handOver(follower: Follower, one: HeldCopy, space: SpaceRecord): void {
   return available.open(space, () => done(follower, one.space))
 }
 
-/** Begins another copy of an available space in the place of the one here, with everything that the old one has. */
+/** Adopts the local data of an available space under a new replica id. */
 function goOnAs(follower: Follower, one: WantedCopy): void {
   const { available } = follower.keeping
   const { number } = one.space
@@ -178,15 +172,15 @@ function begin(follower: Follower, one: WantedCopy): void {
   const { number } = one.space
   follower.busy.add(number)
   const start = (): void => open(follower, one, (begin) => note(follower, one, begin))
-  // A crash interrupted the beginning, or another copy's deletion, before anything was promised.
+  // Erase leftovers of a creation or deletion that a crash interrupted.
   if (groups.has(number)) groups.erase(number, spaceId(number), start)
   else start()
 }
 
 /**
- * Notes on disk that the copy is here, before it takes part in anything. Otherwise it would begin anew after a crash,
- * and deny what it had promised, or lack what others have deleted since. If the disk is full, the copy waits, because
- * its group is in the log by now, and nothing can begin there a second time.
+ * Records the replica on disk before it takes part in replication. Otherwise a crash would recreate it empty, losing
+ * votes, acknowledged writes or data that peers have deleted. Retries on a full disk, as the group is already in the
+ * WAL and cannot be created twice.
  */
 function note(follower: Follower, one: WantedCopy, then: () => void): void {
   const { groups, world } = follower.keeping.member
@@ -199,7 +193,7 @@ function note(follower: Follower, one: WantedCopy, then: () => void): void {
   })
 }
 
-/** Opens a copy. One that is new here takes part once `beforeStart` has called `start`. */
+/** Opens a replica. A new one stays passive until `beforeStart` calls `start`. */
 function open(follower: Follower, one: WantedCopy, beforeStart?: (start: () => void) => void): void {
   if (follower.isClosed) return
   const { member, home, available } = follower.keeping
@@ -230,7 +224,7 @@ function serve(follower: Follower, { space, copy }: WantedCopy, begin: () => voi
   look(follower)
 }
 
-/** Ends a copy, and deletes it. */
+/** Closes and deletes a replica. */
 function leave(follower: Follower, one: HeldCopy): void {
   const { keeping, held, busy, locals } = follower
   const { groups, world, past } = keeping.member

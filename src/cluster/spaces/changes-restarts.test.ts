@@ -1,7 +1,6 @@
 /**
- * Whoever removes, drains or replaces a server, or changes the number of copies of a space, loses nothing in
- * clusters of one, two and three servers, also if another server restarts in the middle. With a single server, that
- * one restarts.
+ * Removing, draining or replacing a server, or resizing a space, loses no data in clusters of one to three servers,
+ * even with a restart midway.
  */
 import assert from 'node:assert/strict'
 import { SkeinError, text } from '../../platform/base/index.ts'
@@ -17,14 +16,14 @@ const DOWN_MS = 700
 type Given = {
   readonly it: Story
   readonly client: Client
-  /** The server that the command is about, and its id. */
+  /** The command's target server, and its id. */
   readonly server: SimServer
   readonly id: bigint
   /** Restarts another server while the command is carried out. */
   readonly restart: () => Promise<void>
 }
 
-/** Asks until there is an answer that `isRight`. A server that restarts may leave a call without one. */
+/** Retries until the result `isRight`, because calls may fail during a restart. */
 async function until<T>({ it }: Pick<Given, 'it'>, ask: () => Promise<T>, isRight: (answer: T) => boolean): Promise<T> {
   const endMs = it.simulation.nowMs + PATIENCE_MS
   for (;;) {
@@ -54,7 +53,7 @@ const COMMANDS: Readonly<Record<string, (given: Given, servers: number) => Promi
     const removal = client.memberRemove(id).catch(() => undefined)
     await restart()
     await removal
-    // Whoever asks again is answered once the server is no member any more.
+    // A retried removal completes once the server is no longer a member.
     await until(
       { it },
       async () => client.memberRemove(id).catch(ignoreMissing),
@@ -67,7 +66,7 @@ const COMMANDS: Readonly<Record<string, (given: Given, servers: number) => Promi
   async drain({ it, client, id, restart }, servers) {
     await client.spaces.drain(id)
     await restart()
-    // The last copy never goes.
+    // The last replica is never removed.
     const gone = async (): Promise<boolean> => !(await copiesIn(client)).includes(id)
     if (servers > 1) await until({ it }, gone, (isGone) => isGone)
     else await until({ it }, gone, (isGone) => !isGone)

@@ -1,8 +1,8 @@
 /**
- * Tokens by which devices read and write an available space. An application signs them for its own people, who are no
- * users of the cluster. Every server can check a token alone.
+ * Access tokens for offline clients of an available space. An application issues them to its end users, who are not
+ * cluster users. Any server can verify one locally.
  *
- * Format: base 64 of the signature (32 bytes) and the message `DeviceToken`.
+ * Format: base64 of the signature (32 bytes) and the message `DeviceToken`.
  */
 import { concatBytes, fromBase64, toBase64 } from '../../platform/base/index.ts'
 import { equalProofs, signForDevice } from '../../replication/transport/index.ts'
@@ -13,7 +13,7 @@ const SIGNATURE_BYTES = 32
 
 export interface DeviceTokens {
   sign(token: DeviceToken): string
-  /** Returns what the token says, or undefined if no server of this cluster has signed it. */
+  /** The token's claims, or undefined if its signature is invalid. */
   open(token: string): DeviceToken | undefined
 }
 

@@ -9,7 +9,7 @@ import type { SpaceKeeping } from './keeping.ts'
 
 const PART = groupId(3)
 
-test('what a part gets from another one does not count as written by clients', () => {
+test('keys received in a shard split do not count as client writes', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')
   let revision = 1

@@ -1,9 +1,9 @@
 /**
- * How large spaces are, and how much is written to them, for `skein space list`. The server that leads a space measures
- * it and tells the others. Every copy of an available space does, because none leads.
+ * Size and write rate of each space, for `skein space list`. The leader measures and broadcasts them; in an available
+ * space every replica does.
  *
- * A space is counted once, and then grows by what is written. Compaction removes an unknown part of it, so it is
- * counted again afterwards. One space is counted at a time, in slices that leave the server nearly all of its time.
+ * A space is scanned once, then tracked by bytes written, and rescanned after compaction. Scans are throttled and run
+ * one at a time.
  */
 import type { GroupId } from '../../platform/base/index.ts'
 import { ok, spaceId } from '../../platform/base/index.ts'
@@ -12,27 +12,24 @@ import type { EndStep } from '../../platform/tasks/index.ts'
 import { countStored, HOME_GROUP } from '../member/index.ts'
 import type { SpaceKeeping } from './keeping.ts'
 
-/** How often spaces are looked at. */
+/** Sampling interval. */
 const LOOK_MS = 5_000
-/** The number of writes per minute is measured over this time. */
+/** Window for the write rate. */
 const WINDOW_MS = 60_000
-/**
- * After a space was counted, it is left alone for this many times the time that the counting took, and at least until
- * the next look.
- */
+/** Pause before a rescan, as a multiple of the last scan's duration (at least one sampling interval). */
 const REST = 50
-/** Smaller changes are not told, because each one costs a frame to every member. */
+/** Smaller relative changes are not broadcast, as each costs a frame to every member. */
 const NOTABLE = 0.05
 /** A peer's version vector can make the count of writes jump by more than can be encoded. */
 const MAX_WRITES_PER_MINUTE = 2 ** 48
 
-/** What a copy says of its space at one moment. */
+/** One sample of a replica's counters. */
 type Reading = {
   /** Writes so far. */
   readonly writes: number
-  /** What they have added since the copy was opened, less what they have removed in an available space. */
+  /** Bytes added since the replica opened, net of removals in an available space. */
   readonly addedBytes: number
-  /** Changes whenever data was removed by an unknown amount, so that the space has to be counted again. */
+  /** Changes whenever an unknown amount of data was removed, which requires a rescan. */
   readonly era: number
 }
 
@@ -43,11 +40,10 @@ type Measurement = {
 }
 
 export interface KeptFigures {
-  /** Undefined if another server measures the space, or this one has not counted it yet. */
+  /** Undefined if another server measures the space, or it is not scanned yet. */
   of(space: GroupId): SpaceFigures | undefined
   /**
-   * Returns the size at this moment: the last count, and what was written since. Undefined if another server measures
-   * the space, or this one has not counted it yet.
+   * The last scanned size plus writes since. Undefined if another server measures the space, or it is not scanned yet.
    */
   sizeOf(space: GroupId): number | undefined
   close(): void
@@ -62,21 +58,18 @@ export function createSpaceFigures({ member, home, available, served }: SpaceKee
     const copy = available.figuresOf(space)
     if (copy !== undefined) return { writes: copy.writes, addedBytes: copy.grownBytes, era: copy.writes }
     const replica = groups.get(space)
-    // While a part gets its keys from another one, its revisions are not writes of clients.
+    // While a child shard receives its keys, its revisions are not client writes.
     if (replica?.status().role !== 'leader' || replica.cuts.receiving !== undefined) return undefined
     const { revision, addedBytes, handover } = replica.store
-    // What a part has given away is removed after the versions that a compaction hides.
+    // Split-off keys are removed after the compacted versions, so their removal is an era of its own.
     const isRemoving = handover.hasDiscarded() ? 1 / 2 : 0
     return { writes: revision, addedBytes, era: replica.store.oldVersionsRemovedTo() + isRemoving }
   }
 
-  /**
-   * Adds a reading to the last minute's, and computes the space's figures from them. Returns whether they have changed
-   * so much that the other servers are told.
-   */
+  /** Adds a sample and recomputes size and write rate. Returns whether the change is worth broadcasting. */
   const measure = (one: Measurement, { writes, addedBytes }: Reading, nowMs: number): boolean => {
     const { samples, counted, figures: before } = one
-    // The number of writes never falls, so this is another copy, which has begun in place of the earlier one.
+    // A lower write count means that a new replica has replaced the old one.
     if (writes < (samples.at(-1)?.writes ?? 0)) samples.length = 0
     samples.push({ atMs: nowMs, writes })
     while (samples.length > 2 && nowMs - (samples[1]?.atMs ?? nowMs) >= WINDOW_MS) samples.shift()
@@ -92,7 +85,7 @@ export function createSpaceFigures({ member, home, available, served }: SpaceKee
     return isNotable
   }
 
-  /** Counts the next space that needs it. */
+  /** Scans the next space that is due. */
   const countNext = (ended: EndStep): void => {
     const nowMs = world.clock.monotonicMs()
     for (const [space, one] of measured) {
@@ -103,7 +96,7 @@ export function createSpaceFigures({ member, home, available, served }: SpaceKee
       stopCounting = countStored(world, storage.engine, spaceId(space), (sizeBytes) => {
         stopCounting = undefined
         const endMs = world.clock.monotonicMs()
-        // What was written meanwhile is counted in part. The next count corrects it.
+        // Writes during the scan are only partly counted. The next scan corrects that.
         const { addedBytes } = read(space) ?? reading
         one.counted = { ...reading, addedBytes, sizeBytes, againMs: endMs + Math.max(LOOK_MS, (endMs - nowMs) * REST) }
         if (measure(one, { ...reading, addedBytes }, endMs)) served.changed()
@@ -115,7 +108,7 @@ export function createSpaceFigures({ member, home, available, served }: SpaceKee
   }
 
   const look = (ended: EndStep): void => {
-    // A cluster without spaces shows the size of its database, which needs no counting.
+    // With only `default`, the database size is reported and no scan is needed.
     if (home.spaces().length === 0) return ended()
     const nowMs = world.clock.monotonicMs()
     let isNotable = false
@@ -148,10 +141,7 @@ export function createSpaceFigures({ member, home, available, served }: SpaceKee
   }
 }
 
-/**
- * Returns the size of a space with what was written since it was counted. What was removed meanwhile may be counted as
- * well.
- */
+/** The scanned size plus writes since. May overestimate if data was removed. */
 const sizeNow = (counted: { readonly sizeBytes: number; readonly addedBytes: number }, addedBytes: number): number =>
   Math.max(0, counted.sizeBytes + addedBytes - counted.addedBytes)
 

@@ -1,7 +1,4 @@
-/**
- * The timing of a space's Raft group. A server is in one home group, but may be in hundreds of these, most of them
- * idle.
- */
+/** Raft timing for the groups of spaces. A server may host hundreds, most of them idle. */
 import { spaceId } from '../../platform/base/index.ts'
 import type { Replica, ReplicaOptions } from '../../replication/replica/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
@@ -9,19 +6,18 @@ import type { MemberState } from '../member/index.ts'
 import { replicaOptions } from '../member/index.ts'
 
 /**
- * The leader of a space sends heartbeats less often than that of the home group, and followers wait longer for them.
- * All groups' timers end at the same moments, so that one frame has all heartbeats. A leader whose connection is lost
- * is replaced sooner.
+ * Spaces use longer timeouts than the home group. Timers are aligned to a grid, so that heartbeats share one frame. A
+ * lost connection to the leader shortens the election timeout.
  */
 const PATIENCE = 2
 const TIMER_GRID = 1 / 5
 const LEADER_LOST_STEP = 1 / 2
-/** Heartbeats in an election timeout: the fewest that are allowed. */
+/** Heartbeats per election timeout: the allowed minimum. */
 const HEARTBEATS = 5
-/** The pause after the first attempt to lead a new space, in heartbeats. Each further pause is twice as long. */
+/** Initial backoff between a new space's first campaigns, in heartbeats. It doubles each time. */
 const FIRST_PAUSE = 1 / 4
 
-/** What this server is to do with its copy of a space. */
+/** A replica that the catalogue assigns to this server. */
 export type WantedCopy = { readonly space: SpaceRecord; readonly copy: SpaceRecord['copies'][number]['id'] }
 
 export function spaceGroupOptions(member: MemberState, home: Replica, { space, copy }: WantedCopy): ReplicaOptions {
@@ -49,15 +45,14 @@ export function spaceGroupOptions(member: MemberState, home: Replica, { space, c
 }
 
 /**
- * Lets the first copy of a new space try to lead at once. The other copies begin at about the same time, so the first
- * attempts may find no majority. After some attempts the ordinary election timeout decides. `isOpen` tells whether the
- * copy still serves here.
+ * Makes a new space's first replica campaign at once. Its peers may not be up yet, so it retries with backoff, then
+ * falls back to the election timeout. `isOpen` tells whether the replica still serves.
  */
 export function leadFirst({ world, settings }: MemberState, replica: Replica, isOpen: () => boolean): void {
   const attempt = (pauseMs: number): void => {
     const { leader, role } = replica.status()
     if (!isOpen() || leader !== undefined || pauseMs > settings.electionTimeoutMs / 2) return
-    // The votes for this candidate may still be on their way to disks. A new election would need new votes.
+    // Votes for this candidacy may still be syncing to disk, and a new campaign would discard them.
     if (role !== 'candidate') replica.campaign()
     world.clock.setTimer(pauseMs, () => attempt(pauseMs * 2))
   }

@@ -1,13 +1,12 @@
 /**
- * spaces: which servers have copies of which space. It begins, moves and ends the copies of this server as the
- * catalogue says, and puts copies and leaders where they should be. Begin with `server.ts`, which joins the parts.
+ * Replica management for spaces: creates, moves and deletes this server's replicas to match the catalogue, and
+ * rebalances replicas and leaders. Start with `server.ts`.
  *
- * Promises: (1) a copy is noted on disk before it promises anything, and is never begun twice; (2) a copy is deleted
- * only after the home group has confirmed that it is not wanted, and in an available space only after others have
- * everything that it has; (3) a space with a majority, or with any copy if it is available, goes on while the home
- * group has none; (4) moves are small steps, which any later leader can go on with.
- * Never: knows a protocol of clients, or decides what a member is.
- * Source: ARCHITECTURE.md, "How do spaces work?" and "How do available spaces work?".
+ * Guarantees: (1) a replica is recorded on disk before it votes or acknowledges, and is never created twice; (2) a
+ * replica is deleted only after the home group confirms that it is unwanted, and in an available space only after its
+ * writes are replicated; (3) a space with a quorum (if available: any replica) keeps serving while the home group has
+ * none; (4) moves are small steps that any later leader can resume. Never: speaks a client protocol, or decides cluster
+ * membership. Source: ARCHITECTURE.md, "How do spaces work?" and "How do available spaces work?".
  */
 export type { AvailableCopy } from './available.ts'
 export { type ValueAccess, type ValueUsers, createValueUsers } from './value-users.ts'

@@ -1,7 +1,6 @@
 /**
- * Passes what happens to a member on to the parts that keep copies of spaces on its server. From the member's first
- * connection on, it remembers which copies the other servers have. The parts that make, move and measure copies need
- * the home group, so `begin` adds them once that is recovered.
+ * Dispatches a member's events to the spaces module. It tracks peers' replicas from the first connection on; `begin`
+ * adds the components that need the recovered home group.
  */
 import { LEVELS } from '../../platform/base/index.ts'
 import type { ServedCopy } from '../../protocol/wire/index.ts'
@@ -12,10 +11,10 @@ import { createServedCopies } from './whereabouts.ts'
 import type { KeptFigures } from './figures.ts'
 import type { SpaceKeeping } from './keeping.ts'
 
-/** The parts that `begin` adds once the home group is recovered. */
+/** The components that `begin` adds once the home group is recovered. */
 export type KeeperParts = Pick<MemberListener, 'onLeader' | 'onSpaces'> & {
   readonly figures: Pick<KeptFigures, 'of' | 'sizeOf'>
-  /** The copies that serve here. */
+  /** The serving local replicas. */
   readonly served: () => readonly ServedCopy[]
 }
 
@@ -24,7 +23,7 @@ export type WhereFilesAre = Pick<MemberListener, 'hasFiles' | 'mayHaveFiles'>
 export type SpaceKeeper = MemberListener &
   Pick<SpaceKeeping, 'served' | 'available'> & {
     begin(parts: KeeperParts): void
-    /** From now on these functions say which servers have large files. */
+    /** Registers the functions that tell which servers store blobs. */
     followFiles(files: WhereFilesAre): void
   }
 
@@ -73,7 +72,7 @@ export function createSpaceKeeper(member: MemberState): SpaceKeeper {
     onDown: (peer, lane) => (lane === 'bulk' ? available : served).onDown(peer),
     onDrain: (peer) => available.onDrain(peer),
     onLeader: () => parts?.onLeader(),
-    // Nothing was told while some member might not have understood it.
+    // The feature level may now allow an announcement that was suppressed before.
     onMembers: () => served.changed(),
     onSpaces: () => parts?.onSpaces(),
     hasFiles: (server) => files.hasFiles(server),

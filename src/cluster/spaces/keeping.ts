@@ -1,13 +1,13 @@
-/** What the parts that keep copies of spaces on a server have in common. */
+/** The context shared by the components of the spaces module. */
 import type { Replica } from '../../replication/replica/index.ts'
 import type { MemberState } from '../member/index.ts'
 import type { AvailableCopies } from './available.ts'
 import type { ServedCopies } from './whereabouts.ts'
 
 export type SpaceKeeping = {
-  /** The places of all copies of spaces, as their servers tell them. */
+  /** Replica locations, as announced by their servers. */
   readonly served: ServedCopies
-  /** The copies of available spaces here. */
+  /** The local replicas of available spaces. */
   readonly available: AvailableCopies
   readonly member: MemberState
   readonly home: Replica

@@ -1,6 +1,6 @@
 /**
- * Notices copies here that stay behind because the disk is full. Such a copy could answer with old values for as long
- * as that lasts, so other servers are asked for reads and watches meanwhile.
+ * Detects local replicas that lag because the disk is full, so that reads and watches can be routed to other servers
+ * instead of returning stale data.
  */
 import type { GroupId } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
@@ -9,21 +9,21 @@ import type { EndStep } from '../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
 import type { SpaceKeeping } from './keeping.ts'
 
-/** A copy is far behind once it has lacked something for so long that other servers have. */
+/** Replication lag at which a replica counts as far behind. */
 export const FAR_BEHIND_MS = 10_000
 const LOOK_MS = 1_000
 
 export interface LateCopies {
-  /** Whether the copy of the space on this server is far behind. */
+  /** Whether the local replica of the space is far behind. */
   has(name: string): boolean
-  /** Calls `told` with the name of each space whose copy here gets far behind. */
+  /** Subscribes to the names of spaces whose local replica falls far behind. */
   listen(told: (name: string) => void): void
   close(): void
 }
 
 export function createLateCopies({ member, home, available }: SpaceKeeping): LateCopies {
   const { world, storage, groups, self, tasks } = member
-  /** Since when copies lack something. */
+  /** When each replica started lagging. */
   const sinceMs = new Map<GroupId, number>()
   const late = new Set<string>()
   const listeners: ((name: string) => void)[] = []
@@ -32,7 +32,7 @@ export function createLateCopies({ member, home, available }: SpaceKeeping): Lat
     const replica = groups.get(group)
     if (replica === undefined)
       return available.distances(group).find(({ memberId }) => memberId === self)?.behindMs ?? 0
-    // What has come from the leader waits for the disk. So do the commits that follow it.
+    // A follower lags while entries from the leader are not yet durable.
     const { lastIndex, durableIndex, role } = replica.status()
     if (role === 'leader' || lastIndex <= durableIndex) sinceMs.delete(group)
     else if (!sinceMs.has(group)) sinceMs.set(group, nowMs)

@@ -1,6 +1,6 @@
 /**
- * Copies of available spaces whose disk is gone. Such a copy takes writes alone, so nobody but a person can say that
- * nothing is to be had from it any more: a server that this one cannot reach may well be reached by clients.
+ * Removes replicas of available spaces whose disk is lost. Only an operator can declare that: a server that peers
+ * cannot reach may still accept client writes.
  */
 import type { MemberId, Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
@@ -9,13 +9,12 @@ import type { SpaceCopy, SpaceRecord } from '../../protocol/wire/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
-/** The catalogue may change between two steps, and the next one is planned anew. */
+/** Delay before replanning after a failed catalogue change. */
 const AGAIN_MS = 50
 
 /**
- * Returns the copies after the next step that forgets those for which `isLost` is true: a copy has to leave before it
- * vanishes. Returns undefined if there is none, or if none would be left. If all complete copies are lost, the joining
- * ones keep whatever they have, and wait for nobody any more.
+ * The replica list after the next step of removing lost replicas: mark them leaving, then drop them. Undefined if none
+ * or all are lost. If only joining replicas remain, they become permanent with the data they have.
  */
 export function withoutLost(
   { copies }: Pick<SpaceRecord, 'copies'>,
@@ -29,10 +28,7 @@ export function withoutLost(
   return left.every(({ state }) => state === 'joining') ? left.map((copy) => ({ ...copy, state: 'stays' })) : left
 }
 
-/**
- * Takes the server's copies of available spaces out of the catalogue. A space keeps its last copy, because nothing
- * would be left of it.
- */
+/** Removes a server's replicas of available spaces from the catalogue, except a space's last one. */
 export function forgetCopies(
   { home, clock }: { readonly home: Replica; readonly clock: World['clock'] },
   server: MemberId,

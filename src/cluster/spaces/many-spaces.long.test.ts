@@ -5,10 +5,10 @@ import type { SimServer } from '../../lab/index.ts'
 import { story } from '../member/scenario.testkit.ts'
 
 const SPACES = 300
-/** Spaces that are made at the same time. */
+/** Spaces created concurrently. */
 const TOGETHER = 20
 
-story('a hundred spaces whose leader is killed are led again within three seconds', { servers: 3 }, async (it) => {
+story('a hundred spaces fail over within three seconds after their leader is killed', { servers: 3 }, async (it) => {
   await it.leader()
   const endpoints = it.cluster.servers.map(({ address }) => address)
   const client = connectClient(it.simulation.process('operator').world, { endpoints })

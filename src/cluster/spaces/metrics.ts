@@ -1,4 +1,4 @@
-/** Figures of each space of which this server has a copy, `default` among them, with the space's name as a label. */
+/** Per-space metrics of the local replicas, including `default`, labelled with the space name. */
 import type { Metric } from '../../platform/base/index.ts'
 import { Metrics } from '../../platform/base/index.ts'
 import type { Replica, ReplicaStats } from '../../replication/replica/index.ts'
@@ -49,7 +49,7 @@ export function spaceMetrics(spaces: readonly MeasuredSpace[]): readonly Metric[
   return metrics.list
 }
 
-/** Only the leader of a space reports these, because all copies would report the same numbers. */
+/** Only a space's leader reports queue metrics, to avoid duplicates. */
 function addQueues(metrics: Metrics, labels: { readonly space: string }, { queues }: ReplicaStats): void {
   const { nowMs, figures } = queues()
   const secondsSince = (ms: number): number => Math.max(0, nowMs - ms) / 1_000
@@ -70,7 +70,7 @@ export type MeasuredCopy = {
   readonly distances: readonly CopyDistanceView[]
 }
 
-/** Returns the figures of the copies of available spaces, as far as this server knows them without asking others. */
+/** Metrics of the replicas of available spaces, from local knowledge only. */
 export function availableMetrics(spaces: readonly MeasuredCopy[]): readonly Metric[] {
   const metrics = new Metrics()
   for (const { name, writes } of spaces)
@@ -79,7 +79,7 @@ export function availableMetrics(spaces: readonly MeasuredCopy[]): readonly Metr
     'For how long a copy of an available space has lacked a write that another one has, as far as this server knows.'
   for (const { name, distances } of spaces)
     for (const { name: copy, behindMs, awayMs, unknown } of distances) {
-      // Nobody knows what a copy has that was never heard from, so it may lack something since then.
+      // A replica that has never reported counts as lagging for its whole downtime.
       const lacksMs = unknown ? awayMs : behindMs
       metrics.gauge('skein_space_behind_seconds', help, lacksMs / 1_000, { space: name, copy })
     }

@@ -1,10 +1,9 @@
 /**
- * Decides which copies of spaces move, on the server that leads the home group: compares where they are with where they
- * should be, and writes the next move to the catalogue. The groups of the spaces carry the moves out (regroup.ts).
+ * The replica rebalancer. On the home group's leader, it compares actual with desired placement and writes the next
+ * moves to the catalogue. Each space's group carries them out (regroup.ts).
  *
- * Every server measures for itself how long the others have been away and when copies were added, so that a new leader
- * of the home group goes on from what it has seen. After its own start it begins to measure anew, and moves later
- * rather than sooner.
+ * Every server tracks peer downtime and replica age itself, so a new leader can continue. A restart resets these
+ * timers, which only delays moves.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import { ok, whenAll } from '../../platform/base/index.ts'
@@ -18,17 +17,16 @@ import type { SpaceKeeping } from './keeping.ts'
 import type { PlacementContext, Plan, Site } from '../placement/index.ts'
 import { drawCopyId, planMoves } from '../placement/index.ts'
 
-/** So many spaces change at the same time. Between regions each change of the catalogue takes a fifth of a second. */
+/** Spaces changed concurrently. Across regions each catalogue change takes about 200 ms. */
 const AT_ONCE = 16
 
 export interface Mover {
-  /** Looks for the next move. Call it after each change of the catalogue. */
+  /** Plans the next moves. Call it after each catalogue change. */
   wake(): void
-  /** All members as servers that may have copies. */
+  /** The members that can host replicas, with their placement attributes. */
   sites(): readonly Site[]
   /**
-   * How many members are to have copies in the end. Unlike `sites`, this counts those that have not started, or are
-   * still catching up: what they are to have is missing until they have it.
+   * The number of members that will eventually host replicas. Unlike `sites`, it includes unstarted and joining ones.
    */
   expected(): number
 }
@@ -55,11 +53,10 @@ export function createMover({ member, home, served }: SpaceKeeping): Mover {
     const voters = members.filter(({ role }) => role === 'voter')
     const drained = home.drained()
     const holders = new Set(home.spaces().flatMap(({ copies }) => copies.map(({ server }) => server)))
-    // A server that was added and has never started may never start, and one that is still joining has no catalogue
-    // yet.
+    // Exclude members that have never started, and may never. Joining members have no catalogue yet.
     const hasStarted = ({ id, instance }: MemberView): boolean =>
       isUp(id) || instance !== undefined || absences.knows(id) || holders.has(id)
-    // The only voter keeps its vote until its copies have moved, so they move to a successor that does not vote yet.
+    // A sole voter keeps its vote until its replicas have moved, so its joining replacement must be a valid target.
     const isSuccessor = ({ role, replaces }: MemberView): boolean =>
       role === 'joining' && replaces !== undefined && voters.every(({ id }) => id === replaces)
     return members

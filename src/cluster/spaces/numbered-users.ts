@@ -1,4 +1,4 @@
-/** The users of `default` by their numbers, which access keys and the rights to buckets name. */
+/** Maps the users of `default` to the numeric ids that access keys and bucket permissions refer to. */
 import type { Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
@@ -6,10 +6,7 @@ import { refusalOfRoot } from '../../replication/replica/index.ts'
 import type { Levels } from '../member/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 
-/**
- * Returns who has a number now: `root` may do everything, `gone` was deleted, and of a `later` one this server has not
- * heard yet.
- */
+/** The status of a user number: `gone` was deleted, and `later` is not known to this server yet. */
 export type Standing = 'root' | 'user' | 'gone' | 'later'
 
 export interface NumberedUsers {
@@ -17,8 +14,8 @@ export interface NumberedUsers {
   nameOf(number: number): string | undefined
   numberOf(user: string): number | undefined
   /**
-   * Calls back with the user's number. Whoever has none gets one. Failures: invalid-request if there is no such user,
-   * unimplemented, and those of any write.
+   * Returns the user's number, assigning one if needed. Errors: invalid-request (no such user), unimplemented, and
+   * those of any write.
    */
   number(user: string, deadlineMs: number, done: (result: Result<number>) => void): void
 }
@@ -26,7 +23,7 @@ export interface NumberedUsers {
 export type NumberedUsersContext = {
   readonly home: Pick<Replica, 'auth' | 'userNumbers' | 'linearizable' | 'propose'>
   readonly levels: Pick<Levels, 'need'>
-  /** The latest time for an answer to a request with this deadline. */
+  /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
 }
 

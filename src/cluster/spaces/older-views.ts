@@ -1,23 +1,19 @@
 /**
- * Makes the list of spaces for programs that know no wide ones, which are those of the first releases. They must see
- * that such a space exists and where it has copies: `skein drain` would otherwise call a server empty that still has
- * some, and `skein backup --all-spaces` would leave the space out without a word.
+ * The space list for early clients that predate sharded spaces. They must still see such a space and its replicas, or
+ * `skein drain` would report a server empty and `skein backup --all-spaces` would silently skip it.
  *
- * So a wide space is listed once, as an available one. These programs also use the users of `default` for available
- * spaces, and the calls that they make to the values of one are refused with the reason.
+ * So a sharded space is listed once, as an available space: those also use the users of `default`, and calls on its
+ * values fail with an explanation.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import { EMPTY, memberId } from '../../platform/base/index.ts'
 import type { SpaceCopyView, SpaceView } from '../../protocol/wire/index.ts'
 import { FILES_SPACE } from '../../protocol/wire/index.ts'
 
-/**
- * `drained` has the servers that are to have no copies. Wide spaces come last, so that a backup has all others before
- * it ends.
- */
+/** Sharded spaces come last, so that an old backup command saves all others before it fails. */
 export function viewsForOlder(all: readonly SpaceView[], drained: ReadonlySet<MemberId>): readonly SpaceView[] {
   const wide = new Set(all.flatMap(({ partOf }) => (partOf === '' ? [] : [partOf])))
-  // Users must not see the space for files, but whoever drains a server has to wait for it.
+  // The object metadata space is hidden, unless a drain has to wait for it.
   const isSeen = ({ name, copies }: SpaceView): boolean =>
     name !== FILES_SPACE || copies.some((copy) => drained.has(memberId(copy.memberId)))
   const others = all.filter((space) => space.partOf === '' && isSeen(space))
@@ -36,7 +32,7 @@ function asOne(name: string, parts: readonly SpaceView[]): SpaceView {
   const copies = new Map<bigint, SpaceCopyView>()
   for (const copy of parts.flatMap((part) => part.copies)) {
     const known = copies.get(copy.memberId)
-    // A server whose copies of other parts stay is not yet without the space, but one of its copies moves.
+    // If any shard's replica on a server is moving, report that state for the server.
     if (known === undefined || known.state === '') copies.set(copy.memberId, copy)
   }
   const lacking = Math.max(...parts.map((part) => part.wanted - part.copies.length), 0)

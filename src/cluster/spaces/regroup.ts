@@ -1,10 +1,9 @@
 /**
- * Brings the configuration of a space's group to what the catalogue wants. The leader of the group does this, step by
- * step: each step follows from what is applied here, and may be repeated by any later leader.
+ * Reconciles a space's Raft configuration with the catalogue, on the group's leader. Each step is derived from applied
+ * state, so any later leader can repeat it.
  *
- * A copy that leaves ends up among the removed ids of its group, which are never added again. Only then does it vanish
- * from the catalogue, and only then is it deleted. So a proposal that was held up on its way cannot bring back a copy
- * whose data is gone.
+ * A leaving replica first joins the group's removed ids, which are never re-added. Only then is it dropped from the
+ * catalogue, and then deleted. So a delayed proposal cannot resurrect a replica whose data is gone.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
@@ -18,14 +17,14 @@ import type { World } from '../../platform/world/index.ts'
 type CopyChange = Extract<MemberChange, { type: 'add' | 'remove' }>
 
 export type Step =
-  /** The group has changed, and the catalogue has to follow. */
+  /** Update the catalogue to match the Raft configuration. */
   | { readonly type: 'place'; readonly copies: readonly SpaceCopy[] }
-  /** The catalogue has changed, and the group has to follow. */
+  /** Change the Raft configuration to match the catalogue. */
   | { readonly type: 'change'; readonly change: CopyChange }
 
 /**
- * Returns the next step, or undefined if there is none or one is under way. `refused` is a copy that the group has just
- * refused to remove. Those that leave are tried round-robin, because the quorum may allow only the removal of a dead one.
+ * The next step, or undefined if none is possible now. `refused` is the replica whose removal was just rejected.
+ * Leaving replicas are tried round-robin, because the quorum may allow only the removal of a dead one.
  */
 export function nextStep(
   { copies, wanted }: SpaceRecord,
@@ -44,7 +43,7 @@ export function nextStep(
 
   const leaving = copies.filter(({ state }) => state === 'leaving')
   const isReplaced = (id: MemberId): boolean => members.some(({ replaces }) => replaces === id)
-  // A copy that does not vote may go at any time. One that votes stays until its successor has everything.
+  // A non-voter can be removed at any time. A voter stays until its replacement has caught up.
   const idle = leaving.find(({ id }) => roles.get(id) !== 'voter' && roles.get(id) !== 'leaving')
   if (idle !== undefined) return { type: 'change', change: { type: 'remove', id: idle.id } }
   const unreplaced = leaving.filter(({ id }) => !isReplaced(id))
@@ -56,7 +55,7 @@ export function nextStep(
     return { type: 'change', change: { type: 'add', id: next.id, peerUrls: [], isLearner: false, replaces } }
   }
   if (voting === undefined || joining.length > 0) return undefined
-  // The successor was lost, and the catalogue will name another one. Until then the majority may depend on this copy.
+  // If the replacement was lost, keep this voter until the catalogue names another: the quorum may depend on it.
   const isSpare = copies.length - leaving.length >= wanted || voting.reason === 'drained' || voting.reason === 'number'
   return isSpare ? { type: 'change', change: { type: 'remove', id: voting.id } } : undefined
 }
@@ -66,7 +65,7 @@ const inState = (copy: SpaceCopy, state: SpaceCopy['state']): SpaceCopy => ({ ..
 export type RegroupContext = {
   readonly world: World
   readonly tasks: Tasks
-  /** The id of the copy on this server. */
+  /** The local replica's id. */
   readonly self: MemberId
   readonly electionTimeoutMs: number
   readonly home: Replica
@@ -118,10 +117,7 @@ export function regroup({ world, tasks, self, electionTimeoutMs, home, replica, 
     world.diagnostics.log('info', 'copy-moves', { space: name, from: serverOf(from), to: serverOf(to), why })
   }
 
-  /**
-   * Chooses the next leader if the leader's own copy has to leave. The leader hands over before it leaves, so that
-   * writes do not wait for an election.
-   */
+  /** Picks a transfer target if the leader's own replica is leaving, so that writes need not wait for an election. */
   const successorOf = ({ copies }: SpaceRecord): MemberId | undefined => {
     const leaving = new Set(copies.filter(({ state }) => state === 'leaving').map(({ id }) => id))
     return leaving.has(self) ? replica.successor(leaving) : undefined

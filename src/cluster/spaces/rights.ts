@@ -1,4 +1,4 @@
-/** Decides which users besides root may use an available space, and lists them. The catalogue keeps the list. */
+/** Grants and lists user permissions on available and sharded spaces. The catalogue stores them. */
 import type { Done, GroupId, Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
@@ -10,8 +10,8 @@ import type { ChangeCatalogue } from './asked-moves.ts'
 
 export interface SpaceRightCalls {
   /**
-   * Gives a user of `default` the right to read or write an available or wide space, or takes it back. Answers as
-   * `users` does. Failures: space-unknown, space-kind, invalid-request, unimplemented, and those of any write.
+   * Grants or revokes a `default` user's permission on an available or sharded space, and returns the user list.
+   * Errors: space-unknown, space-kind, invalid-request, unimplemented, and those of any write.
    */
   allow(
     ask: AllowRequest,
@@ -20,9 +20,8 @@ export interface SpaceRightCalls {
     done: Done<readonly SpaceUserView[]>,
   ): void
   /**
-   * Lists the users who may use an available space, besides root. If `serializable` is set, the answer is what this
-   * server knows, and no leader confirms that it is the newest. Failures: space-unknown, space-kind, and those of any
-   * read.
+   * Lists the non-root users with permissions on the space, from local state if `serializable`. Errors: space-unknown,
+   * space-kind, and those of any read.
    */
   users(ask: SpaceUsersRequest, deadlineMs: number, done: Done<readonly SpaceUserView[]>): void
 }
@@ -30,7 +29,7 @@ export interface SpaceRightCalls {
 export type SpaceRightsContext = {
   readonly home: Pick<Replica, 'spaces' | 'rightsIn' | 'linearizable'>
   readonly levels: Pick<Levels, 'need'>
-  /** The latest time for an answer to a request with this deadline. */
+  /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
   readonly change: ChangeCatalogue
 }

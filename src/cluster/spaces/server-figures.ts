@@ -1,6 +1,6 @@
 /**
- * What this server's past keeps of all its copies together. Few copies are looked at each time, so that a server with a
- * thousand spaces works no more for this than one with ten, and only knows it later.
+ * Aggregates the local replicas' metrics for the metrics history. Each call visits only a few replicas, so many spaces
+ * make the result older, not costlier.
  */
 import type { GroupId, HistogramReader } from '../../platform/base/index.ts'
 import { HOME_GROUP } from '../member/index.ts'
@@ -8,14 +8,14 @@ import type { SpaceKeeping } from './keeping.ts'
 
 const MOST_LOOKED = 10
 
-/** What all copies have together. */
+/** Aggregates over one pass through all replicas. */
 type Round = { watches: number; queueWaitMs: number; behindMs: number }
 
 export type ServerFigures = Readonly<Round> & {
-  /** Sent to other members since the start. */
+  /** Bytes sent to peers since startup. */
   readonly peerBytes: number
   readonly dataBytes: number
-  /** How many seconds the log took to store a batch. */
+  /** WAL write and fsync latency per batch. */
   readonly syncSeconds: HistogramReader
 }
 
@@ -35,7 +35,7 @@ export function createServerFigures({
     if (replica === undefined) return
     const { watches, queues } = replica.stats()
     round.watches += watches.watchers
-    // All copies would report the same jobs.
+    // Only the leader reports queues, to avoid duplicates.
     if (replica.status().role !== 'leader') return
     const { nowMs, figures } = queues()
     for (const { waitsSinceMs = nowMs } of figures)

@@ -1,14 +1,14 @@
 /**
- * The tokens by which servers recognise each other at their ports. They are valid for minutes, by the median of the
- * members' clocks. So a server whose own clock is wrong goes on keeping files.
+ * Tokens that authenticate server-to-server RPCs. They expire after minutes by the cluster's median clock, so a server
+ * with a skewed clock can still store objects.
  */
 import type { MemberState } from '../member/index.ts'
 import { isRootToken, rootToken } from '../member/index.ts'
 
 export type ServerTokens = {
-  /** Returns a token that shows other servers that a server of the cluster asks. */
+  /** Issues a token that identifies the caller as a server of this cluster. */
   readonly serverToken: () => string
-  /** Returns whether a server of this cluster asks. Only servers may use the space for files. */
+  /** Verifies a server token. Only servers may access the object metadata space. */
   readonly isServer: (token: string | undefined) => boolean
 }
 

@@ -1,7 +1,4 @@
-/**
- * A member with everything that it serves: the space `default`, the copies of other spaces, and the parts that move copies
- * and leaders.
- */
+/** Combines a member with its spaces: `default`, the other local replicas, and the replica and leader rebalancers. */
 import type { MemberId, Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
@@ -35,56 +32,52 @@ import { spreadLeaders } from './spreader.ts'
 import { cutLargeParts } from './parts/growth.ts'
 import { partsOfPast } from './parts/told.ts'
 
-/** A member without its port. The APIs on the port call it, and the port passes it the connections of other members. */
+/** A server without its listener. The API handlers call it, and the listener hands it peer connections. */
 export interface Server {
   readonly memberId: MemberId
   /** The secret that all servers of the cluster share. */
   readonly clusterKey: Uint8Array
-  /** What can be asked about the space `default`. */
+  /** The API of the space `default`. */
   readonly requests: Requests
   readonly spaces: Spaces
-  /** Which copies here are far behind. */
+  /** The local replicas that lag far behind. */
   readonly late: LateCopies
-  /** Its wall time is the one on which most servers agree. */
+  /** A clock with the cluster's median wall time. */
   readonly clock: World['clock']
-  /** What this server does in the background. */
+  /** Background tasks. */
   readonly tasks: Tasks
   readonly past: Pick<Past, 'tell'>
-  /** Returns what this server remembers of its past: the JSON text of a `HistoryAnswer`, in pieces. */
+  /** Yields the JSON of a `HistoryAnswer` in chunks. */
   history(asked: AskedHistory): Iterator<string, void>
-  /** Returns what the past keeps of all copies here together. */
+  /** Samples the aggregate metrics of the local replicas. */
   readonly figures: () => ServerFigures
-  /** Adds what has happened in the last moments to the past. The values stand in the order of `PAST_FIGURES`. */
+  /** Adds a sample to the metrics history, in `PAST_FIGURES` order. */
   readonly keepFigures: (values: readonly number[]) => void
-  /** Returns what this server knows of the past of all servers. */
+  /** This server's view of the cluster's event history. */
   readonly remembered: () => Remembered
   readonly days: KeptDays
   readonly jobs: Pick<KeptJobs, 'keepOnly'>
-  /**
-   * Calls `ended` each time a copy of a space stops serving here, with the requests of that copy, so that its streams
-   * can be ended.
-   */
+  /** Calls `ended` with the API of each local replica that stops serving, so that its streams can be closed. */
   onCopyEnd(ended: (requests: Requests) => void): void
-  /** From now on these functions say which servers have large files. A server does not leave the cluster before they have moved. */
+  /**
+   * Registers the functions that tell which servers store blobs. A member is not removed until its blobs have moved.
+   */
   followFiles(files: WhereFilesAre): void
   acceptPeer(connection: Connection, firstBytes: Uint8Array): ConnectionHandlers
   status(): ServerStatus
   readonly need: Levels['need']
-  /**
-   * Does the first part of a graceful stop: tells the other members, and hands leadership over if one of them can take
-   * it.
-   */
+  /** Graceful shutdown, step 1: notifies peers and transfers leadership where possible. */
   handOver(done: () => void): void
   /**
-   * Does the second part of a graceful stop, once the port has answered its clients: waits a moment until other copies
-   * of available spaces have the last writes of this server.
+   * Graceful shutdown, step 2, after the listener has drained: briefly waits for available spaces to replicate local
+   * writes.
    */
   handOverWrites(done: () => void): void
-  /** Does the last part of a graceful stop: makes everything durable and closes. */
+  /** Graceful shutdown, step 3: flushes to disk and closes. */
   close(done: () => void): void
 }
 
-/** Opens a member and the copies of its spaces. Failures: those of `openMember`. */
+/** Opens a member and its space replicas. Errors: those of `openMember`. */
 export function openServer(
   world: World,
   options: ServerOptions,

@@ -1,6 +1,6 @@
 /**
- * Keeps the copies of spaces that serve on this server. It has what can be asked of each copy, tells the other servers
- * which copies serve here, and reacts when their leaders and members change.
+ * The serving local replicas of strong spaces and shards: holds their APIs, announces them to peers, and reacts to
+ * leader and configuration changes.
  */
 import type { ClusterId, GroupId, MemberId } from '../../platform/base/index.ts'
 import { spaceId, term } from '../../platform/base/index.ts'
@@ -22,18 +22,16 @@ import { requestsOfPart } from './parts/part-requests.ts'
 
 export interface LocalCopies {
   has(space: GroupId): boolean
-  /** Returns what can be asked of the copy here. Returns undefined if there is none, or none that votes yet. */
+  /** The API of the local replica, if it is a voter. */
   get(space: GroupId): Requests | undefined
-  /** The copies that serve here, for the other servers. */
+  /** The serving local replicas, as announced to peers. */
   served(): readonly ServedCopy[]
-  /**
-   * Returns the callbacks with which the group of the space is opened, and by which it reports its members and leaders.
-   */
+  /** The callbacks by which a space's group reports configuration and leader changes. */
   environmentOf(space: SpaceRecord): GroupEnvironment
   serve(copy: WantedCopy, replica: Replica): void
-  /** Lets the groups follow the catalogue. Call it after each change of the catalogue. */
+  /** Wakes each group's reconfiguration and split tasks. Call it after each catalogue change. */
   look(): void
-  /** Stops serving the copy. */
+  /** Stops serving the replica. */
   end(space: GroupId): void
   close(): void
 }
@@ -41,23 +39,20 @@ export interface LocalCopies {
 export type LocalCopiesContext = {
   readonly keeping: SpaceKeeping
   readonly figures: Pick<KeptFigures, 'of'>
-  /** Called when a copy stops serving, so that its open streams can be ended. */
+  /** Called when a replica stops serving, so that its streams can be closed. */
   readonly onEnd: (requests: Requests) => void
 }
 
-/** A copy that serves. Only copies that vote get calls. */
+/** A serving replica. Only voters receive calls. */
 type Local = {
   readonly api: SpaceApi & Pick<ServedSpace, 'isJoining'>
   readonly regrouping: Task
-  /** Only a part of a wide space has this. */
+  /** The split task. Shards only. */
   readonly giving: Task | undefined
   isVoter: boolean
 }
 
-/**
- * What is known of a space's group. This exists before the copy here serves, because the group reports its leader
- * earlier.
- */
+/** Group state that is needed before the replica serves, because it may report a leader earlier. */
 type KnownGroup = { readonly leaderless: Leaderless; readonly addresses: CopyAddresses }
 
 const NONE: ReadonlySet<MemberId> = new Set()
@@ -133,7 +128,7 @@ export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopies
           served.changed()
           locals.get(number)?.regrouping.wake()
           locals.get(number)?.giving?.wake()
-          // The part that gives keys to this one may have waited for a leader here.
+          // The parent shard's split may be waiting for this child to elect a leader.
           if (part?.cutFrom !== undefined) locals.get(part.cutFrom.giver)?.giving?.wake()
           const server = leader === undefined ? undefined : addresses.serverOf(leader)
           const known = server === undefined ? undefined : member.directory.nameOf(server)
@@ -167,7 +162,7 @@ export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopies
               early,
             })
       const close = (): void => {
-        // What waits goes on to the API, which must still be open.
+        // Release held requests while the API is still open.
         early?.close()
         made.close()
       }
@@ -187,7 +182,7 @@ export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopies
       followVote(number)
       if (founders[0] === copy && replica.status().term <= 1)
         leadFirst(member, replica, () => groups.get(number) === replica)
-      // The part that gives keys to this one has waited for its copy here.
+      // The parent shard's split may be waiting for this local child replica.
       if (space.part?.cutFrom !== undefined) locals.get(space.part.cutFrom.giver)?.giving?.wake()
     },
     look() {
@@ -203,7 +198,7 @@ export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopies
   }
 }
 
-/** Lets a part of a wide space give keys to new parts. */
+/** Starts a shard's split task. */
 function giveFrom(keeping: SpaceKeeping, name: string, replica: Replica): Task {
   const { member, home } = keeping
   return giveKeys({
@@ -218,7 +213,7 @@ function giveFrom(keeping: SpaceKeeping, name: string, replica: Replica): Task {
   })
 }
 
-/** Lets this server remember that a part has got keys from another one, and why. */
+/** Records a completed split and its reason in the event history. */
 function tellCut({ member, home }: SpaceKeeping, from: string, heir: GroupId): void {
   const record = home.spaces().find(({ number }) => number === heir)
   const reason = record?.copies[0]?.reason

@@ -1,7 +1,4 @@
-/**
- * The spaces of the cluster as this server knows them: makes and deletes them, lists them, and says where a call for
- * one of them can be answered.
- */
+/** Creates, deletes, lists and locates the cluster's spaces. */
 import type { ClusterId, Done, MemberId, Metric, Result } from '../../platform/base/index.ts'
 import {
   err,
@@ -62,55 +59,49 @@ import type { WideSpaces } from './parts/wide.ts'
 import { createWideSpaces, NO_SERVER } from './parts/wide.ts'
 
 export type Location =
-  /** `part` is given if the copy is that of a part of a wide space. */
+  /** `part` is set if the replica belongs to a shard. */
   | { readonly type: 'here'; readonly requests: Requests; readonly part?: WidePart }
   | { readonly type: 'available'; readonly copy: AvailableCopy }
-  /** The name is that of a wide space, and only its parts have copies. */
+  /** A sharded space: only its shards have replicas. */
   | { readonly type: 'wide' }
-  /**
-   * No copy serves here. `servers` lists first the server that leads the space, then others that serve a copy, and then
-   * those that should have one.
-   */
+  /** No local replica serves. `servers` has the leader first, then other serving replicas, then assigned ones. */
   | { readonly type: 'elsewhere'; readonly servers: readonly Address[] }
-  /** No space has this name. `names` are those of the spaces that this server knows. */
+  /** No such space. `names` lists the known ones. */
   | { readonly type: 'unknown'; readonly names: readonly string[] }
 
 export interface Spaces extends SpaceCuts, SpaceMoves, ServerTokens, SpaceRightCalls, SpaceZones, WideSpaces {
   /**
-   * Returns where the space is, as far as this server knows. Its own copy comes first. If the home group is known to
-   * have no leader, what servers tell each other counts also for spaces that the catalogue here does not know.
+   * Locates a space, preferring the local replica. While the home group has no leader, peers' announcements also count
+   * for spaces missing from the local catalogue.
    */
   locate(name: string, isHomeSilent?: boolean): Location
-  /** Returns the other servers that serve a copy now. */
+  /** The other servers with a serving replica. */
   othersWith(name: string): readonly Address[]
   /** The space's record in this server's catalogue, which may be stale. */
   recordOf(name: string): SpaceRecord | undefined
   /** The failure margins of all spaces, as this server sees them. */
   margins(): readonly SpaceMargin[]
-  /** Returns the members that have a copy of the space, as the catalogue says. */
+  /** The members that the catalogue lists as replicas of the space. */
   membersWith(name: string): readonly MemberId[]
-  /** Returns those of them whose copies have everything. */
+  /** The members with a caught-up replica of the space. */
   membersWithAll(name: string): readonly MemberId[]
-  /** How many such copies the space has fewer than it could have. */
+  /** How many caught-up replicas the space is short of its achievable replication factor. */
   lackingCopies(name: string): number
-  /** How many members are to have copies of spaces and files, also if they have not started yet. */
+  /** The number of members that will host replicas and blobs, including unstarted ones. */
   expected(): number
-  /** Tells the other servers at which addresses clients reach single spaces here. */
+  /** Announces this server's per-space ports to its peers. */
   announcePorts(ports: readonly SpacePort[]): void
   /** Returns the address of a member's port for the space, if the member has announced one. */
   portOf(member: bigint, name: string): Address | undefined
   /**
-   * Returns a token by which another server believes that a call comes from this user, who has shown a certificate
-   * here. Undefined if this server does not know the space.
+   * Issues a token that asserts a certificate-authenticated user to another server. Undefined if the space is unknown.
    */
   vouchFor(user: string, name: string): string | undefined
-  /** Returns figures of each space that has a copy here. */
+  /** Metrics of each space with a local replica. */
   metrics(): readonly Metric[]
-  /** Calls back once this server knows every space that was made before. Failures: those of a linearizable read. */
+  /** Brings the local catalogue up to date. Errors: those of a linearizable read. */
   refresh(deadlineMs: number, done: Done<void>): void
-  /**
-   * Creates a space. Failures: space-exists, too-many-spaces, invalid-request, unimplemented, and those of any write.
-   */
+  /** Creates a space. Errors: space-exists, too-many-spaces, invalid-request, unimplemented, and those of any write. */
   create(
     ask: {
       readonly name: string
@@ -124,37 +115,33 @@ export interface Spaces extends SpaceCuts, SpaceMoves, ServerTokens, SpaceRightC
     done: Done<SpaceView>,
   ): void
   /**
-   * Makes the space for files if there is none. Failures: `unimplemented` if a server does not know it yet, and those
-   * of any write.
+   * Creates the object metadata space if missing. Errors: `unimplemented` if a server is too old, and those of any
+   * write.
    */
   makeFiles(deadlineMs: number, done: Done<void>): void
-  /** Returns all members as servers that may have copies, each with the address of its port, if it is known. */
+  /** The members that can host replicas, with their addresses if known. */
   servers(): readonly ServerPlace[]
   /**
-   * The next changes of copies that are not in the catalogue, by the rules for spaces. `ageMs` says how long a copy has
-   * been listed, and `room` what servers can take. These copies have no log that names them, so a server can take its
-   * own back.
+   * Plans moves for blob placement groups by the rules for spaces. `ageMs` gives a replica's age, `room` the servers'
+   * capacity. They have no Raft log, so a returning server may reclaim its replicas.
    */
   planCopies(spaces: readonly SpaceRecord[], ageMs: (copy: MemberId) => number, room?: Room): readonly Plan[]
   readonly numberedUsers: NumberedUsers
-  /** Deletes a space. Failures: space-unknown, invalid-request, and those of any write. */
+  /** Deletes a space. Errors: space-unknown, invalid-request, and those of any write. */
   delete(name: string, session: ClientSession | undefined, deadlineMs: number, done: Done<SpaceView>): void
-  /** Calls back with all spaces but the one for files, `default` first. */
+  /** Lists the spaces, `default` first, without the object metadata space. */
   list(ask: ListSpacesRequest, by: Credentials, deadlineMs: number, done: Done<readonly SpaceView[]>): void
-  /** Returns the servers that are to have no copies, as far as this server knows. */
+  /** The drained servers, from the local catalogue. */
   drained(): readonly DrainedView[]
 }
 
-/**
- * So many shards get another copy at the same time. They are filled one after the other, and a server that returns
- * keeps the rest.
- */
+/** Placement groups moved concurrently. They are filled in sequence, so a returning server keeps the rest. */
 const MOST_MOVES = 64
 
 const serverOf = ({ server }: SpaceCopy): MemberId => server
 const firstCopy = (id: MemberId, server: MemberId): SpaceCopy => ({ id, server, state: 'stays', reason: 'created' })
 
-/** Available and wide spaces have the users of `default`. */
+/** Available and sharded spaces use the users of `default`. */
 const lifeOfUsers = (cluster: ClusterId, space: SpaceRecord | undefined): ClusterId =>
   space === undefined || space.kind === 'available' || space.part !== undefined
     ? cluster
@@ -205,7 +192,7 @@ export function createSpaces(
     checkSession(session, limit(deadlineMs), (stale) => (stale === undefined ? propose() : done(err(stale))))
   }
 
-  /** Places the first copies once it is certain that this server knows the newest members and spaces. */
+  /** Places a new space's replicas after a linearizable read of members and spaces. */
   const create = (
     { name, copies: wanted, kind, isReserved }: Parameters<Spaces['create']>[0],
     session: ClientSession | undefined,
@@ -280,7 +267,7 @@ export function createSpaces(
         if (!allowed.ok) return done(allowed)
         const replicas = mover.expected() >= METADATA_REPLICAS ? METADATA_REPLICAS : DEFAULT_COPIES
         return create({ name: FILES_SPACE, copies: replicas }, undefined, deadlineMs, (made) =>
-          // Another server may have been asked for it at the same moment.
+          // Another server may have created it concurrently.
           done(made.ok || made.error.code === 'space-exists' ? ok() : made),
         )
       })
@@ -293,7 +280,7 @@ export function createSpaces(
         return done(err(failure('invalid-request', 'the space default cannot be deleted: every cluster has it')))
       if (!isSpaceName(name)) return done(err(unknownSpace(name, ['default', ...home.spaces().map(spaceNameOf)])))
       const remove = (): void => {
-        // A space that is gone is proposed as well, because the log knows whether this session has deleted it before.
+        // Propose even if the space is gone: this may be a retry, which the session deduplicates.
         const number = home.spaces().find((one) => spaceNameOf(one) === name)?.number ?? groupId(0)
         change({ type: 'delete', name, number }, session, deadlineMs, done)
       }
@@ -325,8 +312,7 @@ export function createSpaces(
       home,
       sites: mover.sites,
       change,
-      // The drained servers are judged with the space for files, because a server must keep its disk until the files
-      // have left it as well.
+      // Include the object metadata space: a drain is not complete until the blobs have moved too.
       list: (deadlineMs, done) =>
         home.linearizable(limit(deadlineMs), (confirmed) => done(confirmed.ok ? ok(allSpaces(keeping)) : confirmed)),
     }),

@@ -1,10 +1,10 @@
 /**
- * Hands over spaces that this server leads: to servers in the zone that was asked for, or to servers that lead fewer.
- * It does so one space after the other, by the rule in leading.ts. Every server applies that rule to what the servers
- * tell each other, and acts only if the next step concerns a space that it leads.
+ * The leader rebalancer. It transfers leadership, one space at a time, to the preferred zone or to servers that lead
+ * fewer spaces (rule: leading.ts). Every server evaluates the rule on peers' announcements, and acts only on spaces it
+ * leads.
  *
- * Leaders do not go back and forth. A server must have been reachable for a while before it gets a space, so one that
- * fails again and again gets none. A server that gives a space back at once does not get it again before a pause.
+ * To prevent flapping, a target must have been reachable for a while, and is not given the same space again until a
+ * cooldown has passed.
  */
 import type { GroupId, MemberId } from '../../platform/base/index.ts'
 import type { SpaceCopy } from '../../protocol/wire/index.ts'
@@ -13,12 +13,12 @@ import type { SpaceKeeping } from './keeping.ts'
 import type { HandOver, LedSpace } from '../placement/index.ts'
 import { planHandOver } from '../placement/index.ts'
 
-/** How long a server must have been reachable, in election timeouts. */
+/** How long a transfer target must have been reachable, in election timeouts. */
 const STEADY_TIMEOUTS = 5
-/** The pause before this server hands a space to the same server again, in election timeouts. */
+/** Cooldown before transferring the same space to the same server again, in election timeouts. */
 const PAUSE_TIMEOUTS = 60
 
-/** Checks regularly whether to hand over a space, for as long as the server runs. */
+/** Starts the periodic leader rebalancing task. */
 export function spreadLeaders({ member, home, served }: SpaceKeeping): void {
   const { world, self, settings, directory, links, groups, tasks } = member
   const { electionTimeoutMs, heartbeatIntervalMs } = settings
@@ -60,7 +60,7 @@ export function spreadLeaders({ member, home, served }: SpaceKeeping): void {
     return replica.transferLeadership(copy.id, nowMs + electionTimeoutMs, (result) => {
       const names = { space: record.name, from: directory.nameOf(self), to: directory.nameOf(to) }
       world.diagnostics.log('info', 'leader-moves', { ...names, why, success: result.ok })
-      // The other servers hear of the new leader within this time.
+      // Wait a heartbeat, so that peers learn of the new leader.
       ended(result, heartbeatIntervalMs)
     })
   }

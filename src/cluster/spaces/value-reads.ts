@@ -1,10 +1,8 @@
 /**
- * Lets reads of available spaces take turns, because one answer can have thousands of elements. All reads of a turn
- * share a slice of time, and the rest wait for later turns. Each turn begins with one page of a set, if a page is asked
- * for, and goes on with single values, so that neither kind of read holds up the other. If a client asks for many
- * pages, other clients' pages are read between them.
+ * Schedules reads of available spaces in time slices, because a set page can have thousands of elements. Each turn
+ * reads one page first, then single values, so neither kind starves. Clients' pages are interleaved.
  *
- * Nothing is read for a client that has gone, or that has not taken its earlier answers.
+ * Reads are skipped for cancelled calls, and deferred while a client has unread responses.
  */
 import type { Result } from '../../platform/base/index.ts'
 import { err, failure, workSlice } from '../../platform/base/index.ts'
@@ -12,18 +10,18 @@ import type { CausalCopy } from '../../replication/crdt/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 const SLICE = { maxMs: 5, maxSteps: 40 } as const
-/** The largest number of reads that may wait. More are refused. */
+/** Further queued reads are rejected. */
 const MAX_READS = 65_536
 
-/** The client that gets the answer, as the port knows it. */
+/** The client call that receives the result. */
 export type Reader = {
-  /** An object that all calls of one connection share. */
+  /** Identifies the client's connection. */
   readonly client: object
   readonly cancelled: boolean
   hasRoom(callback: () => void): boolean
 }
 
-/** The reads of one copy. `done` is not called if the client has gone. Failures: too-many-requests, stopping. */
+/** A replica's scheduled reads. `done` is not called for a cancelled call. Errors: too-many-requests, stopping. */
 export type ValueReads = {
   readonly [kind in 'read' | 'list']: (
     ask: Parameters<CausalCopy[kind]>[0],
@@ -36,27 +34,21 @@ type ValueRead = {
   readonly copy: ReadableCopy
   readonly reader: Reader
   readonly isPage: boolean
-  /**
-   * Reads and answers, and then calls `ended`. That happens at once unless the copy is replacing its state by that of
-   * another copy.
-   */
+  /** Runs the read, then calls `ended`: synchronously, unless the replica is receiving a full state transfer. */
   readonly run: (ended: () => void) => void
 }
 
 type ReadableCopy = Pick<CausalCopy, 'read' | 'list'>
 
-/** Returns a function that makes the reads of one copy. The reads of all copies share the turns. */
+/** Creates one scheduler for all replicas, and returns a factory for each replica's reads. */
 export function createValueReads(world: Pick<World, 'clock' | 'endOfTurn'>): (copy: ReadableCopy) => ValueReads {
   const pages: ValueRead[] = []
   const values: ValueRead[] = []
-  /**
-   * Copies that cannot answer at the moment, with the reads that wait for them. Each copy has only one read under way,
-   * whose answer shows that it can answer again.
-   */
+  /** Per replica with a read in flight, the reads queued behind it. */
   const held = new Map<ReadableCopy, ValueRead[]>()
-  /** The further pages that clients have asked for while their first one waits. */
+  /** Per client, the page reads queued behind its current one. */
   const later = new Map<object, ValueRead[]>()
-  /** The number of all reads that wait, also those that wait for their client or their copy. */
+  /** All pending reads, including those blocked on a client or replica. */
   let waiting = 0
   let isDue = false
 

@@ -1,26 +1,26 @@
 /**
- * Decides who may use an available space. The space has no users of its own: the catalogue names those of `default`.
- * Every server has both on its disk, so it can judge while it is cut off from the others, by what it last knew.
+ * Authorization for available spaces. The catalogue grants permissions to users of `default`. Every server stores both,
+ * so it can authorize from its last known state during a partition.
  */
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { CommandUser } from '../../protocol/wire/index.ts'
 import type { Caller, Credentials, Users } from '../member/index.ts'
 
-/** `any` means that one of the two rights is enough. */
+/** `any` requires read or write permission. */
 export type ValueAccess = 'read' | 'write' | 'any'
 
 export interface ValueUsers {
-  /** Says why the caller may not use the space in this way. Returns undefined if the caller may. */
+  /** An error if the caller lacks this access, otherwise undefined. */
   refusal(access: ValueAccess, by: Credentials): Failure | undefined
   /**
-   * Checks a caller that goes on reading, such as a watch. The result is a function that says at any later time why the
-   * reading must end. The login may expire meanwhile, but the password must not have changed.
+   * Authorizes a long-lived read such as a watch, and returns a recheck function. That ignores token expiry, but not a
+   * password change.
    */
   reading(by: Credentials): Result<() => Failure | undefined>
-  /** The caller, if it may do this. Undefined if the cluster has no users. */
+  /** The caller, if permitted. Undefined if auth is disabled. */
   allowed(access: ValueAccess, by: Credentials): Result<Caller | undefined>
-  /** Why somebody may not act for this caller any more, who was allowed to do this earlier. */
+  /** Rechecks the access of a caller that was authorized earlier. */
   refusalLater(access: ValueAccess, caller: Caller | undefined): Failure | undefined
 }
 
@@ -29,14 +29,14 @@ export type RefusalOfValues = (caller: CommandUser | undefined, access: ValueAcc
 export type ValueUsersContext = {
   /** The users of `default`. */
   readonly users: Pick<Users, 'callerOf' | 'refusalOfLogin'>
-  /** Answers what a user may do in this space. */
+  /** Checks a user's permission on this space. */
   readonly refusalOf: RefusalOfValues
-  /** Returns whether this server may lack the newest users and rights, because it is cut off from the others. */
+  /** Whether this server is partitioned, so that its users and permissions may be stale. */
   readonly isCutOff: () => boolean
 }
 
 export function createValueUsers({ users, refusalOf, isCutOff }: ValueUsersContext): ValueUsers {
-  /** Marks a refusal as one that another server may lift, because that server may have newer rights. */
+  /** During a partition, turns a denial into a retryable `no-leader`: another server may have newer permissions. */
   const told = (refusal: Failure | undefined): Failure | undefined =>
     refusal === undefined || !isCutOff()
       ? refusal

@@ -1,4 +1,4 @@
-/** What this server tells clients about each space: where its copies are, who leads it, and how large it is. */
+/** Builds the client-facing view of each space: its replicas, leader and size. */
 import type { MemberId } from '../../platform/base/index.ts'
 import { EMPTY, memberId } from '../../platform/base/index.ts'
 import { lifeIdOf } from '../member/index.ts'
@@ -50,14 +50,14 @@ function keysIn({ home }: SpaceKeeping, part: SpaceRecord['part']): Pick<SpaceVi
   return { partStart: start, partEnd: end }
 }
 
-/** Returns the name of the part from which this one is getting its keys, or nothing once it is open. */
+/** The parent shard's name during a split, otherwise ''. */
 function giverOf({ home }: SpaceKeeping, part: SpaceRecord['part']): string {
   if (part?.cutFrom === undefined || part.cutFrom.isOpen) return ''
   const { giver } = part.cutFrom
   return home.spaces().find(({ number }) => number === giver)?.name ?? ''
 }
 
-/** Says why the part is getting keys from another one, or why it is not cut although it is large. */
+/** The reason for a shard's ongoing split, or why a large shard cannot split. */
 function whyCut({ served }: SpaceKeeping, { number, part, copies: [first] }: SpaceRecord): SpaceView['cutWhy'] {
   if (part !== undefined && served.hasFullFolder(number)) return 'folder-full'
   if (part?.cutFrom === undefined || part.cutFrom.isOpen) return ''
@@ -66,7 +66,7 @@ function whyCut({ served }: SpaceKeeping, { number, part, copies: [first] }: Spa
 
 const BY_ITSELF: ReadonlySet<string> = new Set<CutReason>(['size', 'end', 'load'])
 
-/** Says where the keys are that a part gave away, also if the catalogue here does not know the new part yet. */
+/** The redirect to a child shard, even if the local catalogue does not list it yet. */
 export function movedTo(keeping: SpaceKeeping, space: string, gift: Gift): PartMoved {
   const { home, member, served } = keeping
   const { heir, start, end, revision } = gift
@@ -86,7 +86,7 @@ export function movedTo(keeping: SpaceKeeping, space: string, gift: Gift): PartM
   return { part, revision }
 }
 
-/** The content of large files is also on servers without a copy of the space that names them. */
+/** Servers that store blobs but have no replica of the object metadata space. */
 function serversWithFilesAlone({ member }: SpaceKeeping, { copies }: SpaceRecord): readonly MemberId[] {
   return member.directory
     .list()
@@ -135,7 +135,7 @@ type ViewFigures = Pick<SpaceView, 'sizeBytes' | 'writesAndOne'>
 function homeFigures({ home, served, member }: SpaceKeeping): ViewFigures {
   const { leader } = home.status()
   if (home.spaces().length > 0) return figuresIn(leader && served.homeFiguresOf(leader))
-  // A cluster without other spaces does not measure their sizes. Then everything on the disk belongs to `default`.
+  // With only `default`, sizes are not measured: report the database size.
   return { sizeBytes: member.storage.engine.sizeBytes(), writesAndOne: 0 }
 }
 

@@ -1,10 +1,8 @@
 /**
- * Which servers serve which copies of spaces, and which of them lead, as they tell each other over their links. Calls
- * follow this, because the catalogue is only as new as the home group lets it be: spaces that have their majority go on
- * while the home group has none.
+ * Replica and leader locations, as peers announce them. Calls are routed by these, because the catalogue goes stale
+ * when the home group loses its quorum while other spaces keep working.
  *
- * Each server tells everything that it serves to each member that it is connected with, and again after each change.
- * What a server has told is forgotten when the connection with it ends.
+ * Each server sends its full list on connect and after each change. A peer's list is dropped on disconnect.
  */
 import type { GroupId, MemberId } from '../../platform/base/index.ts'
 import type {
@@ -17,42 +15,38 @@ import type {
 } from '../../protocol/wire/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 
-/**
- * Changes within this time are told together, because an election of many spaces would otherwise send a frame for each.
- */
+/** Batching window for announcements, so that mass elections do not send a frame per space. */
 const GATHER_MS = 10
 
 export interface ServedCopies {
-  /** Tells the other servers what this one serves. Call it after each change. */
+  /** Schedules an announcement. Call it after each local change. */
   changed(): void
-  /** Tells the other servers the ports at which clients reach single spaces here. */
+  /** Announces this server's per-space ports. */
   announcePorts(ports: SpacesFrame['ports']): void
-  /** Tells the other servers which parts this one leads and cannot cut, because one folder has nearly everything. */
+  /** Announces the shards led here that cannot split, because one partition key holds nearly all their data. */
   setFullFolders(parts: SpacesFrame['fullFolders']): void
-  /** Whether the server that leads the part has said this of it. */
+  /** Whether the shard's leader has announced that one partition key fills it. */
   hasFullFolder(part: GroupId): boolean
   heard(from: MemberId, news: SpacesFrame): void
   onUp(peer: MemberId): void
   onDown(peer: MemberId): void
-  /** Returns the servers that serve the newest life of the space that is known, the leader first. */
+  /** The servers that serve the newest known generation of the space, the leader first. */
   holdersOf(name: string): readonly MemberId[]
-  /** The server that leads this life of the space. */
+  /** The server that leads this generation of the space. */
   leaderOf(space: Pick<SpaceRecord, 'number' | 'name'>): MemberId | undefined
-  /**
-   * Returns how large this life of the space is and how much is written to it. Undefined if no server has measured it.
-   */
+  /** Size and write rate of this generation of the space, if measured. */
   figuresOf(space: Pick<SpaceRecord, 'number' | 'name'>): SpaceFigures | undefined
-  /** Returns the size of the space `default` on this member and how much is written to it, as the member has told. */
+  /** Size and write rate of `default`, as announced by this member. */
   homeFiguresOf(member: MemberId): SpaceFigures | undefined
   /** The names of all spaces that some server serves. */
   readonly names: readonly string[]
-  /** Returns the address of the port that this member has for the space. It is known also while the member is away. */
+  /** A member's port for the space. Retained while the member is unreachable. */
   portOf(member: MemberId, name: string): SpacePort['address'] | undefined
-  /** Returns the zone and machine of the member. They are known also while it is away. */
+  /** A member's zone and machine. Retained while the member is unreachable. */
   siteOf(member: MemberId): ServerSite
-  /** Returns whether the member has told its zone and machine since this server started. */
+  /** Whether the member has announced its zone and machine since this server started. */
   hasSite(member: MemberId): boolean
-  /** Returns whether the member's disk was full when it last told. */
+  /** Whether the member's last announcement reported a full disk. */
   isFull(member: MemberId): boolean
   close(): void
 }
@@ -64,7 +58,7 @@ export type SpacesFrame = Extract<PeerFrame, { type: 'spaces' }>
 export type ServedCopiesContext = {
   readonly world: Pick<World, 'clock'>
   readonly self: MemberId
-  /** What this server tells. Its copies are listed anew each time, which takes a while if there are hundreds. */
+  /** The content of this server's announcement. `copies` is recomputed per call, which is slow with hundreds. */
   readonly own: {
     readonly copies: () => SpacesFrame['copies']
     readonly figures: () => SpacesFrame['figures']
@@ -101,7 +95,7 @@ export function createServedCopies({ world, self, own, isAllowed, peers, send }:
     }
     let isLost = false
     for (const peer of to) isLost = send(peer, frame) === 'full' || isLost
-    // A frame that found no room in the connection is lost, so everything is told again.
+    // A full send queue drops the frame, so announce again.
     if (isLost) changed()
   }
   const changed = (): void => {
@@ -113,7 +107,7 @@ export function createServedCopies({ world, self, own, isAllowed, peers, send }:
     })
   }
 
-  /** The newest life of each space. It is put together when it is first asked for after a change. */
+  /** Cache of each space's newest generation, rebuilt lazily after a change. */
   let known: ReadonlyMap<string, Holders> | undefined
   const all = (): ReadonlyMap<string, Holders> => {
     known ??= gather([[self, own.copies()], ...told])
@@ -187,8 +181,7 @@ function gather(served: Iterable<readonly [server: MemberId, copies: readonly Se
       const before = found.get(name)
       if (before !== undefined && before.space > space) continue
       const same = before?.space === space ? before : undefined
-      // The leader of the newest term counts, because a server that is cut off from the others still names an earlier
-      // one.
+      // The highest term wins, because a partitioned server still reports an old leader.
       const isNewer = leader !== undefined && (same?.leader === undefined || term > same.term)
       const leads = isNewer || same === undefined ? { leader, term } : { leader: same.leader, term: same.term }
       const servers = [...(same?.servers ?? []), server]

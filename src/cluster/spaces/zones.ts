@@ -1,7 +1,4 @@
-/**
- * Lets a person name the zone from which a strong space is led. The catalogue keeps the zone, and spreader.ts moves the
- * leader there.
- */
+/** Sets a strong space's preferred leader zone. The catalogue stores it, and spreader.ts moves the leader. */
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
@@ -13,8 +10,8 @@ import type { ServedCopies } from './whereabouts.ts'
 
 export interface SpaceZones {
   /**
-   * Sets the zone from which the space is led. An empty one means that any zone will do. Failures: space-unknown,
-   * space-kind, invalid-request if the space has no copy there, unimplemented, and those of any write.
+   * Sets the preferred leader zone; empty means any. Errors: space-unknown, space-kind, invalid-request (no replica
+   * there), unimplemented, and those of any write.
    */
   lead(
     ask: LeadSpaceRequest,
@@ -28,7 +25,7 @@ export type SpaceZonesContext = {
   readonly home: Pick<Replica, 'spaces' | 'linearizable'>
   readonly served: Pick<ServedCopies, 'siteOf' | 'hasSite'>
   readonly levels: Pick<Levels, 'need'>
-  /** The latest time for an answer to a request with this deadline. */
+  /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
   readonly change: ChangeCatalogue
 }
@@ -42,7 +39,7 @@ export function createSpaceZones({ home, served, levels, limit, change }: SpaceZ
       return err(failure('space-kind', `the space ${name} is available, and has no leader`))
     const servers = space.copies.flatMap(({ server, state }) => (state === 'leaving' ? [] : server))
     const zones = servers.map((server) => served.siteOf(server).zone)
-    // A server that has not told its zone yet may stand in the zone that is meant, so the name is accepted.
+    // Accept an unknown zone if some replica's server has not announced its own yet.
     if (zone === '' || zones.includes(zone) || !servers.every(served.hasSite)) return ok(space)
     const known = [...new Set(zones)].filter((one) => one !== '')
     const where = known.length === 0 ? 'their servers were started without --zone' : `they are in ${known.join(', ')}`

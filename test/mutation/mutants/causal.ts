@@ -200,7 +200,7 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/spaces/available-cases.test.ts',
-      name: 'two starts from one image of a disk never give their writes the same name',
+      name: 'two starts from one disk image never reuse a dot',
     },
   },
   {
@@ -229,7 +229,7 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/spaces/available-moves.test.ts',
-      name: 'a copy that leaves goes only once those that stay have everything that it has',
+      name: 'a leaving replica is removed only once the remaining ones have all its data',
     },
   },
   {
@@ -259,7 +259,7 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/spaces/available-leaving.test.ts',
-      name: 'a drained server hands over what it took alone before it deletes its copy',
+      name: 'a drained server replicates its isolated writes before deleting its replica',
     },
   },
   {
@@ -274,7 +274,7 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/spaces/available-cases.test.ts',
-      name: 'a copy gets what was written during a long cut also while others go on writing',
+      name: 'a replica catches up after a long partition while writes continue',
     },
   },
   {

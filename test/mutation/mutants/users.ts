@@ -22,7 +22,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/api/etcd/guard.test.ts',
-      name: 'the user root of a space changes no members, and the user root of the cluster does',
+      name: 'the cluster’s root may change members, a space’s root may not',
     },
   },
   {

@@ -39,7 +39,7 @@ export const VALUES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/spaces/available-own-writes.test.ts',
-      name: 'it counts also if the server is lost and the next one does not have it yet',
+      name: 'a client’s last write wins after failover to a lagging server',
     },
   },
   {
@@ -48,7 +48,7 @@ export const VALUES_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/cluster/spaces/available.ts', text: 'let open = copies.size', replacement: 'let open = 0' }],
     test: {
       file: 'src/cluster/spaces/available-own-writes.test.ts',
-      name: 'it counts also while the servers are stopped one after the other, as in an upgrade',
+      name: 'a client’s last write wins during a rolling restart',
     },
   },
   {

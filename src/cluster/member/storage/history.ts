@@ -1,38 +1,33 @@
 /**
- * Compacts the oldest history of a space by itself if nobody has said how much to keep. It begins once the space uses
- * half of its quota, and each step removes the older half of what is left. So a store that is already full of history
- * when its servers are upgraded to this version is cleared as well.
+ * The default compaction policy, used when no retention is configured. Once a space uses half its quota, each step
+ * compacts the older half of its history, so a store that was already full at upgrade is cleared too.
  *
- * Deleted keys take time as well: a range passes the last record of each until history is compacted. So a space can
- * also say how many old changes it keeps at most, and those above are removed whatever room they take.
+ * Tombstones slow range reads until compacted, so a space may also cap its number of old revisions.
  *
- * The changes of the last minute stay until three quarters of the quota are used, because interrupted watches and reads
- * go on from there. Backups are not affected: they read a state that nobody can change.
+ * The last minute is kept until three quarters of the quota are used, so that interrupted watches and reads can resume.
+ * Backups read an immutable snapshot and are unaffected.
  *
- * The leader proposes the compaction, which servers of every version know. Another server proposes it if the leader
- * lets its store grow, for instance because the leader runs an older version, or if writes on this server wait for
- * room.
+ * The leader proposes an ordinary compaction. A follower does so if the leader does not (an older version, say), or if
+ * local writes wait for space.
  */
 import type { Failure } from '../../../platform/base/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
-/**
- * The part of the quota at which compaction begins, and the part at which it may also remove the last minute's history.
- */
+/** Quota fractions at which compaction starts, and at which it may remove the last minute too. */
 const BEGIN = 1 / 2
 const URGENT = 3 / 4
 const RECENT_MS = 60_000
 const LOOK_MS = 5_000
-/** The shortest time between two checks while clients write. */
+/** Minimum interval between checks triggered by writes. */
 const LEAST_MS = 100
-/** If everything was removed that may be removed, the next step waits until this part of the quota was written. */
+/** After compacting all it may, the next step waits until this fraction of the quota has been written. */
 const WORTH = 1 / 32
-/** With fewer revisions than this, all of them are removed at once instead of half. */
+/** Up to this many revisions are compacted at once instead of halved. */
 const FEW = 64
-/** How long another server waits for the leader to compact. */
+/** How long a follower waits for the leader to compact. */
 const LEADER_FIRST_MS = 15_000
 
-/** The part of the store that is used here. A snapshot replaces the store, so it is asked for each time. */
+/** The store's counters. Fetched on each use, because a Raft snapshot replaces the store. */
 type Versions = {
   readonly revision: number
   readonly compactedRevision: number
@@ -41,26 +36,23 @@ type Versions = {
 
 export type HistoryHost = {
   readonly limitBytes: number
-  /**
-   * Once so many changes are older than a minute, they are removed also if there is room. Left out if only room counts.
-   */
+  /** Compact regardless of size once this many revisions are older than a minute. */
   readonly mostRevisions?: number
   readonly leads: () => boolean
   readonly store: () => Versions
-  /** Returns how many bytes the space uses, or 0 if this server does not know. */
+  /** The space's size in bytes, or 0 if unknown. */
   readonly usedBytes: () => number
   readonly compact: (revision: number, done: (problem: Failure | undefined) => void) => void
-  /** Calls back once this server's disk has nothing left of what a compaction at this revision hides. */
+  /** Calls back once the versions compacted at this revision are physically removed. */
   readonly whenRemoved: (revision: number, callback: () => void) => void
 }
 
 export interface History {
-  /** Checks whether it is time to compact. Call it when the space has grown. */
+  /** Checks whether compaction is due. Call it when the space has grown. */
   look(): void
   /**
-   * Begins to compact because writes wait for room, unless a compaction is under way. Returns whether one is now.
-   * `isFull` says that the writes would be refused otherwise. Then even a small compaction is worth it, because
-   * somebody may just have deleted what takes the room.
+   * Starts a compaction for writes waiting on quota, and returns whether one is running. With `isFull` (the writes
+   * would be rejected), even a small one is tried, since a recent delete may free the space.
    */
   makeRoom(isFull?: boolean): boolean
   close(): void
@@ -69,12 +61,9 @@ export interface History {
 export function createHistory(world: Pick<World, 'clock' | 'diagnostics'>, host: HistoryHost): History {
   const { clock, diagnostics } = world
   const { limitBytes, mostRevisions = Number.POSITIVE_INFINITY } = host
-  /**
-   * Revisions with the time at which they were the newest, the oldest first. The first one is older than RECENT_MS if
-   * there is such a revision.
-   */
+  /** Revision samples, oldest first, reaching back to the newest one older than `RECENT_MS`. */
   const noted: { readonly revision: number; readonly atMs: number }[] = []
-  /** How much had been written when the last step removed everything that it was allowed to remove. */
+  /** The store's counters when a step last compacted everything allowed. */
   let clearedAt: { readonly addedBytes: number; readonly revision: number } | undefined
   let isBusy = false
   let isClosed = false
@@ -100,14 +89,14 @@ export function createHistory(world: Pick<World, 'clock' | 'diagnostics'>, host:
     return usedBytes >= limitBytes * URGENT ? host.store().revision : newestOld()
   }
 
-  /** Returns the revision for the next step, or undefined if nothing worth a step may be removed. */
+  /** The target revision of the next compaction, or undefined if none is worthwhile. */
   const nextTarget = (usedBytes: number, isFull: boolean): number | undefined => {
     const { revision, compactedRevision, addedBytes } = host.store()
     const to = newestToGo(usedBytes)
     const from = Math.max(1, compactedRevision)
     if (to <= from) return undefined
     if (isLong()) return newestOld()
-    // A snapshot has replaced the store, whose counts then begin again.
+    // A Raft snapshot may have replaced the store and reset its counters.
     const isSame = clearedAt !== undefined && clearedAt.revision <= revision && clearedAt.addedBytes <= addedBytes
     if (!isFull && isSame && addedBytes - (clearedAt?.addedBytes ?? 0) < limitBytes * WORTH) return undefined
     const target = to - from <= FEW ? to : from + Math.ceil((to - from) / 2)
@@ -115,10 +104,10 @@ export function createHistory(world: Pick<World, 'clock' | 'diagnostics'>, host:
     return target
   }
 
-  /** Begins a step if there is one to do. Returns whether a step is under way. */
+  /** Starts a compaction if one is due. Returns whether one is running. */
   const step = (isAsked: boolean, isFull: boolean = false): boolean => {
     if (isBusy || isClosed) return isBusy
-    // The caller that asks for room has just counted the space, while the last reported size may be old.
+    // A caller waiting for space has just measured it, whereas the reported size may be stale.
     const usedBytes = Math.max(host.usedBytes(), isAsked ? limitBytes * URGENT : 0)
     if (usedBytes < limitBytes * BEGIN && !isLong()) {
       aboveSinceMs = undefined

@@ -1,10 +1,9 @@
 /**
- * Enforces the quota of one part of a wide space. A part is cut long before it is full. If it grows faster than that,
- * it refuses growth from nine tenths of the quota on, until a cut has made room. No alarm is raised, because each write
- * is judged by itself: deletions go on, and so does what makes no key larger, as long as its history fits into the rest
- * of the quota.
+ * The quota of one shard. A shard normally splits long before it is full. If it outgrows the split, writes that grow it
+ * are rejected from 90 % of the quota. No alarm is raised: deletes and non-growing writes continue while their history
+ * fits in the remainder.
  *
- * Writes are judged before they are proposed and never when they are applied, because sizes differ between copies.
+ * Writes are checked before proposal, never at apply time, because sizes differ between replicas.
  */
 import type { Failure } from '../../../platform/base/index.ts'
 import type { Quota, QuotaHost } from './quota.ts'
@@ -13,12 +12,12 @@ import type { StoredBytes } from './stored-bytes.ts'
 import type { Admitted, WaitingWrites } from './waiting-writes.ts'
 import { createWaitingWrites } from './waiting-writes.ts'
 
-/** From this share of the quota on, the part does not grow. */
+/** Quota fraction from which growing writes are rejected. */
 const MOST = 9 / 10
 
 export type PartQuotaHost = Pick<QuotaHost, 'sizeBytes' | 'history'> & {
   readonly own: Pick<StoredBytes, 'measure'>
-  /** Says why there is no room. `sizes` is a text with the size and the quota. */
+  /** Builds the error for a full shard. `sizes` describes its size and quota. */
   readonly refusal: (sizes: string) => Failure
 }
 
@@ -28,10 +27,10 @@ export function createPartQuota(
 ): Quota {
   const limitBytes = quotaOf(quotaBytes)
   const mostBytes = limitBytes * MOST
-  /** The size at the last look. */
+  /** The last measured size. */
   let lastBytes = 0
 
-  /** Calls back with whether so much can be added to the part. */
+  /** Calls back with whether `costBytes` more fit within `withinBytes`. */
   const fits = (costBytes: number, withinBytes: number, done: (fits: boolean) => void): void =>
     own.measure(withinBytes, costBytes, (size) => {
       lastBytes = size
@@ -52,7 +51,7 @@ export function createPartQuota(
   return {
     limitBytes,
     admit(costBytes, done, { grows = () => true } = {}) {
-      // All spaces of the server together have this size.
+      // The whole database's size is an upper bound on the shard's.
       const wholeBytes = sizeBytes() + costBytes
       if (costBytes === 0) return done(undefined)
       if (wholeBytes >= limitBytes / 2) history?.look()

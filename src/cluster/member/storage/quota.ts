@@ -1,21 +1,18 @@
 /**
- * Enforces the quota of a space. In a cluster that has only the space `default`, this is etcd's quota of the database,
- * and the size of its files counts. If there are more spaces, each has the whole quota to itself, and the bytes that it
- * has stored count.
+ * The storage quota of a space. With only `default`, it is etcd's backend quota on the database size. With more spaces,
+ * each gets the full quota for its own stored bytes.
  *
- * Before this server proposes a write that adds data, it checks the size. If the write would exceed the quota, it is
- * refused, and the alarm NOSPACE is raised through the log. From then on every server refuses further writes until an
- * operator disarms the alarm. Deleted data frees space only after compaction, and in the database's files only after
- * defragmentation.
+ * A write that adds data is checked before proposal. If it exceeds the quota, it is rejected and the NOSPACE alarm is
+ * raised through the log, blocking writes on all servers until an operator disarms it. Deletes free space only after
+ * compaction, and shrink the files only after defragmentation.
  *
- * If old history is compacted automatically, writes wait for that when the quota is nearly reached. Then the space in
- * use counts instead of the files, which never become smaller but whose free pages are used again.
+ * With default compaction, writes near the quota wait for it, and bytes in use count instead of file size, since free
+ * pages are reused.
  *
- * In the space for files, the last sixteenth is for writes that free something. Otherwise nothing could be deleted once it
- * is full, because a deletion also writes what else has to go.
+ * The object metadata space reserves the last sixteenth for deletes, which must also write cleanup records.
  *
- * Bounds: writes on their way to being applied are not counted, so the quota may be exceeded by their size. Source:
- * etcd 3.4 `etcdserver/quota.go`, `etcdserver/api/v3rpc/quota.go`.
+ * In-flight writes are not counted and may overshoot the quota. Source: etcd 3.4 `etcdserver/quota.go`,
+ * `etcdserver/api/v3rpc/quota.go`.
  */
 import type { Failure, MemberId } from '../../../platform/base/index.ts'
 import { failure } from '../../../platform/base/index.ts'
@@ -27,65 +24,59 @@ import type { AlarmMember } from '../../../protocol/etcd/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { ALARM_ACTION, ALARM_TYPE, encodeAlarmRequest } from '../../../protocol/etcd/index.ts'
 
-/** The default of etcd. */
+/** etcd's default. */
 export const DEFAULT_QUOTA_BYTES: number = 2 * 1024 * 1024 * 1024
 
-/** From this part of the quota on, writes wait while compaction makes room. */
+/** Quota fraction from which writes wait for compaction. */
 const TIGHT = 15 / 16
-/** Up to this part of the quota a space takes any write that keeps a rest for those that free something. */
+/** Quota fraction open to ordinary writes in a space with a reserve for deletes. */
 const FOR_ALL = 15 / 16
-/** Up to this part it takes those that free something later. The rest is for what they wait for. */
+/** Quota fraction open to writes that free space later. The rest is for writes that free it now. */
 const FOR_LATER = 31 / 32
-/**
- * Free pages cannot be used again while a backup reads them, so the file may grow although little of it is in use. It
- * may exceed the quota by this factor.
- */
+/** Allowed ratio of file size to quota. The file can grow while a backup pins free pages. */
 const MOST_FILE = 5 / 4
 
-/** What counts of a write if little room is left. */
+/** Properties of a write that matter near the quota. */
 export type Weighed = {
-  /** Whether the write makes keys larger. Only parts of wide spaces ask. */
+  /** Whether the write grows the stored data. Used only for shards. */
   readonly grows?: () => boolean
-  /** When the write makes room, although it adds something. */
+  /** Whether the write frees space, now or later, despite adding bytes. */
   readonly frees?: 'now' | 'later' | undefined
 }
 
-/** `told` is what the server says that sends the write. */
+/** Parses the `FREES_METADATA` value set by the sending server. */
 export const freesOf = (told: string | undefined): Weighed['frees'] =>
   told === undefined ? undefined : told === 'later' ? 'later' : 'now'
 
 export interface Quota {
   /** The quota in bytes. Infinity if there is none. */
   readonly limitBytes: number
-  /**
-   * Decides about a write that adds this many bytes. Calls back with the reason if it is refused, and with undefined if
-   * it is not.
-   */
+  /** Admission check for a write that adds `costBytes`. Calls back with an error, or undefined if admitted. */
   admit(costBytes: number, done: (refusal: Failure | undefined) => void, write?: Weighed): void
-  /** Refuses the writes that wait. */
+  /** Rejects the waiting writes. */
   close(): void
 }
 
 export type QuotaHost = {
   readonly self: MemberId
-  /** Whether a rest of the quota is for writes that free something. */
+  /** Whether part of the quota is reserved for writes that free space. */
   readonly keepsRest?: boolean
   /** Returns the size of the whole database that counts for the quota. */
   readonly sizeBytes: () => number
-  /** Returns how much of the database is in use. */
+  /** Database bytes in use. */
   readonly usedBytes: () => number
-  /** Returns the size of the database's file, without what has yet to be written to it. */
+  /** The database file's size, excluding unflushed writes. */
   readonly fileBytes: () => number
-  /** The automatic compaction of old history, which makes room. Undefined if there is none. */
+  /** The default compaction policy, if active. */
   readonly history: (Pick<WaitingHost, 'makeRoom' | 'flush'> & Pick<History, 'look'> & Pick<World, 'clock'>) | undefined
-  /** Returns what counts the bytes of this space alone. Returns undefined if there is no other space. */
+  /** The size tracker of this space, or undefined if it is the only space. */
   readonly own: () => Pick<StoredBytes, 'measure'> | undefined
   readonly alarms: () => readonly AlarmMember[]
-  /** Proposes the alarm, unless the space has no alarms. Calls back in any case. */
+  /** Proposes the NOSPACE alarm, if the space uses alarms. Always calls back. */
   readonly raise: (request: Uint8Array, done: () => void) => void
 }
 
-/** Returns the quota that the option `quotaBytes` means, as in etcd. */
+/** Interprets `quotaBytes` as etcd does: 0 is the default, negative is unlimited. */
 export function quotaOf(quotaBytes: number | undefined): number {
   const asked = quotaBytes ?? 0
   return asked < 0 ? Number.POSITIVE_INFINITY : asked === 0 ? DEFAULT_QUOTA_BYTES : asked
@@ -93,7 +84,7 @@ export function quotaOf(quotaBytes: number | undefined): number {
 
 export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Quota {
   const limitBytes = quotaOf(quotaBytes)
-  /** Clients whose writes were refused. They are answered once the alarm is raised, so that they can find it. */
+  /** Rejections held back until the alarm is raised, so that their clients can see it. */
   let waiting: (() => void)[] = []
 
   const isRaised = (): boolean =>
@@ -111,7 +102,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
     })
   }
 
-  /** Judges writes that may use the quota up to this size. */
+  /** Creates the admission check for writes that may fill the space up to `mostBytes`. */
   const createGate = (mostBytes: number): Pick<Quota, 'admit' | 'close'> => {
     const refuse = (what: string, size: number, costBytes: number, done: Admitted): void => {
       const text = `the ${what} has ${size} bytes, the write may add ${costBytes}, and the quota is ${limitBytes}`
@@ -123,7 +114,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
       const sizeBytes = host.sizeBytes()
       if (sizeBytes + costBytes < mostBytes) return done(undefined)
       const own = host.own()
-      // While the alarm is raised, the write is refused in any case.
+      // While the alarm is raised the write is rejected anyway, so skip measuring.
       if (own === undefined || isRaised()) return refuse('database', sizeBytes, costBytes, done)
       return own.measure(mostBytes, costBytes, (size) =>
         size + costBytes < mostBytes ? done(undefined) : refuse('space', size, costBytes, done),

@@ -1,10 +1,10 @@
 /**
- * Makes the data directory of one server of a new cluster from a backup. The engine and the log begin at the backup's
- * position, as if the server had been sent a snapshot. All servers of the new cluster are made from the same file. The
- * new cluster has another id than the old one, so their members can never mix.
+ * Restores a backup into the data directory of one server of a new cluster. Engine and WAL start at the backup's index,
+ * as after installing a Raft snapshot. All servers restore from the same file, and the new cluster id keeps them from
+ * mixing with old members.
  *
- * The whole file is checked before anything is made. The identity's place is reserved first and filled last, so that no
- * server starts on the result of an interrupted restore. Source: etcd 3.4 `clientv3/snapshot/v3_snapshot.go`.
+ * The whole file is verified first. The identity file is reserved first and written last, so no server starts from an
+ * interrupted restore. Source: etcd 3.4 `clientv3/snapshot/v3_snapshot.go`.
  */
 import type { Failure, Result } from '../../../platform/base/index.ts'
 import { err, failure, groupId, logIndex, ok, spaceId, term } from '../../../platform/base/index.ts'
@@ -39,23 +39,20 @@ export type RestoreOptions = {
   readonly clusterToken?: string
   readonly engine?: 'lmdb' | 'memory'
   /**
-   * Raises the revision by this number and compacts everything before it, so that clients of the old cluster never see
-   * a revision twice.
+   * Raises the revision by this amount and marks all before it compacted, so old clients never see a revision twice.
    */
   readonly bumpRevision?: number
-  /**
-   * Whether the new cluster is to follow the etcd whose snapshot this is, and refuses clients until it takes its place.
-   */
+  /** Whether the new cluster mirrors the etcd that this snapshot came from, rejecting clients until cutover. */
   readonly follows?: boolean
 }
 
 type Reader = {
   readonly onHeader?: (header: BackupHeader) => void
-  /** Called with the next records. It must call `room` when there is room for more. */
+  /** Receives the next records. Call `room` when ready for more. */
   readonly onPairs?: (pairs: readonly BackupPair[], room: () => void) => void
 }
 
-/** Reads a backup to its end. Failures: backup-damaged, data-newer, and the disk's. */
+/** Reads and verifies a whole backup. Errors: backup-damaged, data-newer, and those of the disk. */
 export function readBackup(
   world: World,
   path: string,
@@ -100,8 +97,8 @@ export function readBackup(
 }
 
 /**
- * Makes the data directory. Failures: those of `readBackup`; invalid-request, already-exists. After a failure the
- * directory is of no use.
+ * Creates the data directory, which is unusable after a failure. Errors: those of `readBackup`, invalid-request,
+ * already-exists.
  */
 export function restoreServer(
   world: World,
@@ -122,7 +119,7 @@ export function restoreServer(
     }
     return readBackup(world, options.file, { onPairs }, (checked) => {
       if (!checked.ok) return done(checked)
-      // A backup of a wide space has the number of the home group, and that of no space.
+      // A sharded space's backup carries the home group's number, so check the space id too.
       if (checked.value.group !== HOME_GROUP || checked.value.space !== HOME_SPACE) {
         const text = `${options.file} is of one space of a cluster, not of default`
         const hint = 'Restore it into a cluster that runs: skein restore FILE --space NAME'
@@ -185,7 +182,7 @@ function make(
       joined: false,
       name: options.name,
       instance: world.random.bytes(16),
-      // The server raises this number when it starts.
+      // Incremented at startup.
       incarnation: 0n,
       founded: true,
       address: members.find(({ id }) => id === self)?.address ?? '',
@@ -240,12 +237,12 @@ function make(
       const follows = options.follows === true
       const as = { space: spaceId(backup.space), term: term(backup.term), config, members, compactedAt, follows }
       const restored = createRestored(as, ({ key, value }) => {
-        // The engine keeps the arrays that it is given, so it gets copies instead of views of the whole file.
+        // The engine retains these arrays, so copy them rather than pin the whole read buffer.
         hasRoom = staged.add(key.slice(), value.slice())
       })
       const fill = (take: (pair: BackupPair) => void, then: () => void): void => {
         const onPairs: Reader['onPairs'] = (pairs, room) => {
-          // After an error the rest is only read.
+          // After an error, the remaining records are discarded.
           if (refusal === undefined) for (const pair of pairs) take(pair)
           if (hasRoom || refusal !== undefined) return room()
           return unlessFull(
@@ -289,7 +286,7 @@ function make(
     return world.disk.lock(directory, (locked) => {
       if (!locked.ok) return done(locked)
       lock = locked.value
-      // Another restore, or a server, may have begun in the directory while the backup was read.
+      // Recheck under the lock: another restore or a server may have started while the backup was verified.
       return refuseUsed(world, directory, (unused) => {
         if (!unused.ok) return done(unused)
         return reserveIdentity(world, directory, (reserved) => (reserved.ok ? makeEngine() : done(reserved)))
@@ -298,10 +295,7 @@ function make(
   })
 }
 
-/**
- * Calls `then` with an error if the disk is full. The engine would wait for space, which is right for a server, but
- * then the person who restores would get no answer.
- */
+/** Runs `wait`, but fails if the disk is full. The engine would wait for space, and the restore would hang. */
 function unlessFull(
   world: World,
   engine: Engine,

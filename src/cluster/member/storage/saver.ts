@@ -1,13 +1,10 @@
-/**
- * Saves a small file again and again, one save at a time. Changes during a save share the next one, and each caller is
- * told once a save has ended that began after its change.
- */
+/** Serializes and coalesces saves of a small file. Each caller is notified by a save that started after its change. */
 import type { Done } from '../../../platform/base/index.ts'
 
 export interface Saver {
-  /** Saves the changed contents. `done` is called with the outcome. */
+  /** Requests a save. `done` gets its result. */
   request(done: Done<void>): void
-  /** Calls back once nothing is being written. Only then the directory may be unlocked. */
+  /** Calls back once no save is in progress, so that the directory can be unlocked. */
   whenIdle(callback: () => void): void
 }
 

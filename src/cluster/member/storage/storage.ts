@@ -1,6 +1,6 @@
 /**
- * Opens the log and the storage engine, which all groups of a server share, and tells any number of listeners about
- * their disks. Each group's replica is one listener.
+ * Opens the WAL and the storage engine, shared by all groups, and broadcasts their disk events to listeners such as
+ * replicas.
  */
 import type { Result } from '../../../platform/base/index.ts'
 import { ok } from '../../../platform/base/index.ts'
@@ -13,28 +13,26 @@ import { LIMITS } from '../limits.ts'
 import type { ServerOptions } from '../types.ts'
 
 export type StorageListener = {
-  /** The log's disk has become full, or has space again. */
+  /** The WAL's disk became full, or has space again. */
   onLogFull(isFull: boolean): void
-  /** The engine has to wait for its disk and takes no more writes, or takes them again. */
+  /** The engine started or stopped applying backpressure. */
   onEnginePressure(isUnderPressure: boolean): void
-  /** The engine has more on disk than before, so the log may be cut. */
+  /** The engine has checkpointed, so the WAL may be truncated. */
   onEngineDurable(): void
 }
 
 export interface Storage {
   readonly log: WriteAheadLog
   readonly engine: Engine
-  /**
-   * Adds a listener, and returns a function that removes it. If the disk is full already, the listener is told at once.
-   */
+  /** Adds a listener and returns an unsubscribe function. A disk that is already full is reported at once. */
   listen(listener: StorageListener): () => void
-  /** Returns the size of the database on disk, and how much of it is in use, together with what waits to be written. */
+  /** The database's total and in-use size, including unflushed writes. */
   sizes(): { readonly sizeBytes: number; readonly inUseBytes: number }
-  /** Returns whether the log's disk is full, so that this server stores nothing. */
+  /** Whether the WAL's disk is full. */
   isFull(): boolean
-  /** Closes both at once, without waiting for anything to become durable. */
+  /** Closes WAL and engine without a checkpoint. */
   abandon(done: () => void): void
-  /** Makes everything durable and closes both. */
+  /** Checkpoints, then closes WAL and engine. */
   close(done: () => void): void
 }
 

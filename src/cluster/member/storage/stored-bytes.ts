@@ -1,7 +1,6 @@
 /**
- * Counts the bytes that a space has stored on this server, history included. The quota needs this only if the whole
- * database is larger than one space may be, so nothing is counted before. Counting reads all keys, in slices beside
- * other work.
+ * Measures a space's stored bytes, including history, by a time-sliced scan. The quota needs this only once the whole
+ * database exceeds one space's quota.
  */
 import type { SpaceId } from '../../../platform/base/index.ts'
 import { compareBytes, concatBytes } from '../../../platform/base/index.ts'
@@ -9,23 +8,19 @@ import type { EngineReader } from '../../../storage/engine/index.ts'
 import { restoredInterval } from '../../../replication/replica/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
-/** The number of records that are counted in one turn. */
+/** Records scanned per turn. */
 const SLICE = 1_000
-/** The pause between two slices, so that counting takes a small part of the server's time. */
+/** Pause between time slices, to throttle the scan. */
 const PAUSE_MS = 5
-/**
- * Until a space was counted for the first time, writes wait for that no longer than this, and then count as fitting.
- */
+/** How long writes wait for a space's first scan before they are admitted without it. */
 const FIRST_MS = 500
-/**
- * A full space is counted again if this share of the limit was written since, because writes are estimated too high.
- */
+/** A full space is rescanned after this fraction of the limit was written, because write costs are overestimates. */
 const UNCERTAIN = 1 / 100
 
 export interface StoredBytes {
   /**
-   * Calls back with the size of the space: the last count, and the writes that were admitted since. If no room is left
-   * by that, the space is counted again first, unless nothing was removed since.
+   * Calls back with the last scanned size plus writes admitted since. If that is over the limit, rescans first, unless
+   * the figure is still accurate.
    */
   measure(limitBytes: number, addedBytes: number, done: (sizeBytes: number) => void): void
   close(): void
@@ -34,7 +29,7 @@ export interface StoredBytes {
 type Interval = ReturnType<typeof restoredInterval>
 type Scanned = Pick<EngineReader, 'scan'>
 
-/** Lets cursors jump over an interval. */
+/** Wraps the engine so that cursors skip an interval. */
 function without(engine: Scanned, left: Interval | undefined): Scanned {
   if (left === undefined) return engine
   return {
@@ -60,7 +55,7 @@ function without(engine: Scanned, left: Interval | undefined): Scanned {
   }
 }
 
-/** Counts the bytes of a space, and calls back in a later turn. Returns a function that ends the count. */
+/** Scans a space's size asynchronously. Returns a cancel function. */
 export function countStored(
   { clock }: Pick<World, 'clock'>,
   engine: Scanned,
@@ -80,7 +75,7 @@ export function countStored(
     }
     cursor.close()
     if (left > 0) return done(sizeBytes)
-    // This is the first possible key after the last one that was counted.
+    // Resume at the successor of the last key.
     const next = concatBytes([last, new Uint8Array(1)])
     timer = clock.setTimer(PAUSE_MS, () => count(next, sizeBytes))
   }
@@ -89,13 +84,13 @@ export function countStored(
 
 type StoredSpace = {
   readonly space: SpaceId
-  /** Returns the records that do not count, because the part has given their keys away and keeps them for a while. */
+  /** The interval to exclude: keys that the shard has split off but not yet deleted. */
   readonly left?: () => Interval | undefined
-  /** Returns something else whenever data was removed. */
+  /** A token that changes whenever data is removed. */
   readonly era?: () => string
 }
 
-/** The last count. `addedBytes` is what was admitted since. */
+/** The last scan. `addedBytes` were admitted since. */
 type Counted = { readonly sizeBytes: number; readonly era: string; addedBytes: number }
 
 export function createStoredBytes(
@@ -105,7 +100,7 @@ export function createStoredBytes(
 ): StoredBytes {
   let counted: Counted | undefined
   let waiting: (() => void)[] = []
-  /** What was admitted while the space was counted for the first time. */
+  /** Bytes admitted during the first scan. */
   let earlyBytes = 0
   let patience: Timer | undefined
   let isLate = false

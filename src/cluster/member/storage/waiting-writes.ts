@@ -1,44 +1,40 @@
 /**
- * Lets writes wait while compaction makes room for them. They wait in their order, and as briefly as possible: if some
- * of the quota is left, a write goes on after a second, even if compaction has not freed enough yet.
+ * A FIFO queue of writes that wait for compaction to free quota. A write that still fits is admitted after a second
+ * regardless.
  */
 import type { Failure } from '../../../platform/base/index.ts'
 import { failure } from '../../../platform/base/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
-/** How often to check whether there is room. */
+/** Polling interval for free quota. */
 const LOOK_MS = 20
-/** How long a write waits if it still fits into the quota, and how long if it does not. */
+/** Maximum wait of a write that still fits in the quota, and of one that does not. */
 const SHORT_MS = 1_000
 const LONG_MS = 4_000
-/** The largest number of writes that wait, and of the bytes that they have together. */
+/** Limits on the number and total size of waiting writes. */
 const MAX_WAITING = 16_384
 const MAX_WAITING_BYTES = 67_108_864
 
 /** `tight` means that the write fits into the quota, but little is left. `full` means that it does not fit. */
 export type Fit = 'well' | 'tight' | 'full'
-/** Called when a write may go on, or with the reason why it is refused. */
+/** Called with undefined if the write is admitted, otherwise with an error. */
 export type Admitted = (refusal: Failure | undefined) => void
 
 export type WaitingHost = {
-  /** Calls back, perhaps at once, with how a write that adds this many bytes fits into the quota. */
+  /** Checks how `costBytes` fit in the quota. May call back synchronously. */
   readonly judge: (costBytes: number, done: (fit: Fit) => void) => void
   /**
-   * Begins to compact, unless that is under way. Returns whether it is now. `isFull` says that the write would be
-   * refused otherwise.
+   * Starts a compaction if needed, and returns whether one is running. `isFull`: the write would otherwise be rejected.
    */
   readonly makeRoom: (isFull: boolean) => boolean
-  /** Makes removals durable, which frees their space, and calls back then. */
+  /** Checkpoints removals, which frees their space. */
   readonly flush: (done: () => void) => void
-  /** Refuses a write because there is no room, and none can be made. */
+  /** Rejects a write for which no space can be freed. */
   readonly refuse: (costBytes: number, done: Admitted) => void
 }
 
 export interface WaitingWrites {
-  /**
-   * Decides about a write that adds this many bytes. Calls back with the reason if it is refused, and with undefined if
-   * it is not.
-   */
+  /** Queues a write that adds `costBytes` until it is admitted or rejected. */
   add(costBytes: number, done: Admitted): void
   close(): void
 }
@@ -49,7 +45,7 @@ export function createWaitingWrites({ clock }: Pick<World, 'clock'>, host: Waiti
   let timer: Timer | undefined
   let isClosed = false
 
-  /** Decides about the write that has waited longest. Returns false if it has to go on waiting. */
+  /** Admits or rejects the oldest write. Returns false if it must keep waiting. */
   const decide = (fit: Fit): boolean => {
     const [first] = waiting
     if (first === undefined) return false

@@ -1,9 +1,9 @@
 /**
- * Logins as JSON Web Tokens (RFC 7519), as with etcd's `--auth-token jwt`. They are signed with keys that the operator
- * chooses, so that other programs can check tokens, or issue them. As in etcd, a token names the revision of users and
- * roles, and with the next change of those its user has to log in anew.
+ * JWT auth tokens (RFC 7519), like etcd's `--auth-token jwt`. The operator supplies the keys, so other programs can
+ * verify or issue tokens. As in etcd, a token carries the auth revision, and any change of users or roles invalidates
+ * it.
  *
- * The tokens of `default` have etcd's claims only. Each other space has users of its own, so its tokens name it.
+ * Tokens for `default` have only etcd's claims. Other spaces have their own users, so their tokens add a `space` claim.
  */
 import type { ClusterId, Result } from '../../../platform/base/index.ts'
 import { err, failure, fromBase64, ok, strictText, toBase64, utf8 } from '../../../platform/base/index.ts'
@@ -11,9 +11,9 @@ import type { Signer, World } from '../../../platform/world/index.ts'
 import type { Holder, Tokens } from './tokens.ts'
 import type { JwtOptions } from '../types.ts'
 
-/** The default of etcd. */
+/** etcd's default. */
 const TTL_MS = 300_000
-/** The most tokens that are remembered as checked. Others are checked again with each call. */
+/** Size of the cache of verified tokens. */
 const MAX_CHECKED = 20_000
 
 export type JwtSigner = Signer & { readonly method: string; readonly ttlMs: number }
@@ -27,7 +27,7 @@ const ONLY_PUBLIC = err(
   }),
 )
 
-/** Reads the keys. Failures: invalid-request, if they do not fit. */
+/** Loads the signing keys. Errors: invalid-request. */
 export function openJwtSigner(
   { openSigner }: Pick<World, 'openSigner'>,
   { signMethod, privateKey, publicKey, ttlMs = TTL_MS }: JwtOptions,
@@ -40,9 +40,8 @@ export function openJwtSigner(
 }
 
 /**
- * Issues JSON Web Tokens, and accepts Skein's own tokens as well. Servers use those among themselves to speak for
- * clients, and a cluster may change from one kind to the other server by server. `life` is undefined for the space
- * `default`.
+ * Issues JWTs, and also accepts Skein's own tokens, which servers use when forwarding calls and during a rolling switch
+ * of token type. `life` is undefined for `default`.
  */
 export function createJwtTokens(
   { clock }: Pick<World, 'clock'>,
@@ -86,18 +85,14 @@ export function createJwtTokens(
   }
 }
 
-/**
- * Returns the claims of a token with a valid signature. Only the server's own method counts, because a forged token
- * could name a weaker one.
- */
+/** Verifies a token and returns its claims. Only the configured algorithm is accepted, to prevent downgrade attacks. */
 function openToken(signer: JwtSigner, token: string): Readonly<Record<string, unknown>> | undefined {
   const [head = '', body = '', signature = '', ...more] = token.split('.')
   const parts = [decodePart(head), decodePart(body)]
   const code = fromBase64Url(signature)
   const [header, claims] = parts
   if (header === undefined || claims === undefined || code === undefined || more.length > 0) return undefined
-  // According to RFC 7515, section 4.1.11, a token must be refused if `crit` names a header that is not understood.
-  // Skein understands none.
+  // RFC 7515, section 4.1.11: reject unknown `crit` headers. Skein supports none.
   if (header['alg'] !== signer.method || header['crit'] !== undefined) return undefined
   return signer.verify(utf8(`${head}.${body}`), code) ? claims : undefined
 }

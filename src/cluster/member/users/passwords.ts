@@ -1,7 +1,6 @@
 /**
- * Hashes and checks passwords. That takes long on purpose, so only a few are processed at once, others wait, and beyond
- * a limit a login is refused. Otherwise a thousand clients that log in together would slow down the requests of all
- * others.
+ * Hashes and verifies passwords with bounded concurrency and a bounded queue. bcrypt is deliberately slow, so a burst
+ * of logins would otherwise delay all other requests.
  */
 import type { Result } from '../../../platform/base/index.ts'
 import { err, failure, ok } from '../../../platform/base/index.ts'
@@ -11,16 +10,16 @@ const MAX_AT_ONCE = 2
 const MAX_WAITING = 100
 
 export interface Passwords {
-  /** Hashes a password. Failures: too-many-requests. */
+  /** Errors: too-many-requests. */
   hash(password: string, done: (result: Result<string>) => void): void
   /**
-   * Checks whether the password is the one that was hashed. Without a hash the answer is no, but it takes equally long,
-   * so that nobody can find out which users exist. Failures: too-many-requests.
+   * Verifies a password. Without a hash it fails in the same time, to prevent user enumeration. Errors:
+   * too-many-requests.
    */
   check(password: string, hash: string | undefined, done: (result: Result<boolean>) => void): void
 }
 
-/** The hash of a random text that nobody knows. */
+/** A dummy hash of a discarded random password. */
 const NOBODYS = '$2b$10$iBrqJVJgfTavmym/0UmPA.tdGNKNluD9pMZilhhpOZ8FjCDHT4nHi'
 
 /** The allowed values of etcd's `--bcrypt-cost`. */

@@ -1,12 +1,12 @@
 /**
- * Makes and checks the tokens that say which user calls. They are signed with the cluster key, so every server accepts
- * what another one has issued, without an entry in the log and also after a restart.
+ * Skein's own auth tokens. They are signed with the cluster key, so any server accepts them without a log entry, even
+ * after a restart.
  *
- * As in etcd, a token ends if a server has not seen it for some minutes. Each server measures that by itself. When it
- * sees a token for the first time, it knows only when the token was issued, by the time on which most servers agree.
+ * As in etcd, a token expires when idle. Each server tracks that separately, starting from the issue time by the
+ * cluster's median clock.
  *
- * Format, in hex: signature (16 bytes), life of the space u64 (0 for all spaces), revision of the password u64, time of
- * issue u64 (ms), name.
+ * Format, in hex: signature (16 bytes), space generation u64 (0 for all spaces), password revision u64, issue time u64
+ * (ms), user name.
  */
 import type { ClusterId, Result } from '../../../platform/base/index.ts'
 import { concatBytes, fromHex, ok, strictText, toHex, utf8 } from '../../../platform/base/index.ts'
@@ -15,7 +15,7 @@ import type { World } from '../../../platform/world/index.ts'
 
 /** The default of etcd's `--auth-token-ttl`. */
 export const TOKEN_TTL_MS = 300_000
-/** The largest number of tokens whose last use is remembered. For others, only the time of issue counts. */
+/** Size of the LRU cache of last-use times. An evicted token expires by its issue time. */
 const MAX_SEEN = 20_000
 const SIGNATURE_BYTES = 16
 const HEAD_BYTES = 24
@@ -23,21 +23,18 @@ const ALL_SPACES = 0n
 
 export type Holder = {
   readonly name: string
-  /** Undefined if the user did not log in with a password, but was recognised by another server or by a certificate. */
+  /** Undefined if the user was authenticated by a certificate or another server, not by password. */
   readonly passwordRevision: number | undefined
-  /** The revision of users and roles when the token was issued, if the token ends with their next change. */
+  /** The auth revision at issue, for tokens that the next change of users or roles invalidates. */
   readonly revision?: number
 }
 
 export interface Tokens {
   /**
-   * Makes a token. `revision` is the present one of users and roles. Failures: authentication-failed, if this server
-   * cannot sign tokens.
+   * Issues a token. `revision` is the current auth revision. Errors: authentication-failed, if this server cannot sign.
    */
   issue(holder: Holder & { readonly revision: number }): Result<string>
-  /**
-   * Returns the holder of a token. Returns undefined if the token is forged, belongs to another space, or has ended.
-   */
+  /** The token's user, or undefined if it is forged, expired or for another space. */
   holderOf(token: string): Holder | undefined
 }
 
@@ -57,8 +54,7 @@ export function createTokens(
       const known = seen.get(token)
       seen.delete(token)
       if (known !== undefined && nowMs - known.usedMs <= ttlMs) {
-        // A Map keeps the order of insertion. So the token that was not used for the longest time stays first, and is
-        // forgotten first.
+        // Reinsert the token, so that the Map's insertion order is LRU order.
         seen.set(token, { holder: known.holder, usedMs: nowMs })
         return known.holder
       }
@@ -71,15 +67,12 @@ export function createTokens(
   }
 }
 
-/**
- * Makes a token that gives all rights in all spaces. It takes the cluster key, with which a program could be a member
- * as well.
- */
+/** Issues a root token for all spaces. This grants nothing new: the cluster key already allows acting as a member. */
 export function rootToken(clocks: Clocks, clusterKey: Uint8Array): string {
   return issueToken(clocks, clusterKey, ALL_SPACES, { name: 'root', passwordRevision: undefined })
 }
 
-/** Returns whether a program with the cluster key has made this token recently. */
+/** Whether this is an unexpired root token signed with the cluster key. */
 export function isRootToken({ clock }: Clocks, clusterKey: Uint8Array, token: string): boolean {
   const opened = openToken(clusterKey, ALL_SPACES as ClusterId, token)
   return opened?.holder.name === 'root' && Math.abs(clock.wallMs() - opened.issuedMs) <= TOKEN_TTL_MS

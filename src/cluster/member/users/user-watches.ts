@@ -1,7 +1,6 @@
 /**
- * Restricts watches to the keys that their user may read. When users or roles change, the owner of the stream is asked
- * to end the watches that are not allowed any more. That happens before the stream is told anything that was applied
- * together with the change.
+ * Restricts watches to keys that their user may read. When users or roles change, the sink cancels forbidden watches
+ * before any event applied with that change is delivered.
  */
 import { err } from '../../../platform/base/index.ts'
 import type { Replica, WatchStream } from '../../../replication/replica/index.ts'
@@ -15,7 +14,7 @@ export function watchAs(
   sink: Watching,
   stream: WatchStream,
 ): WatchStream {
-  /** The caller of all watches of the stream. It is looked up when the first watch is made. */
+  /** The user of this stream, resolved when a watch is created. */
   let caller: Caller | undefined
   const stopListening = replica.onAuth(() => sink.onRights((keys) => users.refusalToGoOn(caller, keys)))
   return {

@@ -1,6 +1,5 @@
 /**
- * Recognises the user who makes a call, and decides what that user may do in one space. Every request to the space
- * comes with the credentials of its call, and only `callerOf` reads them.
+ * Authentication and authorization for one space. Every request carries credentials, and only `callerOf` reads them.
  */
 import type { Failure, Result } from '../../../platform/base/index.ts'
 import { err, failure, ok, utf8 } from '../../../platform/base/index.ts'
@@ -13,17 +12,17 @@ import type { Levels } from '../members/levels.ts'
 import type { Passwords } from './passwords.ts'
 import type { Holder, Tokens } from './tokens.ts'
 
-/** What a call says about its caller. Every call on the port has these fields. */
+/** The fields of a call that identify its caller. */
 export type Credentials = {
   readonly metadata: ReadonlyMap<string, string>
-  /** The name in the client's certificate, if the server requires one. */
+  /** The client certificate's common name, under mTLS. */
   readonly commonName?: string | undefined
 }
 
-/** `user` allows anybody with a valid login, and `root` only the user root. */
+/** `user` admits any authenticated user, `root` only root. */
 export type Access = 'user' | 'root'
 
-/** The caller, with the revision of users and roles at which it was recognised. */
+/** An authenticated user, with the auth revision at which it was resolved. */
 export type Caller = Holder & CommandUser
 
 export type UserChange = {
@@ -40,30 +39,25 @@ type Keys = Pick<RangeRequest, 'key' | 'rangeEnd'>
 
 export interface Users {
   /**
-   * Returns the caller. Returns undefined if the call names nobody, or while authentication is not enabled. Failures:
-   * the token is not valid, or has ended.
+   * The authenticated user, or undefined if the call is anonymous or auth is disabled. Fails for an invalid or expired
+   * token.
    */
   callerOf(by: Credentials): Result<Caller | undefined>
-  /** Says why the caller may not do this. Returns undefined if it is allowed. */
+  /** An error if the caller lacks this access, otherwise undefined. */
   refusal(access: Access, by: Credentials): Failure | undefined
   refusalOfRead(by: Credentials, request: Keys | TxnRequest): Failure | undefined
   refusalOfLease(by: Credentials, lease: bigint, right: 'read' | 'write'): Failure | undefined
-  /**
-   * Says why a caller may not go on reading these keys after users or roles have changed. The age of the login does not
-   * matter here, but its password must still be the user's.
-   */
+  /** Rechecks read permission after users or roles changed. Token expiry is ignored, a password change is not. */
   refusalToGoOn(caller: Caller | undefined, keys: Keys): Failure | undefined
-  /**
-   * Says why an earlier login is not valid any more, whatever its age: the user was deleted, or has another password.
-   */
+  /** An error if the user was deleted or changed password since authenticating. Token expiry is ignored. */
   refusalOfLogin(caller: Caller | undefined): Failure | undefined
   /**
-   * Exchanges a password for a token. A server that is cut off from the others uses the users that it last knew, so
-   * that its clients can use what works there: serializable reads, and available spaces.
+   * Exchanges a password for a token. A partitioned server uses its last known users, so clients can still use
+   * serializable reads and available spaces.
    */
   login(name: string, password: string, deadlineMs: number, done: (result: Result<string>) => void): void
   change(asked: UserChange, deadlineMs: number, done: (result: Result<Answer>) => void): void
-  /** Reads the newest users and roles, and calls back with them and the caller. */
+  /** Reads users and roles linearizably, and calls back with them and the caller. */
   look(by: Credentials, deadlineMs: number, done: (result: Result<Looked>) => void): void
 }
 
@@ -72,7 +66,7 @@ export type UsersContext = {
   readonly tokens: Tokens
   readonly passwords: Passwords
   readonly levels: Pick<Levels, 'need'>
-  /** The latest time for an answer to a request with this deadline. */
+  /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
 }
 
@@ -89,7 +83,7 @@ const LOGIN_FAILED = failure('authentication-failed', 'there is no such user wit
 const NO_PASSWORD = failure('authentication-failed', 'the user has no password', { etcd: 'ErrNoPasswordUser' })
 const NOT_ENABLED = failure('invalid-request', 'authentication is not enabled', { etcd: 'ErrAuthNotEnabled' })
 
-/** bcrypt ignores everything behind these bytes, so the rest of a longer password would protect nothing. */
+/** bcrypt ignores input beyond this length. */
 const MAX_PASSWORD_BYTES = 72
 const PASSWORD_TOO_LONG = failure('invalid-request', `a password has at most ${MAX_PASSWORD_BYTES} bytes`, {
   etcd: 'ErrPasswordTooLong',
@@ -103,9 +97,8 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
     replica.auth.isEnabled && caller !== undefined && !isCurrent(caller) ? INVALID_TOKEN : undefined
 
   /**
-   * Users that another server has recognised by their certificate, which only that server sees. It sends a token for
-   * them. The client does not know that token, so an open stream cannot get a new one. So the token lasts as long as
-   * its call, by whose metadata the user is found here.
+   * Certificate users asserted by a forwarding server, keyed by the call's metadata. The client cannot renew that
+   * server's token, so it stays valid for the whole call.
    */
   const vouched = new WeakMap<Credentials['metadata'], Holder>()
 
@@ -121,7 +114,7 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
     if (!isEnabled) return NOBODY
     const token = metadata.get('token') ?? metadata.get('authorization')
     if (token === undefined) {
-      // If another server has passed the call on, the certificate is that server's, which sends a token for its client.
+      // On a forwarded call the certificate is the forwarding server's, not the client's.
       if (commonName === undefined || commonName === '' || metadata.has(PASSED_ON_METADATA)) return NOBODY
       return ok({ name: commonName, passwordRevision: undefined, revision })
     }
@@ -139,7 +132,7 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
     auth: replica.auth,
     leases: replica.store.leases,
   })
-  /** Returns a function that judges a call by its caller. While authentication is not enabled, it allows everything. */
+  /** Wraps a permission check with caller lookup. Allows everything while auth is disabled. */
   const asking =
     <Rest extends readonly unknown[]>(judge: (caller: Caller | undefined, ...rest: Rest) => Failure | undefined) =>
     (by: Credentials, ...rest: Rest): Failure | undefined => {
@@ -158,7 +151,7 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
     if (user?.passwordHash === '') return done(err(NO_PASSWORD))
     return passwords.check(password, user?.passwordHash, (checked) => {
       if (!checked.ok) return done(checked)
-      // The password was changed while this one was checked, so the new password counts.
+      // The password changed during verification: check against the new one.
       if (replica.auth.user(name)?.passwordRevision !== user?.passwordRevision) return issue(name, password, done)
       if (!checked.value || user === undefined) return done(err(LOGIN_FAILED))
       return done(tokens.issue({ name, passwordRevision: user.passwordRevision, revision: replica.auth.revision }))
@@ -171,7 +164,7 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
     done: (result: Result<AuthChange>) => void,
   ): void => {
     if (password === undefined) return done(ok(change))
-    // Hashing is expensive, so the password is hashed only if the log will probably accept the change.
+    // Hashing is expensive, so authorize the change first.
     return replica.linearizable(limit(deadlineMs), (confirmed) => {
       const refusal = confirmed.ok ? refusalOf(by, 'root') : confirmed.error
       if (refusal !== undefined) return done(err(refusal))
@@ -203,14 +196,13 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
       if (replica.status().leader !== undefined) return askLeader()
       return issue(name, password, (result) => {
         if (result.ok || result.error.code === 'too-many-requests') return done(result)
-        // The user or the password may be newer than what this server knows. Other servers may know them, so this is
-        // not a final answer.
+        // The local users may be stale, so a failed login is not final: retry after a linearizable read.
         return askLeader(`; as far as this server knows, ${result.error.message}`)
       })
     },
     change(given, deadlineMs, done) {
       const asked = plain(given)
-      // Only new passwords are refused. Users of earlier versions may have longer ones, and can still log in with them.
+      // Only new passwords are limited. Longer ones from earlier versions still work.
       if (utf8(asked.password ?? '').length > MAX_PASSWORD_BYTES) return done(err(PASSWORD_TOO_LONG))
       levels.need('auth', limit(deadlineMs), (allowed) => {
         if (!allowed.ok) return done(allowed)
@@ -235,8 +227,8 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
 }
 
 /**
- * Version 0.2.0 drops the mark U+FEFF at the beginning of texts, in the log as well. So that all members of a cluster
- * that is being upgraded have the same users, no name and no password begins with it.
+ * Strips a leading BOM (U+FEFF). Version 0.2.0 drops it when decoding log entries, so mixed-version members would
+ * otherwise diverge.
  */
 const withoutMark = (text: string): string => text.replace(/^\uFEFF+/, '')
 

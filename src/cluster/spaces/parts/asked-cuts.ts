@@ -1,4 +1,4 @@
-/** Answers whoever asks to cut a part of a wide space. The leader of the part carries the cut out (giver.ts). */
+/** Handles shard split requests. The shard's leader carries out the split (giver.ts). */
 import type { MemberId } from '../../../platform/base/index.ts'
 import { compareBytes, err, failure } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
@@ -11,9 +11,9 @@ import { choosingServers } from '../asked-moves.ts'
 
 export interface SpaceCuts {
   /**
-   * Begins to cut the part that has the key. Another part gets the keys from there to the end, which takes a while.
-   * Answers with that part. `why` is left out if a person has asked. Failures: space-unknown, space-kind,
-   * invalid-request, config-change-refused, too-many-spaces, unimplemented, and those of any write.
+   * Starts splitting the shard that contains `at`, and returns the child shard, which gets the keys from there on.
+   * `why` is omitted for manual splits. Errors: space-unknown, space-kind, invalid-request, config-change-refused,
+   * too-many-spaces, unimplemented, and those of any write.
    */
   cut(
     ask: CutSpaceRequest & { readonly why?: CutReason },
@@ -58,7 +58,7 @@ export function createSpaceCuts({ home, levels, limit, change, drawCopyId }: Spa
   }
 }
 
-/** Returns the part that has the key: the last one that begins at it or before. */
+/** The shard that contains the key. */
 function partWith(spaces: readonly SpaceRecord[], name: string, key: Uint8Array): SpaceRecord | undefined {
   const startOf = ({ part }: SpaceRecord): Uint8Array => part?.start ?? key
   return spaces
@@ -66,7 +66,7 @@ function partWith(spaces: readonly SpaceRecord[], name: string, key: Uint8Array)
     .sort((a, b) => compareBytes(startOf(b), startOf(a)))[0]
 }
 
-/** Says why a name has no parts. */
+/** The error for a name that is not a sharded space. */
 export function withoutParts(name: string, spaces: readonly SpaceRecord[]): ReturnType<typeof failure> {
   const isOther = name === 'default' || spaces.some((one) => one.name === name)
   if (isOther) return failure('space-kind', `the space ${name} is not wide`)

@@ -1,6 +1,6 @@
 /**
- * Finds parts of wide spaces that are written so much that a cut helps. Each write costs the server that leads the part
- * more than the others, so the cut only helps if another server does less than this one would do afterwards.
+ * Finds hot shards worth splitting. Writes cost the leader most, so a split helps only if another server would end up
+ * with less load than this one has.
  */
 import type { GroupId, MemberId } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
@@ -9,22 +9,16 @@ import type { SpaceRecord } from '../../../protocol/wire/index.ts'
 import type { SpaceKeeping } from '../keeping.ts'
 import { isConnected } from '../views.ts'
 
-/** A part with more writes is cut. */
+/** Write rate above which a shard is split. */
 const WRITES_PER_SECOND = 1_000
-/**
- * A part must have had so many writes for this long. The figures are averages of a minute, so this is also when an
- * earlier cut shows in them.
- */
+/** How long a shard must stay hot. Rates are one-minute averages, so this also lets an earlier split take effect. */
 const BUSY_MS = 90_000
 const SAMPLED_WRITES = 300
 
 export interface BusyParts {
-  /**
-   * Returns the key at which the part should be cut now, or undefined. Call it regularly for each part that this
-   * server leads.
-   */
+  /** The split key, if the shard should split now. Call it regularly for each shard that this server leads. */
   cutOf(part: SpaceRecord, replica: Pick<Replica, 'store'>): Uint8Array | undefined
-  /** Call it when this server does not lead the part any more, and while the part is being cut. */
+  /** Resets a shard's state. Call it after losing leadership and during a split. */
   forget(part: GroupId): void
 }
 
@@ -46,7 +40,7 @@ export function createBusyParts({ member, home, served }: SpaceKeeping): BusyPar
       if (writes <= mostWrites) busySinceMs.delete(part.number)
       else busySinceMs.set(part.number, sinceMs)
       if (writes <= mostWrites || nowMs() - sinceMs < BUSY_MS) return undefined
-      // What follows costs a few hundred reads, so it is not done again and again for a part that cannot be cut.
+      // Restart the timer: sampling costs hundreds of reads, and the shard may be unsplittable.
       busySinceMs.set(part.number, nowMs())
       if (!canHelp(served, home.spaces(), { self, others: others(), writes })) return undefined
       const after = Math.max(store.compactedRevision, store.revision - writes, 1)
@@ -56,7 +50,7 @@ export function createBusyParts({ member, home, served }: SpaceKeeping): BusyPar
   }
 }
 
-/** Whether another server that takes over half of the writes still has fewer than this one has now. */
+/** Whether some server, given half of the shard's writes, would still have less load than this one has now. */
 function canHelp(
   served: FigureSource,
   spaces: readonly SpaceRecord[],

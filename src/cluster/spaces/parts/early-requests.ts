@@ -1,23 +1,19 @@
 /**
- * Requests that reach a new part of a wide space before it has its keys. A client comes as soon as the earlier part
- * says that it has given the keys away, and the new part opens some milliseconds later. A refusal would make the client
- * pause for longer than that, so its requests wait here.
+ * Holds requests that reach a child shard before it opens. The parent redirects clients a few milliseconds earlier, and
+ * a rejection would cost them a longer backoff.
  */
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
-/**
- * After this time a request is refused, and its client decides where to ask next. It is less than clients wait for
- * an answer.
- */
+/** Maximum hold time, below the client's timeout. Then the request is rejected and the client reroutes. */
 const PATIENCE_MS = 500
-/** If so many requests wait, the next ones are refused at once. */
+/** Further requests are rejected at once. */
 const MOST_WAITING = 4_000
 
 export interface EarlyRequests {
-  /** Calls back at once if the part is open, and otherwise as soon as it is, or after PATIENCE_MS. */
+  /** Calls back once the shard is open, or after `PATIENCE_MS`. */
   whenOpen(callback: () => void): void
-  /** Calls back for all that wait. */
+  /** Releases all held requests. */
   close(): void
 }
 

@@ -1,6 +1,6 @@
 /**
- * Carries out the cuts of one part. The leader of the part does this, step by step: each step follows from what the part and its heir
- * have in their logs, so any later leader goes on from there. The heir has a copy on this server, to which its entries are proposed.
+ * Carries out a shard's splits, on its leader. Each step is derived from the replicated state of parent and child, so
+ * any later leader can resume. Entries for the child are proposed through its local replica.
  */
 import type { GroupId } from '../../../platform/base/index.ts'
 import { equalBytes, ok, whenAll } from '../../../platform/base/index.ts'
@@ -12,36 +12,38 @@ import type { EndStep, Task, Tasks } from '../../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 
-/** A cut is given up after this long in which its heir has got nothing. */
+/** A split is aborted after this long without progress. */
 const STUCK_MS = 600_000
-/** A part that is written faster than its heir takes the changes stops waiting after this long. */
+/** After this long, a parent whose writes outpace the child stops waiting for it to catch up. */
 const SLOW_MS = 60_000
-/** The first pause after a step that failed, because clients may wait for the keys. */
+/** Initial retry delay, short because clients may be waiting for the keys. */
 const SOON_MS = 20
-/** If the keys are given already, a server without a copy of the new part leads for this long. */
+/**
+ * After the parent has released its keys, a leader without a local child replica transfers leadership after this long.
+ */
 const WITHOUT_HEIR_MS = 10_000
-/** For this long after a cut, watches still get from the giver what they lack of the keys that it gave. */
+/** How long the parent keeps split-off keys for lagging watches. */
 const KEEP_GIVEN_MS = 600_000
 
 export type GiverContext = {
   readonly world: World
   readonly tasks: Tasks
   readonly electionTimeoutMs: number
-  /** Called when another part has got its keys from this one. */
+  /** Called when a split completes. */
   readonly onCut: (heir: GroupId) => void
-  /** Replaces KEEP_GIVEN_MS. */
+  /** Overrides `KEEP_GIVEN_MS`. */
   readonly keptMs: number | undefined
   readonly home: Pick<Replica, 'spaces' | 'propose'>
-  /** The copy of the part here. */
+  /** The local replica of the parent shard. */
   readonly replica: Replica
-  /** Returns the copy of another group here, if it serves. */
+  /** The serving local replica of another group, if any. */
   readonly copyOf: (group: GroupId) => Replica | undefined
 }
 
 type WantedCut = { readonly heir: GroupId; readonly at: Uint8Array }
 type Progress = { readonly heir: GroupId; readonly at: CutPosition | undefined; readonly sinceMs: number }
 
-/** Wake the task after each change of the catalogue, and of the leader of this part or of its heir. */
+/** Wake the task after each catalogue change, and each leader change of parent or child. */
 export function giveKeys({
   world,
   tasks,
@@ -54,18 +56,18 @@ export function giveKeys({
 }: GiverContext): Task {
   const number = replica.group
   const nowMs = (): number => world.clock.monotonicMs()
-  /** When this server first saw that an heir is open. */
+  /** When this server first saw each child shard open. */
   const givenMs = new Map<GroupId, number>()
   let progress: Progress | undefined
   let changesSinceMs: number | undefined
   let told = ''
 
-  /** Whether nobody has some of the keys, because the part has given them and the heir is not open yet. */
+  /** Whether keys are unavailable: the parent has released them and the child is not open yet. */
   const isPausing = (): boolean => replica.cuts.gifts.some(({ phase }) => phase === 'closed')
 
   /**
-   * Returns the cut that has to go on. Once the part has given the keys, its own log says so. The catalogue of this server may be old
-   * then, because the home group may have no majority, and clients would wait for the keys until it has one.
+   * The split in progress. Once keys are released, the parent's own log is authoritative, so the split finishes even
+   * while the home group has no quorum.
    */
   const wantedCut = (): WantedCut | undefined => {
     const gift = replica.cuts.gifts.find(({ phase }) => phase === 'closed')
@@ -92,7 +94,7 @@ export function giveKeys({
     })
   }
 
-  /** Nobody has the given keys until the cut goes on, and that needs a leader whose server has copies of both parts. */
+  /** The released keys stay unavailable until a server with replicas of both shards leads the parent. */
   const leadElsewhere = (): void => {
     const next = replica.successor(new Set())
     if (next !== undefined) replica.transferLeadership(next, nowMs() + electionTimeoutMs, () => undefined)
@@ -114,7 +116,7 @@ export function giveKeys({
     })
   }
 
-  /** Logs each kind of step once, because a large part takes thousands of pages. */
+  /** Logs each kind of step once, because a large shard takes thousands of pages. */
   const tell = (heir: GroupId, step: string): void => {
     if (told === `${heir} ${step}`) return
     told = `${heir} ${step}`
@@ -146,7 +148,7 @@ export function giveKeys({
     }
   }
 
-  /** Lets the copies delete what the part gave away, once nobody should need it any more. */
+  /** Discards split-off keys after their retention period. */
   const discard = (ended: EndStep): void => {
     let untilMs = Number.POSITIVE_INFINITY
     for (const { heir, phase } of replica.cuts.gifts) {
@@ -166,7 +168,7 @@ export function giveKeys({
     return ended(ok(), untilMs - nowMs())
   }
 
-  // Without a leader the heir refuses every step at once, and each step reads many keys. Its next leader ends the pause.
+  // Back off: a leaderless child rejects each step at once, and each reads many keys. Its next leader wakes the task.
   const pauses = { firstMs: SOON_MS, longestMs: electionTimeoutMs }
   return tasks.begin({ name: 'give-keys', everyMs: UNTIL_WOKEN, pauses, step: look })
 }

@@ -1,9 +1,8 @@
 /**
- * Cuts parts of wide spaces that have become large or are written much, on the server that leads them. It asks for a
- * cut as a person would, and chooses the key by itself.
+ * Automatically splits large or hot shards. The shard's leader picks the split key and makes an ordinary split request.
  *
- * A part is looked at once it has grown, and once after each cut. It is not cut because of its size alone unless it is
- * much too large: if a cut has led all new keys to another part, this one stays as it is.
+ * A shard is checked after it grows and after each split. One that has stopped growing, e.g. because new keys go to its
+ * child, is split only if far over the limit.
  */
 import type { GroupId } from '../../../platform/base/index.ts'
 import { growingPauseMs } from '../../../platform/base/index.ts'
@@ -24,27 +23,24 @@ import type { SpaceKeeping } from '../keeping.ts'
 import type { SpaceCuts } from './asked-cuts.ts'
 import { createBusyParts } from './busy-parts.ts'
 
-/** Larger parts take too long to copy to another server. */
+/** Cap on the split size: larger shards take too long to move. */
 const LARGEST_BYTES = 1024 ** 3
-/** A part is looked at again when it was written this share of the limit. */
+/** A shard is rechecked after this fraction of the size limit was written. */
 const STEP = 1 / 8
-/**
- * A part that has not grown since it was last looked at, or since this server leads it, is cut only if it is larger by
- * this factor.
- */
+/** A shard that is not growing is split only if it exceeds the limit by this factor. */
 const IDLE_FACTOR = 5 / 4
-/** The pauses after a cut that could not begin. The longest one also follows a cut that was given up. */
+/** Backoff after a split fails to start. An aborted split waits the maximum. */
 const PAUSES = { firstMs: 10_000, longestMs: 600_000 } as const
 
 type PartHistory = {
-  /** What the part had been written when it was last looked at. Undefined before the first time. */
+  /** The shard's `addedBytes` at the last check, if any. */
   lookedAt: number | undefined
-  /** What keys it had then. A cut replaces this object. */
+  /** The shard's key range at the last check. A split replaces this object. */
   bounds: Replica['bounds']
-  /** The number of cuts in a row that could not begin. */
+  /** Consecutive splits that failed to start. */
   failures: number
   untilMs: number
-  /** The last heir that never got its keys. */
+  /** The child shard of the last aborted split. */
   dropped: number
 }
 
@@ -52,7 +48,7 @@ type PartSize = { readonly sizeBytes: number; readonly limitBytes: number }
 
 const NO_HISTORY: PartHistory = { lookedAt: undefined, bounds: undefined, failures: 0, untilMs: 0, dropped: 0 }
 
-/** Looks at parts regularly, for as long as the server runs. */
+/** Starts the periodic split task. */
 export function cutLargeParts(keeping: SpaceKeeping, cuts: Pick<SpaceCuts, 'cut'>): void {
   const { member, home, served } = keeping
   const busy = createBusyParts(keeping)
@@ -72,7 +68,7 @@ export function cutLargeParts(keeping: SpaceKeeping, cuts: Pick<SpaceCuts, 'cut'
     served.setFullFolders(Array.from(full))
   }
 
-  /** Returns what is known of a part that may be looked at now, or undefined. */
+  /** The shard's split state, or undefined while it is backing off. */
   const dueOf = ({ number }: SpaceRecord, replica: Replica): PartHistory | undefined => {
     const one = known.get(number) ?? { ...NO_HISTORY }
     known.set(number, one)
@@ -80,7 +76,7 @@ export function cutLargeParts(keeping: SpaceKeeping, cuts: Pick<SpaceCuts, 'cut'
     if (running === undefined && highest > one.dropped && gifts.every(({ heir }) => heir !== highest)) {
       one.dropped = highest
       one.untilMs = nowMs() + PAUSES.longestMs
-      // It may be full, and then it cannot grow.
+      // Force a recheck: a full shard cannot grow enough to trigger one.
       one.lookedAt = undefined
     }
     return nowMs() >= one.untilMs ? one : undefined
@@ -90,16 +86,16 @@ export function cutLargeParts(keeping: SpaceKeeping, cuts: Pick<SpaceCuts, 'cut'
   const hasGrown = ({ lookedAt }: PartHistory, { store }: Replica): boolean =>
     lookedAt !== undefined && store.addedBytes - lookedAt >= limitBytes * STEP
 
-  /** Looks at the keys of a part, and asks for a cut if it is large. */
+  /** Samples a shard's keys, and requests a split if it is large. */
   const judge = (part: SpaceRecord, replica: Replica, one: PartHistory, ended: EndStep): void => {
     const { store, bounds } = replica
     if (bounds === undefined) return ended()
-    // After a cut it is not known yet whether what is left still grows.
+    // Right after a split it is unknown whether the remainder still grows.
     const isGrowing = one.bounds === bounds && hasGrown(one, replica)
     const sample = store.sample(bounds, () => world.random.fraction())
     const sizeBytes = Math.round(bytesOf(sample))
     const choice = sizeBytes >= limitBytes ? chooseCut(sample, isGrowing) : undefined
-    // The size is an estimate, so a part that is just about large must not be told again and again.
+    // Hysteresis: the size is an estimate, and a borderline shard must not be reported repeatedly.
     const isStillFull = choice === undefined && full.has(part.number) && sizeBytes > limitBytes / IDLE_FACTOR
     setFull(part, isStillFull || choice?.why === 'folder-full')
     const isIdle = !isGrowing && sizeBytes < limitBytes * IDLE_FACTOR
@@ -142,16 +138,16 @@ export function cutLargeParts(keeping: SpaceKeeping, cuts: Pick<SpaceCuts, 'cut'
       const replica = isOpenPart(part) ? groups.get(part.number) : undefined
       if (replica?.status().role !== 'leader') continue
       led.add(part.number)
-      // Until a while after a cut, the figures and the log still have the writes to the keys that are given away.
+      // Write rates and history still include the split-off keys, so reset the hot-shard timer.
       if (inCuts.has(part.number)) busy.forget(part.number)
       if (next !== undefined || inCuts.has(part.number) || part.copies.some(({ state }) => state !== 'stays')) continue
-      // The part would refuse to begin, and its copies could not move for ten minutes. A full part needs its cut all
-      // the more.
+      // Under a CORRUPT alarm the split would not start, and would block replica moves for ten minutes. NOSPACE must
+      // not prevent a split.
       if (replica.alarms().some(({ alarm }) => alarm === ALARM_TYPE.corrupt)) continue
       const due = dueOf(part, replica)
       if (due === undefined) continue
       const at = hasChanged(due, replica) ? undefined : busy.cutOf(part, replica)
-      // One part in each turn, so that clients do not wait for many of them.
+      // Check one shard per turn, to bound the delay for clients.
       if (at !== undefined) next = () => ask(part, replica, due, { at, why: 'load' }, ended)
       else if (hasChanged(due, replica)) next = () => judge(part, replica, due, ended)
     }
@@ -163,7 +159,7 @@ export function cutLargeParts(keeping: SpaceKeeping, cuts: Pick<SpaceCuts, 'cut'
     for (const part of spaces) if (!led.has(part.number)) setFull(part, false)
     return next === undefined ? ended() : next()
   }
-  // Each part has pauses of its own after errors, and the others do not wait for it.
+  // No task-level backoff: each shard has its own.
   const everyMs = settings.electionTimeoutMs
   tasks.begin({ name: 'cut-parts', everyMs, pauses: { firstMs: everyMs, longestMs: everyMs }, step: look })
 }

@@ -1,6 +1,6 @@
 /**
- * What can be asked of a part of a wide space that gives keys away. It names the part that has got them in each
- * refusal, and ends the watches of these keys once they have everything from before.
+ * Wraps a shard's `Requests` for splits: errors name the child shard that now has the keys, and watches on moved keys
+ * close once they have caught up.
  */
 import type { Failure, Result } from '../../../platform/base/index.ts'
 import { err, failure, ok } from '../../../platform/base/index.ts'
@@ -13,7 +13,7 @@ import type { EarlyRequests } from './early-requests.ts'
 
 export type PartSource = {
   readonly replica: Pick<Replica, 'cuts' | 'onCuts'>
-  /** Returns what a client needs to know of the part that has got the keys. */
+  /** Builds the redirect to the child shard. */
   readonly movedTo: (gift: Gift) => PartMoved
   readonly early: Pick<EarlyRequests, 'whenOpen'>
 }
@@ -39,13 +39,13 @@ function watchPart(
   open: (sink: Watching) => WatchStream,
 ): WatchStream {
   const watches = new Map<number, KeyInterval>()
-  /** Whether the client has asked for `onSynced`, which this function needs as well. */
+  /** Whether the client itself requested `onSynced`, which this wrapper also uses. */
   let isAsked = false
 
   const giftIn = (keys: KeyInterval): Gift | undefined =>
     replica.cuts.gifts.find((gift) => within(gift, keys) !== undefined)
 
-  /** Ends each watch of keys that are gone. One that lacks changes from before goes on until it has them. */
+  /** Cancels watches on moved keys. A lagging watch first delivers its events from before the split. */
   const look = (): void => {
     if (replica.cuts.gifts.length === 0) return
     let isLate = false

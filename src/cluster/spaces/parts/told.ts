@@ -1,4 +1,4 @@
-/** What `/history` tells of the parts of wide spaces: how large each is and how much is written to it now, and how it came to be. */
+/** Builds the shard section of `/history`: each shard's size, write rate and origin. */
 import type { PartOfPast, PastEvent } from '../../../protocol/wire/index.ts'
 import { spaceNameOf } from '../../../replication/replica/index.ts'
 import type { SpaceKeeping } from '../keeping.ts'
@@ -11,7 +11,7 @@ export function partsOfPast({ home, served }: SpaceKeeping, events: readonly Pas
     if (part === undefined) return []
     const figures = served.figuresOf(space)
     const told = cuts.get(name)
-    // The catalogue knows for ever from which part the keys came, and events are forgotten after a while.
+    // Events expire, but the catalogue always knows the parent shard.
     const giver = spaces.find(({ number }) => number === part.cutFrom?.giver)?.name
     const cut = told === undefined ? giver && { from: giver } : { from: told.from, why: told.why, atMs: told.atMs }
     return [{ space: spaceNameOf(space), part: name, ...figures, ...(cut && { cut }) }]

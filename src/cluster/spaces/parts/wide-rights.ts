@@ -1,6 +1,6 @@
 /**
- * Decides who may use a wide space. The users are those of `default`, and the catalogue says what each may do, as in an
- * available space. Only they also see where parts begin, because a cut may be a key of somebody.
+ * Authorization for sharded spaces. As in an available space, the catalogue grants permissions to users of `default`.
+ * Shard boundaries can reveal keys, so only permitted users see them.
  */
 import type { Failure, GroupId } from '../../../platform/base/index.ts'
 import { EMPTY, failure } from '../../../platform/base/index.ts'
@@ -11,32 +11,32 @@ import type { SpaceRecord, SpaceView } from '../../../protocol/wire/index.ts'
 import type { RefusalOfValues } from '../value-users.ts'
 import { createValueUsers } from '../value-users.ts'
 
-/** What the services of a part need to know besides its copy. */
+/** What a shard's services need besides its replica. */
 export type WidePart = { readonly space: string; readonly refusalOf: RefusalOfValues }
 
 type Home = Pick<Replica, 'spaces' | 'auth' | 'rightsIn'>
 
-/** Returns what the services of the part need, or undefined if the space is not a part. */
+/** Returns undefined if the record is not a shard. */
 export function widePartOf(home: Home, record: SpaceRecord | undefined): WidePart | undefined {
   if (record?.part === undefined) return undefined
   const name = spaceNameOf(record)
   return { space: name, refusalOf: refusalIn(home, name, record.part.first) }
 }
 
-/** `first` is the number of the space's first part, under which the catalogue keeps the rights. */
+/** `first` is the number of the space's first shard, under which the catalogue stores permissions. */
 function refusalIn(home: Home, name: string, first: GroupId): RefusalOfValues {
   return (caller, access) => {
     const refusal = refusalOfValues(home.auth, caller, { name, rights: home.rightsIn(first) }, access)
     if (refusal?.code !== 'permission-denied' || home.spaces().some(({ part }) => part?.first === first)) return refusal
-    // All rights end with the space. A client that is told so looks for a space that was made anew under this name.
+    // Permissions are deleted with the space. `space-unknown` makes the client look for a recreated one.
     return failure('space-unknown', `the space ${name} was deleted`)
   }
 }
 
 export interface WideReaders {
-  /** Says why the caller may not know the parts of this wide space, or returns undefined if that is allowed. */
+  /** An error if the caller may not list the shards of this space. */
   refusal(parts: readonly SpaceRecord[], by: Credentials): Failure | undefined
-  /** Returns the same views, without the keys of wide spaces that the caller may not use. */
+  /** Redacts the shard boundaries of spaces that the caller may not use. */
   withoutSecrets(views: readonly SpaceView[], by: Credentials): readonly SpaceView[]
 }
 

@@ -1,4 +1,4 @@
-/** Makes wide spaces, and lists their parts. Each part is a group as that of a strong space. */
+/** Creates sharded spaces and lists their shards. Each shard is a Raft group, like a strong space. */
 import type { Done, Failure, MemberId, Result } from '../../../platform/base/index.ts'
 import { compareBytes, err, failure, firstWith, LEVELS, ok, text } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
@@ -24,9 +24,8 @@ import type { WideReaders } from './wide-rights.ts'
 
 export interface WideSpaces {
   /**
-   * Makes a wide space. One part begins at each of the given keys, and one more has the keys before the first of them.
-   * Answers with the parts. Failures: space-exists, too-many-spaces, invalid-request, unimplemented, and those of any
-   * write.
+   * Creates a sharded space, pre-split at the given keys, and returns its shards. Errors: space-exists,
+   * too-many-spaces, invalid-request, unimplemented, and those of any write.
    */
   createWide(
     ask: CreateWideRequest,
@@ -35,9 +34,8 @@ export interface WideSpaces {
     done: Done<readonly SpaceView[]>,
   ): void
   /**
-   * Answers with the parts of a wide space, in the order of their keys. If the client asks for fresh ones and no leader
-   * can be asked, these are the parts that this server knows, because each part with a majority goes on without the
-   * home group. Failures: space-unknown, space-kind, permission-denied, and those of a read.
+   * Lists a space's shards in key order. A `fresh` request falls back to the local catalogue if no leader is reachable,
+   * as shards work without the home group. Errors: space-unknown, space-kind, permission-denied, and those of a read.
    */
   parts(ask: PartsRequest, by: Credentials, deadlineMs: number, done: Done<readonly SpaceView[]>): void
 }
@@ -47,17 +45,17 @@ export type WideSpacesContext = {
   readonly clock: Pick<World['clock'], 'monotonicMs'>
   readonly readers: Pick<WideReaders, 'refusal'>
   readonly levels: Pick<Levels, 'need'>
-  /** Returns the time at which the server gives a request up whose client waits until `deadlineMs`. */
+  /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
   readonly change: ChangeCatalogue
   readonly sites: () => readonly Site[]
   readonly drawCopyId: () => MemberId
   readonly viewOf: (record: SpaceRecord) => SpaceView
-  /** Returns a failure if a space cannot have this name or this number of copies. */
+  /** Validates a new space's name and replication factor. */
   readonly refuseNew: (name: string, copies: number) => Result<never> | undefined
 }
 
-/** A server that knows the parts of a space waits at most this long for a leader who may know newer ones. */
+/** Maximum wait for a linearizable read if a shard map is already known locally. */
 const FRESH_MS = 1_000
 
 export function createWideSpaces(context: WideSpacesContext): WideSpaces {
@@ -97,7 +95,7 @@ export function createWideSpaces(context: WideSpacesContext): WideSpaces {
     parts({ name, fresh }, by, deadlineMs, done) {
       const found = known(name, by)
       if (found.ok && !fresh) return done(found)
-      // A space or a right that this server does not know may have been made a moment ago.
+      // The space or permission may be too new for the local catalogue, so a miss waits the full deadline.
       const untilMs = found.ok ? Math.min(limit(deadlineMs), clock.monotonicMs() + FRESH_MS) : limit(deadlineMs)
       return home.linearizable(untilMs, (confirmed) => done(confirmed.ok || found.ok ? known(name, by) : confirmed))
     },
@@ -112,10 +110,7 @@ export function isWide(name: string): Failure {
   )
 }
 
-/**
- * Chooses the servers for the new parts. Each choice counts the parts that were placed before, so that they are spread
- * evenly.
- */
+/** Places the new shards, counting those already placed so that they spread evenly. */
 function place(
   { home, sites, drawCopyId }: WideSpacesContext,
   wanted: number,
