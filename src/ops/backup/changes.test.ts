@@ -1,4 +1,4 @@
-/** Files change while a backup is made, at the moments that matter: each test changes them between the two lists of their names. */
+/** Tests objects that change during a backup, between its two listings. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
@@ -9,7 +9,7 @@ import { withFiles } from './files.testkit.ts'
 const LARGE = contentOf(20_000, 1)
 
 test(
-  'a bucket that is deleted during a backup comes back with its files',
+  'a bucket deleted during a backup is restored with its objects',
   withFiles(async ({ client, s3, save, restore }) => {
     await client.buckets.create('a-build')
     for (const path of ['/a-build/log', '/photos/cat']) assert.equal((await s3('PUT', path, LARGE))[0], 200)
@@ -25,7 +25,7 @@ test(
 )
 
 test(
-  'a file that is stored during a backup is in it, although the server that is asked first is behind',
+  'an object written during a backup is included, even if the first replica asked is stale',
   withFiles(async ({ calls, s3, save, restore }) => {
     await s3('PUT', '/photos/old', LARGE)
     let asked = 0
@@ -51,7 +51,7 @@ test(
 )
 
 test(
-  'a restore tells files that exist, replaces equal ones if asked to, and gives no rights to a bucket that exists',
+  'a restore reports existing objects, overwrites them on request, and adds no grants to an existing bucket',
   withFiles(async ({ client, s3, save, restore }) => {
     await client.users.add('ann', 'secret')
     await client.buckets.allow('photos', 'ann', 'read')
@@ -73,7 +73,7 @@ test(
 )
 
 test(
-  'what the cluster or the backup has lost ends neither a backup nor a restore of the rest',
+  'data lost in the cluster or the backup does not stop a backup or restore of the rest',
   withFiles(async ({ calls, s3, save, restore, store }) => {
     for (const name of ['a', 'b', 'c']) await s3('PUT', `/photos/${name}`, LARGE)
     let lost = ''
@@ -95,7 +95,7 @@ test(
 )
 
 test(
-  'a file that another program has put beside the locks keeps nobody from saving',
+  'a foreign file in the lock directory does not block a backup',
   withFiles(async ({ s3, save, store }) => {
     await s3('PUT', '/photos/a', LARGE)
     store.files.set('lock/.DS_Store', new Uint8Array(4))
@@ -106,7 +106,7 @@ test(
 )
 
 test(
-  'a bucket whose versions were switched on, off and on again comes back with all versions, markers and their ids',
+  'a bucket with versioning enabled, suspended and re-enabled is restored with all versions, delete markers and ids',
   withFiles(async ({ client, s3, save, restore }) => {
     const turn = async (status: string): Promise<void> => {
       const body = `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`
@@ -134,7 +134,7 @@ test(
     await put('bird', 11)
     await s3('DELETE', '/photos/dog')
     const before = await versions()
-    // An error has the number of its request in its body.
+    // Error bodies differ by request id.
     const contentsOf = async (list: string): Promise<readonly unknown[]> =>
       Promise.all(
         paths(list).map(async (path) => {
@@ -152,7 +152,7 @@ test(
     assert.deepEqual([files, damaged], [1, []])
     assert.equal(await versions(), before)
     assert.deepEqual(await contentsOf(before), contents)
-    // A bucket that is there loses nothing, and a file that was deleted since comes back as the newest version.
+    // An existing bucket loses nothing, and an object deleted since is restored as the newest version.
     await s3('DELETE', '/photos/bird')
     const { length: deleted } = paths(await versions())
     assert.equal((await restore(saved)).files, 1)
@@ -162,7 +162,7 @@ test(
 )
 
 test(
-  'a bucket that is restored answers 503 until it is whole, and a repeated restore sends only what is missing',
+  'a bucket under restore returns 503 until complete, and a repeated restore uploads only what is missing',
   withFiles(async ({ client, calls, s3, save, restore }) => {
     await client.buckets.create('docs')
     const names = ['a', 'b', 'c', 'd']
@@ -201,7 +201,7 @@ test(
     assert.equal((await s3('GET', '/docs/one'))[0], 200, 'the other bucket is whole already')
     assert.equal((await s3('PUT', '/photos'))[0], 200, 'programs that make their bucket find it')
     assert.equal((await s3('GET', '/photos/a'))[0], 503)
-    // A backup that is made meanwhile has the bucket as well.
+    // A backup taken during the restore includes the bucket.
     const meanwhile = await save()
 
     written = -10

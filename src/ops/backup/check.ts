@@ -1,6 +1,6 @@
 /**
- * Reads everything that moments name, and finds what is missing or damaged. A damaged chunk is noted, and the next
- * backup sends it again if the cluster still has it.
+ * Verifies backups by reading everything that their snapshots reference. Damaged chunks are recorded, so that the next
+ * backup uploads them again if the cluster still has them.
  */
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
 import type { SavedChunk } from './chunks.ts'
@@ -14,7 +14,7 @@ import { getPiece, pieceName } from './pieces.ts'
 
 export type Damage = {
   readonly moment: string
-  /** A file as `BUCKET/KEY`, a space, or the names of all files. */
+  /** What is damaged: an object (`BUCKET/KEY`), a space, or the object listing. */
   readonly what: string
   readonly reason: string
 }
@@ -29,12 +29,12 @@ export type CheckReport = {
 
 const AT_ONCE = 4
 
-/** Checks all backups, or only the named one. Rejects with `not-found` if there is none. */
+/** Checks all snapshots, or only the named one. Rejects with `not-found` if there is none. */
 export async function checkTarget(context: BackupContext, only?: string): Promise<CheckReport> {
   const all = (await readMoments(context)).filter(({ name }) => only === undefined || name === only)
   if (all.length === 0) throw only === undefined ? new SkeinError(NO_BACKUP) : noSuchMoment(only)
   const damage: Damage[] = []
-  /** Why a chunk or piece cannot be used, or nothing if it can. Each is read once, although many moments name it. */
+  /** Caches the result for each chunk or piece (undefined if intact), because snapshots share them. */
   const known = new Map<string, string | undefined>()
   const toRecord = new Set<string>()
   let chunks = 0
@@ -67,7 +67,7 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
       for (const { name, pieces } of spaces) await judgePieces(moment, `the space ${name}`, pieces)
       const listings = files?.listings ?? []
       await judgePieces(moment, 'the names of the files', Array.from(new Set(listings.flat().map(({ id }) => id))))
-      // Damaged pieces are reported by now. The objects in the other pieces are still checked.
+      // Damaged listing pieces were reported above. Check the objects in the remaining ones.
       await forEach(
         filesOf(context, listings, '', () => {}),
         AT_ONCE,
@@ -86,7 +86,7 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
   }
   const moments = all.map(({ name }) => name)
   if (damage.length === 0) return { moments, chunks, damage }
-  // A check takes no lock, so a prune may have deleted a backup while it was read.
+  // A check takes no lock, so a concurrent prune may have deleted a snapshot.
   const left = new Set(await listMoments(context))
   const confirmed = damage.filter(({ moment }) => left.has(moment))
   if (!moments.some((name) => left.has(name))) throw noSuchMoment(moments.join(', '))
@@ -99,7 +99,7 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
   }
 }
 
-/** Resolves with the reason if the target cannot be written. */
+/** Records damaged names in the target. Resolves with the error message if it is not writable. */
 async function record({ target }: BackupContext, names: ReadonlySet<string>): Promise<string | undefined> {
   try {
     await forEach(names, AT_ONCE, async (name) => void (await target.put(DAMAGED + name, EMPTY)))
@@ -115,7 +115,7 @@ const NO_BACKUP = {
   hint: 'skein backup TARGET --all-spaces --files makes one.',
 } as const
 
-/** Errors that concern one name are findings. Others, such as an unreachable server, end the check. */
+/** Errors specific to one stored item are findings. Others, such as an unreachable server, abort the check. */
 function reasonOf(error: unknown): string {
   if (error instanceof SkeinError && ['backup-damaged', 'data-newer', 'permission-denied'].includes(error.code))
     return error.message

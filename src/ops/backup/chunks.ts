@@ -1,6 +1,6 @@
 /**
- * Stores the content of files as servers do: in chunks with a checksum before each block (`storage/blobs/layout.ts`). A blob
- * never changes, so a chunk that is there once is never sent again, unless a check has found it damaged.
+ * Stores blobs in a backup in the servers' chunk format, with a checksum per block (`chunks/layout.ts`). Blobs are
+ * immutable, so each chunk is uploaded once, unless a check finds it damaged.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { ChunkName } from '../../storage/blobs/index.ts'
@@ -13,10 +13,10 @@ const CHUNKS = 'chunks'
 export type SavedChunk = {
   readonly name: string
   readonly chunk: ChunkName
-  /** The bytes of the blob that it has. */
+  /** The chunk's byte range within its blob. */
   readonly from: number
   readonly to: number
-  /** The length of its file, with the checksums. */
+  /** The stored size, including checksums. */
   readonly sizeBytes: number
 }
 
@@ -43,7 +43,7 @@ export const encodeChunk = (
   content: readonly Uint8Array[],
 ): Uint8Array => concatBytes(withChecks(checking(context), chunk, 0, content))
 
-/** Rejects with `backup-damaged` if the chunk is missing, too short, or has another checksum. */
+/** Rejects with `backup-damaged` if the chunk is missing, has the wrong size or fails its checksum. */
 export async function getChunk(context: BackupContext, { name, chunk, sizeBytes }: SavedChunk): Promise<Uint8Array> {
   const bytes = await context.target.get(name)
   const broken = (why: string): SkeinError => new SkeinError(failure('backup-damaged', `${name} ${why}`))

@@ -1,4 +1,4 @@
-/** What the records of a backup mean, also if something is missing or left over. */
+/** Tests the interpretation of backed-up records, including missing and leftover ones. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, latin1, utf8 } from '../../platform/base/index.ts'
@@ -30,7 +30,7 @@ type Records = readonly (readonly [key: Uint8Array, value: Uint8Array])[]
 const headOf = (etag: string, sizeBytes: number, version: Partial<ObjectHead> = {}): Uint8Array =>
   encodeObjectHead({ sizeBytes, etag, modifiedMs: 1, fields: [], invocation: '', ...version })
 
-/** Saves these records as the cluster would, one listing for each moment. */
+/** Saves each set of records as one listing. */
 async function withListings(
   moments: readonly Records[],
   use: (context: BackupContext, listings: readonly Listing[]) => Promise<void>,
@@ -59,7 +59,7 @@ async function filesIn(moments: readonly Records[]): Promise<readonly SavedFile[
   return found
 }
 
-test('a small file is saved with its content, although an empty upload in parts has left its list there', async () => {
+test('an inline object keeps its content despite a leftover empty blob list', async () => {
   const place = ['photos', 'note'] as const
   const empty = [listKey(...place), encodeBlobList({ blobs: [] })] as const
   const small = [headKey(...place), headOf('small', 5)] as const
@@ -69,7 +69,7 @@ test('a small file is saved with its content, although an empty upload in parts 
   assert.deepEqual(upload?.content, { value: EMPTY })
 })
 
-test('a check names files of which the backup has only the head', async () => {
+test('a check reports objects whose content is missing from the backup', async () => {
   const records: Records = [
     [headKey('photos', 'empty'), headOf('e', 0)],
     [headKey('photos', 'lost'), headOf('e', 5)],
@@ -93,7 +93,7 @@ function versionsIn(key: string, newestFirst: readonly string[]): Records {
   })
 }
 
-test('of what changes during a backup each file has one current version, and none is deleted that was there', async () => {
+test('an object changed during a backup has one current version, and is not deleted if it was live', async () => {
   const cases = [
     { name: 'replaced', before: ['1'], after: ['2', '1'], saved: ['2', '1'] },
     { name: 'deleted', before: ['1'], after: ['3x', '2x', '1'], saved: ['1'] },

@@ -1,6 +1,4 @@
-/**
- * Says what the records of the space for files mean to a backup. It finds the content of a version by `contentNames`, as everybody does.
- */
+/** Interprets the object metadata records in a backup: buckets, object versions and their content. */
 import { EMPTY, fromLatin1 } from '../../platform/base/index.ts'
 import {
   bucketIn,
@@ -33,7 +31,7 @@ const CLOSED = 'e/'
 export const RIGHTS = 'a/'
 export const ACCESS_KEYS = 'k/'
 
-/** Uploads that are under way, and everything about single servers and disks, mean nothing to another cluster. */
+/** The key prefixes that are backed up. Incomplete uploads and blob placement are meaningless in another cluster. */
 const SAVED: readonly string[] = [
   RIGHTS,
   RULES,
@@ -51,14 +49,14 @@ const SAVED: readonly string[] = [
 
 export const isSaved = (name: string): boolean => SAVED.some((prefix) => name.startsWith(prefix))
 
-/** Returns the size of a file if this is its head. Old versions do not count as files. */
+/** Returns the object's size if the record is the head of a current version, else undefined. */
 export function sizeIn({ name, value }: Saved): number | undefined {
   if (!name.startsWith(HEADS)) return undefined
   const head = decodeObjectHead(value)
   return head.ok ? head.value.sizeBytes : 0
 }
 
-/** Returns all blobs that have content of files. */
+/** Yields every blob that a listing references. */
 export async function* blobsIn(
   context: BackupContext,
   listing: Listing,
@@ -74,32 +72,32 @@ export function blobsOf(list: Uint8Array): readonly StoredBlob[] {
   return decoded.value.blobs
 }
 
-/** A list that cannot be read is one of a file that has blobs, which whoever needs them will tell. */
+/** Whether a blob list is non-empty. An undecodable list counts as non-empty, so that its reader reports the damage. */
 function namesBlobs(list: Uint8Array): boolean {
   const decoded = decodeBlobList(list)
   return !decoded.ok || decoded.value.blobs.length > 0
 }
 
-/** A version of a file, or a delete marker, which has no content. */
+/** An object version or delete marker in a backup. */
 export type SavedFile = {
   /** `BUCKET/KEY`. */
   readonly name: string
-  /** Whether there was a newer version. */
+  /** Whether the version is noncurrent. */
   readonly isOld: boolean
   readonly isMarker: boolean
-  /** The record with its size, ETag, date and header fields. */
+  /** The encoded head: size, ETag, date and headers. */
   readonly head: Uint8Array
-  /** The content of a small file, or the list of the blobs that have it. Undefined if the backup has lost it. */
+  /** Inline content or an encoded blob list. Undefined if it is missing from the backup. */
   readonly content: { readonly value: Uint8Array } | { readonly list: Uint8Array } | undefined
 }
 
-/** Why a file cannot be restored of which the backup has only the head. */
+/** The damage reason for an object of which the backup has only the head. */
 export const LOST_CONTENT = 'its content is missing'
 
-/** The place of a version in the order of all, and its head. */
+/** A version's encoded head. `name` is its sort key, and `path` is `BUCKET/KEY`. */
 type SavedHead = { readonly name: string; readonly path: string; readonly head: Uint8Array; readonly isOld: boolean }
 
-/** Reads the versions of the files whose names begin with a text, such as `photos/2026/`: the files in their order, each with its newest version first. */
+/** Yields the object versions under a prefix such as `photos/2026/`, by key and then newest first. */
 async function* filesIn(
   context: BackupContext,
   listing: Listing,
@@ -121,7 +119,7 @@ async function* filesIn(
     const content = isNull ? ofNull : ofOthers
     const list = isMarker ? undefined : await content.list(names.list)
     const value = (isMarker ? undefined : await content.value(names.value)) ?? EMPTY
-    // The list of an upload whose only part was empty stays when a small file replaces it.
+    // An empty multipart upload leaves an empty blob list, which survives an inline overwrite.
     const isListed = list !== undefined && namesBlobs(list)
     const found = isListed ? { list } : value.length === sizeBytes ? { value } : undefined
     yield { place, name, isOld, isMarker, isNull, head: one.head, content: found }
@@ -143,7 +141,7 @@ async function* oldHeadsIn(records: AsyncGenerator<Saved>): AsyncGenerator<Saved
   }
 }
 
-/** Returns a function that finds the value of a name. The names must be asked for in their order. */
+/** Returns a lookup function over sorted records, for a merge join. Names must be requested in ascending order. */
 function aligned(records: AsyncGenerator<Saved>): (name: string) => Promise<Uint8Array | undefined> {
   let current: IteratorResult<Saved, void> | undefined
   return async (name) => {
@@ -153,21 +151,24 @@ function aligned(records: AsyncGenerator<Saved>): (name: string) => Promise<Uint
   }
 }
 
-/** What is known of a name while its versions are read from several listings. */
+/** Merge state for one object, while its versions are read from several listings. */
 type Told = {
   readonly name: string
-  /** Whether the file was there at the beginning or at the end. Then what was saved in between can need it, and markers above it do not count. */
+  /**
+   * Whether the object was live in either listing. A saved space may then refer to it, so newer delete markers are
+   * dropped.
+   */
   readonly isThere: boolean
-  /** Whether a marker above it was left out. */
+  /** Whether a newer delete marker was dropped. */
   isRevived: boolean
-  /** Whether no version has been told yet. */
+  /** Whether no version has been yielded yet. */
   isFirst: boolean
   hasNull: boolean
 }
 
 /**
- * Reads the files of several listings, each with its newest version first. One that was deleted during the backup is only in a later listing, or
- * its marker is only in the first one.
+ * Merges the object versions of several listings, by key and then newest first. An object deleted during the backup is
+ * kept, from the listing taken at its start.
  */
 export async function* filesOf(
   context: BackupContext,
@@ -188,19 +189,19 @@ export async function* filesOf(
       told.isRevived = true
       continue
     }
-    // A name has one such version at most, and the newest one has replaced the others.
+    // An object has at most one null version: keep the newest.
     if (one.isNull && hasNull) continue
-    // Each listing has a current version of its own.
+    // Each listing has its own current version, but only the newest stays current.
     yield { ...one, isOld: isFirst ? one.isOld && !isRevived : true }
     told.isFirst = false
     told.hasNull ||= one.isNull
   }
 }
 
-/** A bucket, and the listing that has the rights to it as well. */
+/** A bucket, and the listing that holds its grants. */
 export type SavedBucket = { readonly name: string; readonly record: Uint8Array; readonly listing: Listing }
 
-/** Reads the buckets of several listings: files of one that was deleted during the backup need it. */
+/** Merges the buckets of several listings, so that objects of a bucket deleted during the backup can be restored. */
 export async function* bucketsOf(
   context: BackupContext,
   listings: readonly Listing[],
@@ -209,12 +210,12 @@ export async function* bucketsOf(
 ): AsyncGenerator<SavedBucket> {
   const places = listings.flatMap((listing) => [BUCKETS, CLOSED].map((prefix) => ({ listing, prefix })))
   const sources = places.map(({ listing, prefix }) => readListing(context, listing, prefix + start, onDamage))
-  // A bucket has another key once it keeps versions, which can have happened during the backup.
+  // Merge by bucket name: the key changes if versioning is enabled during the backup.
   for await (const { one, at } of joined(sources, ({ name }) => bucketIn(fromLatin1(name))))
     yield { name: bucketIn(fromLatin1(one.name)), record: one.value, listing: places[at]?.listing ?? [] }
 }
 
-/** Joins what is in the order of its names. A name that several sources have counts as the first of them has it. `heads` is what comes next in each. */
+/** A k-way merge of sorted sources. On equal names the first source wins. `heads` holds each source's next item. */
 async function* joined<T extends { readonly name: string }>(
   sources: readonly AsyncGenerator<T, void>[],
   nameOf: (one: T) => string = ({ name }) => name,

@@ -1,4 +1,4 @@
-/** What all steps of a backup need. */
+/** The context and helpers shared by backup, restore, check and prune. */
 import { SkeinError, toHex } from '../../platform/base/index.ts'
 import { beginSha256 } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -13,15 +13,15 @@ export const sleep = ({ clock }: Pick<World, 'clock'>, ms: number): Promise<void
   new Promise((resolve) => void clock.setTimer(ms, resolve))
 
 /**
- * Returns a function that tells how much time has passed. While a machine sleeps its monotonic clock may stand still,
- * and the wall clock can be set back, so the one that has gone further counts.
+ * Returns a function that measures elapsed time by whichever clock has advanced more: the monotonic clock may stop
+ * during suspend, and the wall clock may be set back.
  */
 export function stopwatch({ clock }: Pick<World, 'clock'>): () => number {
   const [monotonicMs, wallMs] = [clock.monotonicMs(), clock.wallMs()]
   return () => Math.max(clock.monotonicMs() - monotonicMs, clock.wallMs() - wallMs)
 }
 
-/** Whether a call that failed like this may succeed soon. */
+/** Whether an error is transient. */
 export const passes = (error: unknown): boolean =>
   error instanceof SkeinError &&
   (error.retryable || ['outcome-unknown', 'timed-out', 'connection-lost', 'unreachable'].includes(error.code))
@@ -35,13 +35,10 @@ export function digestOf(world: Pick<World, 'hasher'>, bytes: Uint8Array): strin
   return toHex(hash.digest())
 }
 
-/** Draws a name that nobody else has: 32 hex digits. */
+/** Returns a random id of 32 hex digits. */
 export const drawName = ({ random }: Pick<World, 'random'>): string => toHex(random.bytes(16))
 
-/**
- * Calls `act` for all, a few at once. The first failure, also of the source, ends it once the calls that are under way
- * have ended.
- */
+/** Runs `act` on each item, `atOnce` at a time. Rejects with the first error, once calls in flight have settled. */
 export async function forEach<T>(
   all: AsyncIterable<T> | Iterable<T>,
   atOnce: number,
@@ -67,10 +64,7 @@ export async function forEach<T>(
   if (problem !== undefined) throw problem.error
 }
 
-/**
- * Returns a function that does the same as `act`, but only once the call before has ended if that was about the same name. If it failed, so does
- * this one, and nothing is done.
- */
+/** Wraps `act` so that consecutive calls for the same name run sequentially. A failure skips and rejects the rest. */
 export function inTurns<T extends { readonly name: string }>(
   act: (one: T) => Promise<void>,
 ): (one: T) => Promise<void> {

@@ -1,12 +1,12 @@
-/** Opens each bucket that is restored as soon as its last file is back. Files come in the order of their buckets. */
+/** Opens each bucket under restore as soon as its last object is restored. Objects arrive sorted by bucket. */
 type Named = { readonly name: string }
 
 export interface Doors {
-  /** The next file comes. */
+  /** Called when an object's restore starts. */
   begin(file: Named): Promise<void>
-  /** It is back, or left out. */
+  /** Called when an object has been restored or skipped. */
   end(file: Named): Promise<void>
-  /** No more files come. */
+  /** Opens all remaining buckets, after the last object. */
   openAll(): Promise<void>
 }
 

@@ -1,4 +1,4 @@
-/** Sums up which restored objects the lifecycle rules will expire, in memory that grows only with the number of rules. */
+/** Summarizes which restored objects the lifecycle rules will expire, in memory proportional to the number of rules. */
 export type Expiring = {
   readonly bucket: string
   readonly rule: string

@@ -1,4 +1,4 @@
-/** A cluster in the simulator whose files are saved and restored, for the stories of backups. */
+/** A simulated cluster for integration tests of object backup and restore. */
 import assert from 'node:assert/strict'
 import type { Client, SavingCalls } from '../../client/index.ts'
 import { connectClient, connectSaving } from '../../client/index.ts'
@@ -14,9 +14,9 @@ type Stage = {
   readonly calls: SavingCalls
   readonly context: BackupContext
   readonly store: BackupStore
-  /** Resolves with the status of the answer and its body. */
+  /** Sends an S3 request, and resolves with the status and body. */
   readonly s3: (method: string, path: string, body?: Uint8Array) => Promise<readonly [number, Uint8Array]>
-  /** Backs up all files, and calls this between the two lists of their names. */
+  /** Runs a backup, calling `between` between its two object listings. */
   readonly save: (between?: () => Promise<unknown>, calls?: SavingCalls) => Promise<SaveReport>
   readonly restore: (
     saved: SaveReport,

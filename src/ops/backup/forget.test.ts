@@ -1,4 +1,4 @@
-/** Pruning, checking and the order of backups, on targets that are damaged, shared, or written by wrong clocks. */
+/** Tests prune, check and snapshot order, with damaged or shared targets and wrong clocks. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'

@@ -1,4 +1,4 @@
-/** Prunes a target: deletes old backups (`retention.ts`), and then the content that no backup needs any more. */
+/** Prunes a backup target: deletes old snapshots (`retention.ts`), then unreferenced content. */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { chunksOf } from './chunks.ts'
 import { blobsIn } from './content.ts'
@@ -16,24 +16,24 @@ export type ForgetReport = {
   readonly forgotten: readonly string[]
   readonly kept: readonly string[]
   readonly removedBytes: number
-  /** Kept backups that are too damaged to tell which content they need. No content is deleted while there are any. */
+  /** Kept snapshots too damaged to tell what they reference. No content is deleted while there are any. */
   readonly unreadable: readonly string[]
 }
 
 export type ForgetWish = {
-  /** Moments that began before this are forgotten. */
+  /** Delete snapshots that began before this time. */
   readonly beforeMs?: number
-  /** This one is forgotten, whenever it began. */
+  /** Delete this snapshot, regardless of its age. */
   readonly moment?: string
   readonly owner: string
   readonly onWait?: () => void
 }
 
-/** Rejects if the backup that `wish.moment` names does not exist, or must stay. */
+/** Rejects if the snapshot named by `wish.moment` does not exist, or must be retained. */
 export async function forget(context: BackupContext, wish: ForgetWish): Promise<ForgetReport> {
   const lock = await takeLock(context, wish.owner, wish.onWait)
   try {
-    // Only under the lock: a backup that completes during the wait needs its content too.
+    // List snapshots only under the lock: a backup that completes during the wait needs its content too.
     const all = await readMoments(context)
     const newer = all.find(({ problem }) => problem?.code === 'data-newer')
     if (newer?.problem !== undefined) throw newer.problem
@@ -48,7 +48,8 @@ export async function forget(context: BackupContext, wish: ForgetWish): Promise<
       await deleteMoment(context, name)
     }
     let removedBytes = 0
-    // Without any backup all content looks unused, although the manifests may just be missing from a copy of the target.
+    // With no snapshots all content looks unreferenced, but the manifests may just be missing from a copy of the
+    // target.
     if (kept.length > 0 && unreadable.length === 0)
       for (const inventory of [pieces, chunks]) removedBytes += await deleteUnused(context, lock, inventory, needed)
     return { forgotten: Array.from(forgotten), kept: kept.map(({ name }) => name), removedBytes, unreadable }

@@ -1,30 +1,30 @@
-/** Holds the content of all files as long as a backup or a restore needs it (`objects/s3/saving/holds.ts`). */
+/** Pins all blobs against garbage collection during a backup or restore (`s3/saving/holds.ts`). */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { SavingCalls } from '../../client/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import type { BackupContext } from './context.ts'
 import { drawName, passes, sleep } from './context.ts'
 
-/** The cluster ends a hold that was not renewed for so long. */
+/** The cluster expires a pin that is not renewed for this long. */
 const ENDS_MS = 180_000
 const RENEW_MS = 20_000
-/** A renewal serves for so long, because each one is an entry in the cluster's log. */
+/** How long a renewal is trusted without asking again: each one is a Raft log entry. */
 const FRESH_MS = 30_000
 const PAUSE_MS = 1_000
 
 export interface Hold {
   readonly id: string
   readonly calls: SavingCalls
-  /** Rejects with `lease-lost` if the cluster has ended the hold, so that content may be gone. */
+  /** Rejects with `lease-lost` if the pin has expired, so that blobs may be gone. */
   check(): Promise<void>
-  /** The same, but always asks. Resolves with a revision that has every file whose upload was acknowledged before. */
+  /** Like `check`, but always renews. Resolves with a revision that includes all previously acknowledged uploads. */
   confirm(): Promise<number>
   end(): Promise<void>
 }
 
 const BEGIN_ATTEMPTS = 3
 
-/** Resolves with the id of a new hold. A hold whose outcome is unknown is left to expire, and another one is taken. */
+/** Resolves with the id of a new pin. After an unknown outcome, that pin is left to expire and another is created. */
 async function beginHold(world: BackupContext['world'], calls: SavingCalls): Promise<string | undefined> {
   for (let attempt = 1; ; attempt++) {
     const id = drawName(world)
@@ -36,7 +36,10 @@ async function beginHold(world: BackupContext['world'], calls: SavingCalls): Pro
   }
 }
 
-/** Resolves with undefined if the cluster has no files. Rejects with `unimplemented` until its upgrade is finished. */
+/**
+ * Resolves with undefined if the cluster has no object storage yet. Rejects with `unimplemented` until its upgrade is
+ * finished.
+ */
 export async function holdFiles(
   { world }: Pick<BackupContext, 'world'>,
   calls: SavingCalls,
@@ -58,7 +61,7 @@ export async function holdFiles(
         renewedMs = askedMs
         return revision
       } catch (error) {
-        // A cluster without a leader ends no hold, and mostly has one again soon.
+        // Keep retrying: a leaderless cluster expires no pins, and usually elects a leader soon.
         if (isOver || hasEnded || !passes(error) || clock.monotonicMs() - renewedMs > ENDS_MS) throw error
         await sleep(world, PAUSE_MS)
       }
@@ -66,7 +69,7 @@ export async function holdFiles(
   }
   const renewLater = (): void => {
     timer = clock.setTimer(RENEW_MS, () => {
-      // The last look before the moment is written decides.
+      // Ignore renewal errors: the final `confirm` before writing the manifest decides.
       confirm()
         .catch(() => 0)
         .finally(() => {
@@ -85,7 +88,7 @@ export async function holdFiles(
     async end() {
       isOver = true
       timer?.cancel()
-      // It ends by itself after some minutes.
+      // Best effort: the pin expires after some minutes anyway.
       await calls.hold(id, 'end').catch(() => {})
     },
   }

@@ -1,12 +1,11 @@
 /**
- * backup: saves whole clusters with their files to a place that stores bytes under names, and brings them back.
- * Begin with `save.ts`, and with `target.ts`, which is all that a place must do.
+ * Backs up whole clusters, including objects, to a directory or S3 bucket, and restores them. Start with `save.ts`, and
+ * `target.ts` for the storage interface.
  *
- * Promises: (1) a moment that is listed is whole, also if commands are interrupted or run at the same time; (2) only
- * what is new is sent, and an interrupted backup goes on where it stopped; (3) a damaged byte is found before it
- * becomes that of a file; (4) whoever reads a backup learns no secret by which servers or programs are let in.
- * Never: touches a disk or a network by itself, so that it runs in the simulator.
- * Source: restic's design, for content that is named by its digest, and for locks.
+ * Guarantees: (1) a listed snapshot is complete, even if commands are interrupted or concurrent; (2) backups are
+ * incremental and resumable; (3) corruption is detected before it reaches a restored object; (4) a backup holds no
+ * secret that authenticates servers or clients. Never: does disk or network I/O itself, so that it runs in the
+ * simulator. Source: restic's design, for content addressing and locks.
  */
 export type { BackupContext } from './context.ts'
 export { isDamage } from './context.ts'

@@ -1,4 +1,4 @@
-/** A restore of files was interrupted, and other commands come before it is repeated. */
+/** Tests commands that run between an interrupted restore and its retry. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, SkeinError } from '../../platform/base/index.ts'
@@ -10,7 +10,7 @@ import { takesAccessKeys } from './index.ts'
 const LARGE = contentOf(20_000, 1)
 
 test(
-  'one file that comes back into a bucket of an interrupted restore does not open it, and the whole bucket does',
+  'restoring one object does not open a partly restored bucket, but restoring the whole bucket does',
   withFiles(async ({ client, calls, s3, save, restore }) => {
     for (const name of ['a', 'b']) assert.equal((await s3('PUT', `/photos/${name}`, LARGE))[0], 200)
     const saved = await save()
@@ -28,7 +28,7 @@ test(
     const { files, kept, staysClosed } = await restore(saved, { start: 'photos/' })
     assert.deepEqual({ files, kept, staysClosed }, { files: 1, kept: ['photos/a'], staysClosed: [] })
     for (const name of ['a', 'b']) assert.deepEqual(await s3('GET', `/photos/${name}`), [200, LARGE])
-    // A bucket that is not there opens with the only file that was asked for.
+    // A missing bucket is created and opened with just the requested object.
     for (const name of ['a', 'b']) await s3('DELETE', `/photos/${name}`)
     await client.buckets.delete('photos')
     assert.equal((await restore(saved, { start: 'photos/a', isOne: true })).files, 1)
@@ -37,7 +37,7 @@ test(
 )
 
 test(
-  'access keys come back although a restore was interrupted among them, but not beside keys or buckets of others',
+  'access keys are restored after an interruption, but not into a cluster with other keys or buckets',
   withFiles(async ({ client, calls, context, s3, save, restore }) => {
     await s3('PUT', '/photos/a', LARGE)
     await client.accessKeys.create()

@@ -1,9 +1,9 @@
 /**
- * Lists the chunks and pieces in a target. Other programs may use the same directories, so only names of the exact form
- * that Skein writes count.
+ * Lists the chunks and pieces in a backup target. Other programs may share its directories, so only names in Skein's
+ * exact format count.
  *
- * A check records each damaged name below `damaged/`, so that the next backup sends it again. The damaged bytes stay:
- * what is still intact in them may be all that is left.
+ * A check records damaged names under `damaged/`, so that the next backup uploads them again. The damaged data is kept:
+ * its intact blocks may be all that is left.
  */
 import type { BackupContext } from './context.ts'
 
@@ -22,7 +22,7 @@ export interface Inventory {
   put(name: string, bytes: Uint8Array): Promise<void>
 }
 
-/** Call it under the lock, or pruning may delete what it has listed. */
+/** Call this under the target's lock, or a prune may delete what it lists. */
 export async function takeInventory({ target }: BackupContext, prefix: 'chunks/' | 'pieces/'): Promise<Inventory> {
   const stored = (await target.list(prefix)).filter(({ name }) => isContentName(name))
   const sizes = new Map(stored.map(({ name, sizeBytes }) => [name, sizeBytes]))

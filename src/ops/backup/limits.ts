@@ -1,22 +1,22 @@
-/** Keeps the promise about time that every target makes (`target.ts`), for any place that stores bytes. */
+/** Enforces the deadlines that `target.ts` guarantees, on top of any storage backend. */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { stopwatch } from './context.ts'
 import type { Stored, Target } from './target.ts'
 import { LATEST_MS } from './target.ts'
 
-/** Tells a place how long its call may still take effect. */
+/** The deadline after which a backend call must not take effect. */
 export type Limit = {
   /**
-   * Throws once it is too late. Call it right before the step that takes effect, because the machine may have slept
-   * until then.
+   * Throws if the deadline has passed. Call it just before the step that takes effect: the machine may have been
+   * suspended.
    */
   readonly check: () => void
-  /** Aborted once it is too late, so that a request ends. */
+  /** Aborted at the deadline. */
   readonly signal: AbortSignal
 }
 
-/** Does what a `Target` does, as long as its limit lets it. */
+/** A storage backend: the methods of `Target`, each with a deadline. */
 export interface Place extends Pick<Target, 'removeUnfinished' | 'processes'> {
   get(name: string, limit: Limit): Promise<Uint8Array | undefined>
   put(name: string, bytes: Uint8Array, only: 'new' | undefined, limit: Limit): Promise<boolean>
@@ -24,7 +24,7 @@ export interface Place extends Pick<Target, 'removeUnfinished' | 'processes'> {
   delete(name: string, limit: Limit): Promise<void>
 }
 
-/** A slow line may need so long for some megabytes. */
+/** The timeout for reads, listings and plain puts: a slow link may need this long for a few megabytes. */
 const LONGEST_MS = 900_000
 
 export function withLimits({ clock }: Pick<World, 'clock'>, place: Place): Target {

@@ -1,6 +1,6 @@
 /**
- * Stores records in the order of their keys, cut into pieces where the keys themselves say so. So one changed record
- * changes one piece, and the others are there from earlier backups.
+ * Stores sorted records with content-defined chunking on their keys. A changed record then changes one piece, and the
+ * others are deduplicated against earlier backups.
  */
 import { EMPTY, fromLatin1, latin1, SkeinError } from '../../platform/base/index.ts'
 import type { MessageCodec } from '../../protocol/etcd/index.ts'
@@ -9,9 +9,9 @@ import type { BackupContext } from './context.ts'
 import type { Pieces } from './pieces.ts'
 import { getPiece } from './pieces.ts'
 
-/** Names have one character for each byte, as those of files do in the cluster. */
+/** A metadata record. `name` is Latin-1, one character per byte. */
 export type Saved = { readonly name: string; readonly value: Uint8Array }
-/** A piece with the records from `from` on, which is the first one's name. */
+/** A piece of a listing. `from` is the name of its first record. */
 export type ListedPiece = { readonly from: string; readonly id: string }
 export type Listing = readonly ListedPiece[]
 
@@ -26,13 +26,13 @@ const PAIRS: MessageCodec<{ readonly pairs: readonly Pair[] }> = message<{ reado
   { pairs: repeatedField(1, PAIR) },
 )
 
-/** A piece ends behind one key of so many, but not before it has some size, and always at the largest. */
+/** On average one key in `ONE_OF` is a piece boundary, within these size limits. */
 const ONE_OF = 64
 const LEAST_BYTES = 65_536
 const MOST_BYTES = 4_194_304
 
 export interface ListingWriter {
-  /** Takes the next record. Wait for it before the one that follows. */
+  /** Appends a record. Await each call before the next. */
   add(record: Saved): Promise<void>
   finish(): Promise<Listing>
 }
@@ -64,13 +64,10 @@ export function writeListing({ world }: Pick<BackupContext, 'world'>, pieces: Pi
   }
 }
 
-/**
- * Hears of a piece that is not whole, and of the names that it had. Without it such a piece ends the reading
- * with `backup-damaged`.
- */
+/** Called with a damaged piece's key range. Without this callback, reading rejects with `backup-damaged`. */
 export type OnDamage = (names: string, reason: string) => void
 
-/** Reads the records whose names begin with a text, in their order. */
+/** Yields the records under a prefix, in order. */
 export async function* readListing(
   context: BackupContext,
   listing: Listing,
@@ -80,7 +77,7 @@ export async function* readListing(
   const isBefore = (name: string): boolean => name < prefix && !name.startsWith(prefix)
   for (const [at, { from, id }] of listing.entries()) {
     const next = listing[at + 1]
-    // The next piece begins before the prefix or with it, so nothing of it is in this one.
+    // Skip this piece if the next one also starts before the prefix.
     if (next !== undefined && isBefore(next.from)) continue
     if (!isBefore(from) && !from.startsWith(prefix)) return
     const bytes = await getPiece(context, id).catch((error: unknown) => {

@@ -1,4 +1,4 @@
-/** Only one command at a time works on a target, also if a machine sleeps in the middle. */
+/** Tests mutual exclusion on a backup target, including suspended machines. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Simulation } from '../../lab/index.ts'
@@ -9,7 +9,7 @@ import { takeLock } from './lock.ts'
 
 const SLEEP: CallerLife['pausedMs'] = [2_000, 600_000]
 
-/** The monotonic clock of the machine stands still while it sleeps. */
+/** A machine whose monotonic clock stops during suspend. */
 function machine(simulation: Simulation, store: BackupStore, name: string, life: CallerLife): BackupContext {
   const { world } = simulation.process(name)
   const [from, to] = life.pausedMs
@@ -22,7 +22,7 @@ function machine(simulation: Simulation, store: BackupStore, name: string, life:
   return { world: own, target: store.target(own, life, () => 1) }
 }
 
-test('a command whose machine has slept learns that another one has taken over, before it removes anything', async () => {
+test('a suspended command detects that it lost the lock before it deletes anything', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   await simulation.runAsync(async () => {
     const store = new BackupStore(simulation)

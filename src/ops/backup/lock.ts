@@ -1,8 +1,8 @@
 /**
- * Lets one command at a time write backups to a target, or forget some. Otherwise one could remove content on which the other counts.
+ * An exclusive lock on a backup target, so that a prune cannot delete content that a running backup relies on.
  *
- * Locks are numbered, and the highest number counts. To take the lock is to make the next number, which only one can do. So whoever was paused
- * for long can never take its lock back, and finds the higher number.
+ * Locks are numbered like fencing tokens, and the highest wins. Acquiring means creating the next number atomically, so
+ * a holder that was paused sees the higher number and cannot resume.
  */
 import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
@@ -14,13 +14,13 @@ import type { Target } from './target.ts'
 
 const LOCKS = 'lock/'
 const RENEW_MS = 15_000
-/** Whoever could not renew its lock for so long acts no more. */
+/** A holder that has not renewed its lock for this long stops working. */
 const VALID_MS = 60_000
-/** A lock that stays as it is for so long is taken over. By then every request of its holder has ended as well. */
+/** A lock that stays unchanged this long is taken over. By then all of its holder's requests have timed out. */
 export const ABANDONED_MS = 180_000
-/** A lock of yesterday need not be watched, however wrong the clocks of two machines are. */
+/** A lock last renewed this long ago is taken over without waiting. The margin covers clock skew. */
 const OLD_MS = 7_200_000
-/** A look at the lock serves for so long. */
+/** How long a successful lock check is cached. */
 const FRESH_MS = 5_000
 
 type Record = {
@@ -33,17 +33,20 @@ type Record = {
 }
 
 export interface TargetLock {
-  /** The name of the lock in the target, and a random text that its content includes. */
+  /** The lock's name in the target, and a random id stored in it. */
   readonly name: string
   readonly id: string
-  /** Rejects if the lock is not held any more. Call it before each step that removes something. */
+  /** Rejects if the lock is no longer held. Call it before each deletion. */
   check(): Promise<void>
-  /** The same, but always looks. */
+  /** Like `check`, but never cached. */
   confirm(): Promise<void>
   release(): Promise<void>
 }
 
-/** Rejects with `data-in-use` if another command works on the target. `onWait` is called if it has to find that out. */
+/**
+ * Rejects with `data-in-use` if another command holds the lock. `onWait` is called if it must wait to see whether the
+ * holder is alive.
+ */
 export async function takeLock(
   { world, target }: BackupContext,
   owner: string,
@@ -68,9 +71,9 @@ export async function takeLock(
   const before = await newest()
   if (before > 0) await waitForEnd({ world, target }, nameOf(before), onWait)
   const number = before + 1
-  // Nobody needs the earlier ones, and the highest number stays. They go first, so that a full disk has room for the lock of a prune.
+  // Delete all but the highest lock first, so that a full disk has space for a prune's lock.
   for (const name of await locksIn(target)) if (name < nameOf(before)) await target.delete(name)
-  // A command that was paused since it listed the locks can create a number that others have passed and deleted.
+  // List again: after a pause, this command may have recreated a number that others have passed and deleted.
   if (!(await write(number, false, 'new')) || (await newest()) !== number) throw inUse('another command has just begun')
 
   let sinceRenewal = stopwatch(world)
@@ -112,17 +115,17 @@ export async function takeLock(
   }
 }
 
-/** Frees the space of the temporary files that killed commands have left. Call it under the lock. */
+/** Deletes temporary files left by killed commands. Call this under the lock. */
 export async function removeUnfinished({ target }: BackupContext): Promise<void> {
   await target.removeUnfinished?.((name) => isContentName(name) || isMomentPath(name))
 }
 
-/** Leaves out files that other programs put into each directory that they show. */
+/** Lists the locks, ignoring foreign files such as `.DS_Store`. */
 async function locksIn(target: Target): Promise<readonly string[]> {
   return (await target.list(LOCKS)).map(({ name }) => name).filter((name) => /^\d{9}$/.test(name.slice(LOCKS.length)))
 }
 
-/** Resolves once the lock is free, or was abandoned. */
+/** Resolves once the lock is released or abandoned. Rejects if its holder renews it. */
 async function waitForEnd({ world, target }: BackupContext, name: string, onWait: () => void): Promise<void> {
   const { clock } = world
   const read = async (): Promise<string> => text((await target.get(name)) ?? new Uint8Array())
@@ -141,7 +144,7 @@ async function waitForEnd({ world, target }: BackupContext, name: string, onWait
   }
 }
 
-/** Half a record is as good as none: whoever wrote it has ended. */
+/** A torn lock record counts as no lock: its writer has crashed. */
 function recordIn(json: string): Record | undefined {
   try {
     return (JSON.parse(json) as Record | null) ?? undefined

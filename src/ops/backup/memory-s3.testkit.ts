@@ -1,4 +1,4 @@
-/** A bucket in memory that answers as S3 servers do, with the faults and habits that some of them have. */
+/** An in-memory S3 server, with the faults and quirks of real ones. */
 import { concatBytes, EMPTY, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { percentDecoded, percentEncoded } from '../../objects/s3/index.ts'
 import { xmlOf } from '../../objects/s3/xml.ts'
@@ -10,9 +10,9 @@ export type Habits = {
   /** What the server does with `If-None-Match: *`. */
   readonly conditions?: 'known' | 'ignored' | 'refused'
   readonly pageSize?: number
-  /** Answers before it looks at a request, if this returns something. */
+  /** A fault hook: if it returns a response, the request is not processed. */
   readonly before?: (request: S3Request, count: number) => S3Answer | undefined
-  /** Loses the answer to a request that took effect. */
+  /** Whether to drop the response after the request has taken effect. */
   readonly losesAnswer?: (request: S3Request, count: number) => boolean
   readonly sleep?: () => Promise<void>
 }

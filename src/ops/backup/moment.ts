@@ -1,4 +1,4 @@
-/** What a backup says of one moment. It is written last, so a moment never names what is missing. */
+/** The manifest of a backup snapshot. It is written last, so it never references missing data. */
 import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { isoDate } from '../../objects/s3/index.ts'
 import { isSpaceName } from '../../protocol/wire/index.ts'
@@ -12,19 +12,19 @@ const SUFFIX = '.json'
 
 export type SavedSpace = {
   readonly name: string
-  /** The pieces of a file as `skein backup` writes it. */
+  /** The ids of the pieces that make up the space's backup file. */
   readonly pieces: readonly string[]
   readonly sizeBytes: number
   readonly revision: number
 }
 
 export type SavedFiles = {
-  /** How many files there were at the end, and their bytes. */
+  /** The number and total size of objects at the end of the backup. */
   readonly count: number
   readonly bytes: number
-  /** The files at the end of the backup. The second listing is from its beginning, if files have changed meanwhile. */
+  /** The object listing from the end of the backup, then the one from its start if they differ. */
   readonly listings: readonly Listing[]
-  /** The users of the cluster by the numbers that rights and access keys name. */
+  /** User names, by the numbers used in grants and access keys. */
   readonly users: Readonly<Record<string, string>>
   /** Absent in backups of versions before 0.5.0, which did not save lifecycle rules. */
   readonly withRules?: true
@@ -32,31 +32,31 @@ export type SavedFiles = {
 
 export type Moment = {
   readonly format: number
-  /** Counts the backups of a target, because clocks can be wrong. Absent in backups of versions before 0.5.0. */
+  /** Orders a target's snapshots without relying on clocks. Absent in backups from before 0.5.0. */
   readonly sequence?: number
   /** The id of the cluster in hexadecimal. */
   readonly cluster: string
   /** The person or machine that made the backup. */
   readonly owner: string
-  /** The time at which the names of all files had been read once. Each file that was there then is in the backup. */
+  /** When the first object listing completed. Every object that existed then is in the snapshot. */
   readonly beganMs: number
   readonly endedMs: number
   readonly spaces: readonly SavedSpace[]
-  /** Left out if the files were not saved. */
+  /** Absent if objects were not backed up. */
   readonly files?: SavedFiles
 }
 
-/** Names a moment by its time in UTC, as in `2026-12-22T05-04-51`. */
+/** Names a snapshot by its UTC time, as in `2026-12-22T05-04-51`. */
 export const momentName = (ms: number): string => isoDate(ms).slice(0, 19).replaceAll(':', '-')
 
-/** Matches moments alone: systems leave files of their own in directories, such as `.DS_Store`. */
+/** Matches only manifests, not stray files such as `.DS_Store`. */
 const NAMED = /^moments\/(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d)\.json$/
 
 export const isMomentPath = (path: string): boolean => NAMED.test(path)
 
 const pathOf = (name: string): string => `${MOMENTS}${name}${SUFFIX}`
 
-/** Returns the name that the moment got. */
+/** Writes the manifest, and resolves with the snapshot's name. */
 export async function writeMoment({ target }: BackupContext, moment: Omit<Moment, 'format'>): Promise<string> {
   const bytes = utf8(JSON.stringify({ format: FORMAT, ...moment }))
   // Two backups can begin in the same second.
@@ -68,16 +68,16 @@ export async function writeMoment({ target }: BackupContext, moment: Omit<Moment
 
 export const deleteMoment = ({ target }: BackupContext, name: string): Promise<void> => target.delete(pathOf(name))
 
-/** A backup, or why its manifest cannot be read. */
+/** A snapshot's manifest, or why it cannot be read. */
 export type ListedMoment =
   | { readonly name: string; readonly moment: Moment; readonly problem?: undefined }
   | { readonly name: string; readonly moment?: undefined; readonly problem: SkeinError }
 
 const READS_AT_ONCE = 8
 
-/** Reads all backups in the order in which they were made. Those without a sequence number come first, by name. */
+/** Reads all manifests in creation order. Those without a sequence number come first, by name. */
 export async function readMoments(context: BackupContext): Promise<readonly ListedMoment[]> {
-  // A crash can leave an empty one, which is no moment yet.
+  // A crash can leave an empty manifest, which does not count as a snapshot.
   const stored = (await context.target.list(MOMENTS)).filter(({ sizeBytes }) => sizeBytes > 0)
   const names = stored.flatMap(({ name }) => NAMED.exec(name)?.[1] ?? [])
   const found: ListedMoment[] = []
@@ -87,24 +87,24 @@ export async function readMoments(context: BackupContext): Promise<readonly List
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       if (error.code === 'backup-damaged' || error.code === 'data-newer') found.push({ name, problem: error })
-      // A prune may have deleted it since the listing.
+      // A concurrent prune may have deleted the manifest since the listing.
       else if (error.code !== 'not-found') throw error
     }
   })
   const byName = found.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const ordered = byName.filter(({ moment }) => moment !== undefined)
   ordered.sort((a, b) => (a.moment?.sequence ?? 0) - (b.moment?.sequence ?? 0))
-  // Only the name says where an unreadable one belongs.
+  // An unreadable manifest has no sequence number, so place it by name.
   for (const one of byName)
     if (one.moment === undefined) ordered.splice(ordered.findLastIndex(({ name }) => name < one.name) + 1, 0, one)
   return ordered
 }
 
-/** The names of all moments, the oldest first. */
+/** The names of all snapshots, oldest first. */
 export const listMoments = async (context: BackupContext): Promise<readonly string[]> =>
   (await readMoments(context)).map(({ name }) => name)
 
-/** Call it under the lock. */
+/** Returns the next snapshot's sequence number. Call this under the lock. */
 export const nextSequence = async (context: BackupContext): Promise<number> =>
   (await readMoments(context)).reduce((highest, { moment }) => Math.max(highest, moment?.sequence ?? 0), 0) + 1
 
@@ -130,7 +130,7 @@ export async function readMoment({ target }: BackupContext, name: string): Promi
 
 const isPieceId = (id: string): boolean => /^[0-9a-f]{64}$/.test(id)
 
-/** A flipped bit often leaves valid JSON. This throws if a list is missing. */
+/** Validates a manifest, because a bit flip often leaves valid JSON. Throws if an array is missing. */
 function isWellFormed({ sequence = 0, beganMs, spaces, files }: Moment): boolean {
   return (
     Number.isSafeInteger(sequence) &&

@@ -1,4 +1,4 @@
-/** Decides whether access keys may come back from a backup: keys that were revoked since then would open files again. */
+/** Decides whether access keys may be restored: that would reactivate keys revoked since the backup. */
 import type { Client } from '../../client/index.ts'
 import { ACCESS_KEYS } from './content.ts'
 import type { BackupContext } from './context.ts'
@@ -6,8 +6,8 @@ import { readListing } from './listing.ts'
 import type { SavedFiles } from './moment.ts'
 
 /**
- * Resolves with true if nobody has used the cluster for files yet. An interrupted restore leaves some keys of the backup there, but no bucket
- * that can be used, because buckets open after the last key is back.
+ * Resolves with true if the cluster's object storage is unused. An interrupted restore also qualifies: it leaves some
+ * of the backup's keys but no visible bucket, because buckets open after the last key.
  */
 export async function takesAccessKeys(
   context: BackupContext,
@@ -17,7 +17,7 @@ export async function takesAccessKeys(
   if ((await buckets.list()).length > 0) return false
   const own = new Set((await accessKeys.list()).map(({ id }) => id))
   if (own.size === 0) return true
-  // What is damaged is told by the restore itself.
+  // Ignore damage here: the restore itself reports it.
   for await (const { name } of readListing(context, listings[0] ?? [], ACCESS_KEYS, () => {}))
     own.delete(name.slice(ACCESS_KEYS.length))
   return own.size === 0

@@ -1,4 +1,4 @@
-/** A target belongs to one cluster. The commands of another one would remove what this one needs. */
+/** Binds a backup target to one cluster, because another cluster's prune would delete this one's backups. */
 import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { BackupContext } from './context.ts'
 import { listMoments } from './moment.ts'
@@ -10,7 +10,7 @@ export async function claimTarget({ target }: Pick<BackupContext, 'target'>, clu
   if (await target.put(NAME, own, 'new')) return
   const found = text((await target.get(NAME)) ?? own).trim()
   if (found === cluster) return
-  // A crash has left it empty (`cli/backup/directory-target.ts`).
+  // A crash left the file empty (`cli/backup/directory-target.ts`).
   if (found === '') return void (await target.put(NAME, own))
   const hint = 'Give each cluster a directory or a prefix of its own.'
   throw new SkeinError({
@@ -19,7 +19,7 @@ export async function claimTarget({ target }: Pick<BackupContext, 'target'>, clu
   })
 }
 
-/** Rejects if Skein has never written there. Backups count even if the file with the cluster's id is lost. */
+/** Rejects if Skein has never written to the target. Snapshots suffice, even if the cluster id file is lost. */
 export async function requireTarget(context: BackupContext): Promise<void> {
   if ((await context.target.get(NAME)) !== undefined || (await listMoments(context)).length > 0) return
   throw new SkeinError({

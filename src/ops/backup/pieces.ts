@@ -1,7 +1,4 @@
-/**
- * Stores bytes in pieces that are named by their SHA-256. So what did not change since an earlier backup is
- * there already.
- */
+/** Content-addressed storage: pieces are named by their SHA-256, so unchanged data is deduplicated across backups. */
 import { concatBytes, failure, SkeinError } from '../../platform/base/index.ts'
 import type { BackupContext } from './context.ts'
 import { digestOf } from './context.ts'
@@ -18,7 +15,7 @@ export interface Pieces {
   readonly sentBytes: number
 }
 
-/** Knows which pieces are there, so it must be made under the lock. */
+/** Lists the existing pieces, so call this under the lock. */
 export async function openPieces(context: BackupContext): Promise<Pieces> {
   const { world } = context
   const inventory = await takeInventory(context, PIECES)
@@ -46,7 +43,7 @@ export async function getPiece({ world, target }: BackupContext, id: string): Pr
   throw new SkeinError({ ...failure('backup-damaged', `the backup is not whole: ${pieceName(id)} ${why}`), hint })
 }
 
-/** Joins small arrays and divides large ones, so that all but the last have the same length. */
+/** Regroups a byte stream into pieces of `pieceBytes`. The last may be shorter. */
 export async function* inPieces(
   parts: AsyncIterable<Uint8Array>,
   pieceBytes: number = PIECE_BYTES,

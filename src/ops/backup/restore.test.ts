@@ -1,4 +1,4 @@
-/** What a restore does with lifecycle rules, with names that the backup lacks, and with concurrent writes. */
+/** Tests restores with lifecycle rules, missing names and concurrent writes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { text, utf8 } from '../../platform/base/index.ts'
@@ -104,7 +104,7 @@ test('an object that is written while it is being restored stays, with or withou
           '/photos?versioning',
           utf8('<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'),
         )
-      // The restore has found the key free by now, and has not committed yet.
+      // At this point the restore has seen that the key is free, but has not committed.
       const racing: SavingCalls = {
         ...calls,
         async writeBlob(blob, content) {

@@ -1,6 +1,6 @@
 /**
- * Brings files back into a running cluster: those of one name, of a prefix, of a bucket, or all. Each comes back with the head that it had, so
- * its date, its ETag and its header fields are those of before. A file that cannot be read whole is left out and told, and ends nothing.
+ * Restores one object, a prefix, a bucket or everything into a running cluster. Objects keep their date, ETag and
+ * headers. A damaged object is skipped and reported, and the restore continues.
  */
 import { EMPTY, failure, fromLatin1, latin1, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { SavingCalls } from '../../client/index.ts'
@@ -22,38 +22,38 @@ import { readListing } from './listing.ts'
 import type { SavedFiles } from './moment.ts'
 
 export type RestoreWish = {
-  /** What the names begin with, as `BUCKET/KEY` with one character for each byte. Empty for everything. */
+  /** The `BUCKET/KEY` prefix to restore, in Latin-1. Empty for everything. */
   readonly start: string
-  /** Only the file with exactly this name. */
+  /** Treat `start` as an exact object name. */
   readonly isOne?: boolean
-  /** Replaces files that exist. */
+  /** Overwrite existing objects. */
   readonly replaces?: boolean
-  /** Another bucket that gets the files. It must exist. */
+  /** Restore into this existing bucket instead. */
   readonly to?: string
-  /** Access keys come back as well. */
+  /** Also restore access keys. */
   readonly withKeys?: boolean
 }
 
 export type RestoreReport = {
   readonly files: number
   readonly bytes: number
-  /** Files that exist already, and were kept as they are. */
+  /** Objects that already existed and were left unchanged. */
   readonly kept: readonly string[]
-  /** Files that lack old versions now. Their bucket keeps none, or has others in their place. */
+  /** Objects whose noncurrent versions were skipped: the bucket is unversioned, or has conflicting versions. */
   readonly lackOldVersions: readonly string[]
-  /** Files that the backup does not have whole, each with the reason. */
+  /** Objects that are damaged in the backup, with the reason. */
   readonly damaged: readonly { readonly name: string; readonly reason: string }[]
   readonly buckets: readonly string[]
-  /** Buckets that an interrupted restore has left closed. Only a restore of the whole bucket opens them. */
+  /** Buckets still hidden after an interrupted restore. Only restoring the whole bucket opens them. */
   readonly staysClosed: readonly string[]
-  /** Users with rights who do not exist in this cluster. */
+  /** Users with grants in the backup who do not exist in this cluster. */
   readonly missingUsers: readonly string[]
   readonly accessKeys: readonly string[]
   /** Buckets that did not get the lifecycle rules of the backup: they existed, or the server is older than 0.5.0. */
   readonly withoutRules: readonly string[]
   /** Restored objects that lifecycle rules will delete. */
   readonly expiring: readonly Expiring[]
-  /** The one object that was asked for had a delete marker as its current version. */
+  /** Whether the single requested object had a delete marker as its current version. */
   readonly wasDeleted: boolean
 }
 
@@ -69,14 +69,14 @@ export async function restoreFiles(
 ): Promise<RestoreReport> {
   const [listing = []] = saved.listings
   const missingUsers = new Set<string>()
-  /** Why each damaged piece of names is left out. Several readers meet it. */
+  /** Damaged listing pieces by key range, deduplicated because several readers hit each. */
   const lost = new Map<string, string>()
   const onDamage = (names: string, reason: string): void => void lost.set(names, reason)
   const [wanted = ''] = wish.start.split('/', 1)
   await requireInBackup(context, saved, wish)
   const buckets: string[] = []
   const withoutRules: string[] = []
-  /** Nobody can use these before they are whole. */
+  /** Buckets that stay hidden until all their objects are restored. */
   const closed: string[] = []
   const staysClosed: string[] = []
   const coversBuckets = wish.isOne !== true && (wish.start === '' || wish.start === `${wanted}/`)
@@ -131,7 +131,7 @@ export async function restoreFiles(
           yield file
         }
     }
-    // The first version that comes back is the current one. It must be the newest, also if its content takes longer than that of older ones.
+    // Restore an object's versions sequentially, newest first: the first one restored becomes current.
     const bringBack = inTurns<SavedFile>(async (file) => {
       try {
         const done = await restoreFile(context, hold, file, wish)
@@ -147,7 +147,7 @@ export async function restoreFiles(
           if (firstMs > 0) addExpiring(expiring, { bucket, rule, isOld: file.isOld, firstKey, firstMs })
         }
       } catch (error) {
-        // The record of a bucket can be in a damaged piece. Then the other buckets come back all the same.
+        // A bucket's record may be in a damaged piece. Skip its objects, and restore the other buckets.
         const isLeftOut = (code: string): boolean =>
           code === 'backup-damaged' || (code === 'not-found' && wish.to === undefined && lost.size > 0)
         if (!(error instanceof SkeinError) || !isLeftOut(error.code)) throw error
@@ -169,7 +169,7 @@ async function requireInBackup(
   { start, isOne }: RestoreWish,
 ): Promise<void> {
   if (start === '') return
-  // A damaged piece may hold the name. The restore then reports that damage.
+  // The name may be in a damaged piece. Let the restore proceed and report that damage.
   let isDamaged = false
   const onDamage = (): void => void (isDamaged = true)
   const [bucket = ''] = start.split('/', 1)
@@ -210,7 +210,7 @@ async function rightsTo(
   for await (const { name } of readListing(context, listing, prefix, onDamage)) {
     const [right, number = ''] = name.slice(prefix.length).split('/')
     const user = users[number]
-    // Rights of users who were deleted mean nothing.
+    // Ignore the grants of deleted users.
     if (user !== undefined && (right === 'read' || right === 'write')) rights[right].add(user)
   }
   const writers = Array.from(rights.write)
@@ -244,7 +244,7 @@ async function restoreFile(context: BackupContext, hold: Hold, saved: SavedFile,
     const response = await calls.restoreFile({ ...request, content: content.value, blobs: EMPTY })
     return { ...response, bytes: content.value.length }
   }
-  // The content of a file that is there already would be sent in vain, for example after an interruption.
+  // Do a dry run first, to avoid uploading an object that already exists, as after an interrupted restore.
   if (saved.isOld || !request.replaces) {
     const wanted = await calls.restoreFile({ ...request, content: EMPTY, blobs: EMPTY, asks: true })
     if (!wanted.isNew) return { isNew: false, isLeftOut: wanted.isLeftOut === true, bytes: 0 }
@@ -261,10 +261,10 @@ async function restoreFile(context: BackupContext, hold: Hold, saved: SavedFile,
   return { ...response, bytes: blobs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) }
 }
 
-/** What a call sends at once. Requests of servers have at most 2 MiB. */
+/** The size of each streamed message. Servers accept at most 2 MiB. */
 const MESSAGE_BYTES = 262_144
 
-/** Writes the content of a blob as a new one. If a server fails meanwhile, another one gets it from the beginning. */
+/** Uploads a saved blob as a new one, restarting from the beginning after a transient failure. */
 async function restoreBlob(context: BackupContext, hold: Hold, file: string, blob: StoredBlob): Promise<StoredBlob> {
   const content = async function* (): AsyncGenerator<Uint8Array> {
     for (const chunk of chunksOf(blob)) {
@@ -286,6 +286,6 @@ async function restoreBlob(context: BackupContext, hold: Hold, file: string, blo
 }
 const PAUSE_MS = 500
 
-/** Names as they are stored have one character for each byte. */
+/** Converts a name to its stored form: UTF-8 bytes as Latin-1 characters. */
 export const storedName = (name: string): string => latin1(utf8(name))
 const shownName = (stored: string): string => text(fromLatin1(stored))

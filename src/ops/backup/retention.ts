@@ -1,4 +1,4 @@
-/** Decides which backups a prune may delete. All lists are in the order in which the backups were made. */
+/** The retention policy: which snapshots a prune may delete. All lists are in creation order. */
 import { chunksOf } from './chunks.ts'
 import { blobsIn } from './content.ts'
 import type { BackupContext } from './context.ts'
@@ -8,12 +8,12 @@ import type { ListedMoment, Moment } from './moment.ts'
 import { momentName } from './moment.ts'
 import { getPiece } from './pieces.ts'
 
-/** A backup that is dated further ahead than this was made by a wrong clock. */
+/** A snapshot dated further in the future than this was made with a wrong clock. */
 const MAX_CLOCK_SKEW_MS = 86_400_000
 
 /**
- * Returns the backups that are older than `beforeMs`. Dates count only as far as the order confirms them: whatever
- * follows a recent backup is recent, and a backup dated in the future is as old as the one that follows it.
+ * Returns the snapshots older than `beforeMs`. Creation order overrides dates: any snapshot after a recent one is
+ * recent, and one dated in the future is as old as its successor.
  */
 export function expired(all: readonly ListedMoment[], beforeMs: number, nowMs: number): readonly ListedMoment[] {
   const isBefore = ({ name, moment }: ListedMoment, ms: number): boolean =>
@@ -23,13 +23,15 @@ export function expired(all: readonly ListedMoment[], beforeMs: number, nowMs: n
   return earlier.slice(0, earlier.findLastIndex((one) => isBefore(one, beforeMs)) + 1)
 }
 
-/** Names what cannot be restored from a backup: spaces, chunks, and the listing of its objects. */
+/** Returns what cannot be restored from a snapshot: spaces, chunks, or its object listing. */
 export type FindDamage = (moment: Moment) => Promise<ReadonlySet<string>>
 
 const LISTING = 'listing'
 const spaceDamage = (name: string): string => `space ${name}`
 
-/** Pieces are read. Chunks are far more data, so their sizes and the records of the last check stand in for them. */
+/**
+ * Pieces are read and verified. Chunks are too much data, so they are assessed by size and the last check's records.
+ */
 export function damageFinder(context: BackupContext, chunks: Inventory): FindDamage {
   const verified = new Map<string, boolean>()
   const areIntact = async (ids: readonly string[]): Promise<boolean> => {
@@ -61,9 +63,9 @@ const succeeds = (read: Promise<unknown>): Promise<boolean> =>
   )
 
 /**
- * Returns the backups that no newer one supersedes. A backup supersedes an older one if it has no damage that the older
- * one is free of, and has objects if that has. So the newest always stays, and so does the newest intact one, while a
- * chunk that all backups lack does not stop pruning.
+ * Returns the snapshots that no newer one supersedes. A snapshot supersedes an older one if its damage is a subset of
+ * the older one's, and it includes objects if the older one does. So the newest and the newest intact snapshot always
+ * stay, and a chunk missing from all of them does not block pruning.
  */
 export async function irreplaceable(
   all: readonly ListedMoment[],
@@ -87,7 +89,7 @@ export async function irreplaceable(
   return names
 }
 
-/** Whether a backup may be deleted by name. A damaged one may, as long as another one can be restored in its place. */
+/** Whether a snapshot may be deleted by name. A damaged one may, if another can be restored instead. */
 export async function mayDelete(
   all: readonly ListedMoment[],
   { name, moment }: ListedMoment,

@@ -14,7 +14,7 @@ export type S3Answer = {
 
 type Problem = { readonly code: string; readonly message: string; readonly region: string }
 
-/** `code` is empty if the response is no S3 error, as with the error page of a proxy. */
+/** Parses an S3 error response. `code` is empty for other bodies, such as a proxy's error page. */
 export function problemIn({ status, body, fields }: S3Answer): Problem {
   const read = readXml(body)
   const found = (name: string): string =>
@@ -38,7 +38,7 @@ const TRANSIENT: ReadonlySet<string> = new Set([
 const BAD_CREDENTIALS: ReadonlySet<string> = new Set(['ExpiredToken', 'InvalidToken', 'TokenRefreshRequired'])
 const FULL = /Quota|StorageFull|InsufficientStorage|NotEnoughSpace/
 
-/** 409 answers one of two concurrent conditional writes. A full disk does not get empty within seconds. */
+/** 409 means a conflict between conditional writes. 507 is not retried: a full disk does not clear within seconds. */
 export function isRetryable(answer: S3Answer): boolean {
   const { status } = answer
   if (status < 400 || status === 404) return false
@@ -46,7 +46,7 @@ export function isRetryable(answer: S3Answer): boolean {
   return status === 408 || status === 409 || status === 429 || TRANSIENT.has(problemIn(answer).code)
 }
 
-/** A proxy without a backend answers 404 too, with a page of its own. That must not pass for a missing lock or chunk. */
+/** Distinguishes `NoSuchKey` from a proxy's own 404 page, which must not be mistaken for a missing lock or chunk. */
 export const isNoSuchKey = (answer: S3Answer): boolean =>
   answer.status === 404 && (answer.body.length === 0 || problemIn(answer).code === 'NoSuchKey')
 
@@ -55,7 +55,7 @@ export const rejectsConditions = (answer: S3Answer): boolean =>
   answer.status === 501 ||
   (answer.status === 400 && !isRetryable(answer) && !BAD_CREDENTIALS.has(problemIn(answer).code))
 
-/** Says what the operator can do about a response that is no success. */
+/** Converts an S3 error response into a `SkeinError` with a hint for the operator. */
 export function refusal(
   { bucket, host }: { readonly bucket: string; readonly host: string },
   answer: S3Answer,

@@ -1,4 +1,4 @@
-/** A bucket is as good a place for backups as a directory, whatever the habits of its server. */
+/** Tests the S3 backup backend against servers with various quirks. */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
@@ -45,7 +45,7 @@ const ONE = utf8('one')
 const TWO = utf8('two')
 
 test(
-  'what is stored is read, listed and deleted, with every character in the names, and page by page',
+  'put, get, paginated list and delete work with any character in names',
   withBucket({ pageSize: 7 }, async ({ s3, open }) => {
     const target = open('größe 1+2 %41&<a>/')
     const names = Array.from({ length: 40 }, (_, at) => `chunks/${at} ü+%2F?#${String.fromCodePoint(33 + at)}`)
@@ -80,7 +80,7 @@ for (const conditions of ['known', 'ignored', 'refused'] as const)
   })
 
 test(
-  'a busy server is asked again, and a lost answer does not make a command refuse what it has stored itself',
+  'throttled requests are retried, and create-if-absent recognizes its own write after a lost response',
   withBucket({}, async ({ s3, open }) => {
     const target = open()
     s3.habits = { before: (_, count) => (count % 3 === 0 ? undefined : errorOf(503, 'SlowDown')) }
@@ -93,7 +93,7 @@ test(
 )
 
 test(
-  'a server that knows conditions counts as one, although it was busy or an answer was lost when that was tried',
+  'the conditional write probe survives throttling and lost responses',
   withBucket({}, async ({ s3, open, isWeak }) => {
     const isTried = ({ path, fields }: S3Request): boolean =>
       path.endsWith('/skein-probe') && fields.has('if-none-match')
@@ -103,7 +103,7 @@ test(
     ]
     for (const [at, habit] of habits.entries()) {
       s3.habits = habit
-      // One of the two runs begins with an even number.
+      // One of the two runs starts on an even request count.
       for (const run of ['a', 'b']) {
         assert.equal(await open().put(`${at}${run}`, ONE, 'new'), true)
         if (run === 'a') await open().get('a')
@@ -115,7 +115,7 @@ test(
 )
 
 test(
-  'what a server refuses is told with what to do about it, and once',
+  'a permanent error is reported with a hint, without retries',
   withBucket({}, async ({ s3, open }) => {
     const refusals = [
       [errorOf(403, 'InvalidAccessKeyId', 'no such key'), 'permission-denied', /refuses the access key: no such key/],
@@ -139,7 +139,7 @@ test(
 )
 
 test(
-  'a list that ends too early is never taken for the whole',
+  'a truncated listing is never mistaken for a complete one',
   withBucket({}, async ({ s3, open }) => {
     const page = '<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>'
     s3.habits = { before: () => ({ status: 200, body: utf8(page) }) }
@@ -150,7 +150,7 @@ test(
 )
 
 test(
-  'nothing is deleted or claimed later than a minute after it was asked for',
+  'no delete or create-if-absent takes effect more than a minute after the call',
   withBucket({}, async ({ simulation, s3, open }) => {
     const target = open()
     await target.put('a', ONE)

@@ -1,8 +1,7 @@
 /**
- * Keeps backups in a bucket of any S3 server. It uses four requests that all of them know: GetObject, PutObject,
- * ListObjectsV2 and DeleteObject.
+ * A backup backend for any S3-compatible server, using only GetObject, PutObject, ListObjectsV2 and DeleteObject.
  *
- * "Only if it is new" is the condition `If-None-Match: *`. Some servers ignore or refuse it (`untaken.ts`).
+ * Create-if-absent uses `If-None-Match: *`, with a fallback for servers that ignore or reject it (`untaken.ts`).
  * Source: AWS, "Amazon S3 API Reference".
  */
 import { EMPTY, equalBytes, failure, SkeinError, toBase64, utf8 } from '../../platform/base/index.ts'
@@ -33,31 +32,33 @@ export type S3Request = {
 
 export type S3Bucket = {
   readonly world: Pick<World, 'clock' | 'checksum' | 'hasher' | 'random'>
-  /** Sends a request once. Rejects with `unreachable` or `connection-lost` if no whole answer comes. */
+  /**
+   * Sends a request without retries. Rejects with `unreachable` or `connection-lost` if there is no complete response.
+   */
   readonly send: (request: S3Request, signal: AbortSignal) => Promise<S3Answer>
-  /** The host and port, as the requests name them. */
+  /** The value of the `Host` header. */
   readonly host: string
   readonly bucket: string
-  /** What all names begin with: empty, or a text that ends with a slash. */
+  /** The key prefix: empty, or ending with a slash. */
   readonly prefix: string
   readonly signer: Signer
-  /** Called once if the server cannot store something only if it is new. */
+  /** Called once if the server does not support conditional writes. */
   readonly onWeak?: () => void
-  /** Called when a delete has only added a delete marker, because the bucket keeps versions. */
+  /** Called when a delete only added a delete marker, because the bucket is versioned. */
   readonly onDeleteMarker?: (name: string) => void
 }
 
 const ATTEMPTS = 7
-/** A wrong address is told soon. */
+/** Fewer attempts until the server has responded once, so that a wrong address fails fast. */
 const FIRST_ATTEMPTS = 3
 const PAUSE_MS = 250
 const MAX_RETRY_AFTER_MS = 20_000
-/** The command puts something under this name to find out whether the server knows conditions. */
+/** The object used to probe whether the server supports conditional writes. */
 const PROBE = 'skein-probe'
 const ONLY_NEW: ReadonlyMap<string, string> = new Map([['if-none-match', '*']])
 
 type RequestDraft = Pick<S3Request, 'method' | 'path'> & Partial<S3Request>
-/** `isRepeated`: an earlier attempt may have taken effect, although no answer came. */
+/** `isRepeated`: the request was retried, so an earlier attempt may have taken effect. */
 type Answered = S3Answer & { readonly isRepeated: boolean }
 
 export function openBucket(given: S3Bucket): Place {
@@ -76,18 +77,18 @@ export function openBucket(given: S3Bucket): Place {
     const answer = await ask({ method: 'PUT', path: pathOf(name), body }, limit)
     if (answer.status !== 200) throw refusal(given, answer)
   }
-  /** Resolves with undefined if the server does not know the condition. */
+  /** Create-if-absent. Resolves with undefined if the server rejects `If-None-Match`. */
   const claim = async (name: string, body: Uint8Array, limit: Limit): Promise<boolean | undefined> => {
     const answer = await ask({ method: 'PUT', path: pathOf(name), body, fields: ONLY_NEW }, limit)
     if (answer.status === 200) return true
     if (rejectsConditions(answer)) return undefined
     if (answer.status !== 412) throw refusal(given, answer)
-    // It may be there because of an earlier attempt whose answer was lost.
+    // The object may exist because of an earlier attempt whose response was lost.
     return answer.isRepeated && equalBytes((await get(name, limit)) ?? EMPTY, body)
   }
   /**
-   * A server that ignores the condition stores the probe a second time. The second one has other bytes, because `claim` looks at them if an
-   * answer was lost. They are drawn, because another command may store its probe at the same time.
+   * Probes for conditional writes: a server that ignores the condition accepts a second put. The bytes are random,
+   * because `claim` compares them after a retry, and other commands may probe concurrently.
    */
   const knowsConditions = async (limit: Limit): Promise<boolean> => {
     const probe = (): Promise<boolean | undefined> => claim(PROBE, world.random.bytes(16), limit)
@@ -153,22 +154,22 @@ export function openBucket(given: S3Bucket): Place {
   }
 }
 
-/** Returns a function that signs and sends a request, and retries it with exponential backoff, but never too late. */
+/** Returns a function that signs and sends a request, retrying with exponential backoff until the deadline. */
 function retrying({ world, send, host, signer }: S3Bucket): (asked: RequestDraft, limit: Limit) => Promise<Answered> {
   let attempts = FIRST_ATTEMPTS
-  /** How far the server's clock is ahead, once it has rejected a signature for that reason. */
+  /** The server's clock offset, learned from a `RequestTimeTooSkewed` response. */
   let skewMs = 0
   return async ({ method, path, body = EMPTY, fields = [] }, limit) => {
     const payload = digestOf(world, body)
     const toSign = new Map([['host', host], ...fields])
-    // A bucket with Object Lock requires it. Unlike the newer checksums, every server knows it.
+    // Object Lock buckets require `Content-MD5`, and unlike the newer checksums every server supports it.
     if (method === 'PUT') toSign.set('content-md5', md5Of(world, body))
     for (let attempt = 1; ; attempt++) {
       limit.check()
       const signed = new Map(
         signedFields({ method, path, fields: toSign }, signer, world.clock.wallMs() + skewMs, payload),
       )
-      // Not signed, because proxies drop or rewrite it.
+      // `Content-Length` is not signed, because proxies drop or rewrite it.
       if (method === 'PUT') signed.set('content-length', String(body.length))
       let pauseMs = PAUSE_MS * 2 ** attempt
       try {

@@ -1,11 +1,10 @@
 /**
- * Saves a cluster: all spaces, and all files if they are wanted.
+ * Backs up a cluster: all spaces and, optionally, all objects.
  *
- * Every space has a log of its own, so there is no moment that is the same for all. Instead, the cluster first promises
- * to keep the content of files that are deleted from now on (a hold). Then the names of all files are read, then the
- * spaces, and then the names once more. So if an application stores a file before the record that names it, the backup
- * has the file of each record: one that was deleted meanwhile is in the first list, and one that was replaced has its
- * newer content.
+ * Each space has its own Raft log, so there is no cluster-wide consistent point. Instead, the backup pins all blobs,
+ * lists the objects, saves the spaces, and lists the objects again. If an application writes an object before the
+ * record that refers to it, the backup therefore has an object for every saved record: a deleted one from the first
+ * listing, an overwritten one with its newer content.
  */
 import type { Failure } from '../../platform/base/index.ts'
 import { failure, latin1, SkeinError, text } from '../../platform/base/index.ts'
@@ -33,27 +32,26 @@ import { claimTarget } from './owner.ts'
 export type Backed = {
   /** The id of the cluster in hexadecimal. */
   readonly cluster: string
-  /** All spaces, by their names. */
   readonly spaces: ReadonlyMap<string, SpaceSource>
-  /** Left out if the files are not to be saved. */
+  /** Omitted if objects are not to be backed up. */
   readonly files?: SavingCalls
-  /** Tells others who is writing to the target. */
+  /** Identifies the lock holder to other commands. */
   readonly owner: string
   readonly onWait?: () => void
-  /** `BUCKET/PREFIX` of a target in S3, with one character for each byte. */
+  /** `BUCKET/PREFIX` of an S3 target, in Latin-1. */
   readonly s3Prefix?: string
 }
 
 export type SaveReport = {
   readonly name: string
   readonly moment: Omit<Moment, 'format'>
-  /** The chunks of large files, and how many of them had to be sent. */
+  /** The number of blob chunks in the snapshot, and how many had to be uploaded. */
   readonly chunks: number
   readonly sentChunks: number
   readonly sentBytes: number
-  /** How many chunks no server could give. The files that need them are not whole in the backup. */
+  /** Chunks that no server could supply. Their objects are incomplete in the snapshot. */
   readonly lostChunks: number
-  /** Why the files were not saved, although they should have been. */
+  /** Why objects were not backed up although requested. */
   readonly lacksFiles?: Failure
   /** The target is a bucket of the cluster that was backed up. */
   readonly isInsideCluster: boolean
@@ -71,7 +69,7 @@ export async function saveCluster(context: BackupContext, backed: Backed): Promi
     const { files } = backed
     let lacksFiles: Failure | undefined
     hold = await (files && holdFiles(context, files))?.catch((error: unknown) => {
-      // The spaces are saved all the same, because this can last for days.
+      // Back up the spaces anyway: an unfinished upgrade can last for days.
       if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
       lacksFiles = error
       return undefined
@@ -111,7 +109,7 @@ export async function saveCluster(context: BackupContext, backed: Backed): Promi
     }
     await lock.confirm()
     const name = await writeMoment(context, moment)
-    // Another command may have taken over just now, and have removed what the moment names.
+    // Recheck the lock: a command that just took it over may have pruned data that the manifest references.
     await lock.confirm().catch(async (error: unknown) => {
       await deleteMoment(context, name)
       throw error
@@ -119,7 +117,7 @@ export async function saveCluster(context: BackupContext, backed: Backed): Promi
     const sentBytes = sent.sentBytes + pieces.sentBytes
     return { name, moment, ...sent, sentBytes, isInsideCluster, ...(lacksFiles !== undefined && { lacksFiles }) }
   } catch (error) {
-    // What is missing now may be missing because another command has taken over.
+    // If the lock was lost, report that instead: it may have caused this error.
     await lock.confirm()
     throw error
   } finally {
@@ -148,10 +146,7 @@ type Names = Pick<SavedFiles, 'count' | 'bytes'> & { readonly listing: Listing }
 
 type Asked = { readonly hold: Hold; readonly servers: () => Promise<readonly string[]> }
 
-/**
- * Saves the records of all files as they are at one moment, which is not before this call. A server that is behind the
- * others has no state of that moment yet, so they are asked in turn.
- */
+/** Saves a listing of all objects at one revision no older than this call. If a replica lags, the others are tried. */
 async function saveNames(context: BackupContext, pieces: Pieces, { hold, servers }: Asked): Promise<Names> {
   const revision = await hold.confirm()
   const first = await namesAt(context, pieces, hold.calls)
@@ -169,7 +164,7 @@ async function saveNames(context: BackupContext, pieces: Pieces, { hold, servers
   throw new SkeinError(failure('no-leader', 'no server that answered has the newest object metadata (.files)'))
 }
 
-/** Saves the records as one server has them. */
+/** Saves an object listing from one server's snapshot of the object metadata space. */
 async function namesAt(
   context: BackupContext,
   pieces: Pieces,
@@ -209,7 +204,7 @@ async function namesAt(
 const CHUNKS_AT_ONCE = 4
 type Sent = { chunks: number; sentChunks: number; sentBytes: number; lostChunks: number }
 
-/** Sends the chunks that are not there yet. */
+/** Uploads the chunks that the target lacks. */
 async function saveContent(
   context: BackupContext,
   hold: Hold,
@@ -241,10 +236,7 @@ async function saveContent(
   })
 }
 
-/**
- * Resolves with undefined if no server can give the content. A cluster that has lost some of it needs a backup of the
- * rest all the more.
- */
+/** Resolves with undefined if the chunk is lost on all servers, so that the rest can still be backed up. */
 async function readChunk(hold: Hold, { chunk: { blob }, from, to }: SavedChunk): Promise<Uint8Array[] | undefined> {
   const content: Uint8Array[] = []
   try {
@@ -257,7 +249,7 @@ async function readChunk(hold: Hold, { chunk: { blob }, from, to }: SavedChunk):
     return content
   } catch (error) {
     if (!(error instanceof SkeinError) || (error.code !== 'not-found' && error.code !== 'data-corrupt')) throw error
-    // Without the hold, content of deleted files is missing although nothing was lost.
+    // Make sure that the pin still holds: otherwise the blob may have been garbage-collected rather than lost.
     await hold.confirm()
     return undefined
   }

@@ -1,4 +1,4 @@
-/** Saves one space as the file that `skein backup` writes, in pieces, and checks it on its way. */
+/** Saves one space's backup file as pieces, verifying it as it streams. */
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
 import type { BackupHeader, BackupPair } from '../../protocol/wire/index.ts'
 import { createBackupDecoder } from '../../protocol/wire/index.ts'
@@ -8,17 +8,17 @@ import { getPiece, inPieces, type Pieces } from './pieces.ts'
 
 /** A space that can be saved. */
 export type SpaceSource = {
-  /** Returns a revision that the backup must contain. */
+  /** Resolves with the lowest revision that the backup must include. */
   readonly least: () => Promise<number>
-  /** Asks this server, or any. */
+  /** Streams the space's backup file from the given server, or from any. */
   readonly parts: (server?: string) => AsyncIterable<Uint8Array>
-  /** Returns the servers that can be asked one by one. */
+  /** Resolves with the servers to try if the first is stale. */
   readonly servers: () => Promise<readonly string[]>
 }
 
 type Heard = { readonly onPairs?: (pairs: readonly BackupPair[]) => void }
 
-/** Rejects if the parts do not make a whole backup. The result is its header, once all parts were read. */
+/** Passes a backup file through while verifying it, and returns its header. Rejects if it is incomplete or corrupt. */
 export async function* checkedParts(
   { world }: Pick<BackupContext, 'world'>,
   parts: AsyncIterable<Uint8Array>,
@@ -38,8 +38,7 @@ export async function* checkedParts(
 }
 
 /**
- * A server whose disk is full, or that is cut off from the others, lacks writes that a majority has confirmed. So the
- * others are asked as well.
+ * Saves a space, trying other servers if the first is stale: a partitioned or full server may lack committed writes.
  */
 export async function saveSpace(
   context: BackupContext,
@@ -77,7 +76,7 @@ export async function saveSpace(
   throw new SkeinError(failure('no-leader', text))
 }
 
-/** Returns the bytes of the file that `skein backup` would have written. */
+/** Yields a space's backup file, reassembled from its pieces. */
 export async function* readSpace(context: BackupContext, { pieces }: SavedSpace): AsyncGenerator<Uint8Array> {
   for (const id of pieces) yield (await getPiece(context, id)) ?? EMPTY
 }

@@ -1,25 +1,22 @@
 /**
- * A place for backups is anything that stores bytes under names. The command supplies a directory, and the simulator a
- * store that fails.
+ * The storage interface for backups: bytes under names, as in a directory or an S3 bucket.
  *
- * No call that deletes something, or stores it only if it is new, takes effect more than `LATEST_MS` after it was made
- * (`limits.ts`). So whoever takes over the lock of a command that was paused need not fear what that one still does.
- * Other content does no harm if it comes late.
+ * A delete or create-if-absent never takes effect more than `LATEST_MS` after the call (`limits.ts`), which makes it
+ * safe to take over a paused command's lock. Other late puts are harmless.
  */
 export interface Target {
-  /** Resolves with undefined if there is nothing of this name. */
+  /** Resolves with undefined if the name does not exist. */
   get(name: string): Promise<Uint8Array | undefined>
   /**
-   * Resolves once the bytes are stored for good, in the place of earlier ones. Nobody ever reads half of them. With
-   * `new` it resolves with false if there is something of this name already, and of any number of simultaneous calls
-   * exactly one stores its bytes.
+   * Writes atomically and durably, replacing any earlier value. With `new` it is create-if-absent: it resolves with
+   * false if the name exists, and exactly one of several concurrent calls succeeds.
    */
   put(name: string, bytes: Uint8Array, only?: 'new'): Promise<boolean>
-  /** Lists everything whose name begins with this, in any order. */
+  /** Lists all names under a prefix, in any order. */
   list(prefix: string): Promise<readonly Stored[]>
-  /** It is no error if there is nothing of this name. */
+  /** Deleting a missing name is not an error. */
   delete(name: string): Promise<void>
-  /** Deletes the temporary files of interrupted puts of such names. Only the holder of the lock may call it. */
+  /** Deletes temporary files left by interrupted puts of names that match `isOwn`. Only the lock holder may call it. */
   readonly removeUnfinished?: (isOwn: (name: string) => boolean) => Promise<void>
   readonly processes?: Processes
 }

@@ -1,8 +1,7 @@
 /**
- * Stores something only if it is new, on servers that cannot do it themselves. Whoever wants a name looks whether it is
- * free, writes, waits, and looks whether its own bytes have stayed. Two that begin together both see a free name, and
- * the one that writes last has it.
- * Source: Fischer's algorithm for mutual exclusion. It holds as long as nobody's bytes take longer than the wait.
+ * Emulates create-if-absent on servers without conditional writes: check that the name is free, write, wait, and read
+ * back. The last writer wins. Safe as long as no write takes longer than the wait. Source: Fischer's algorithm for
+ * mutual exclusion.
  */
 import { EMPTY, equalBytes, failure, SkeinError } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -26,7 +25,7 @@ export async function claimSlowly(
   const passedMs = stopwatch(world)
   if ((await get(name, limit)) !== undefined) return false
   await replace(name, bytes, limit)
-  // Somebody else may have looked meanwhile, and may count on what this has replaced.
+  // A slow write breaks the timing assumption: it may have overwritten a claim that another command has confirmed.
   if (passedMs() > SLOWEST_MS) throw new SkeinError(SLOW)
   await sleep(world, WAIT_MS)
   return equalBytes((await get(name, limit)) ?? EMPTY, bytes)

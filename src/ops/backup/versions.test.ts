@@ -1,4 +1,4 @@
-/** Buckets that keep versions are restored, whatever their files look like and wherever they go. */
+/** Tests restores of versioned buckets. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { text, utf8 } from '../../platform/base/index.ts'
@@ -12,7 +12,7 @@ const SMALL = contentOf(9, 2)
 const ENABLED = utf8('<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>')
 
 test(
-  'the newest version is the current one again, also if it is the largest, and a bucket without versions gets it alone',
+  'the newest version becomes current even if it is the largest, and an unversioned bucket gets only that one',
   withFiles(async ({ client, calls, context, s3, save, restore }) => {
     const put = async (name: string, content: Uint8Array): Promise<void> =>
       assert.equal((await s3('PUT', `/photos/${name}`, content))[0], 200)

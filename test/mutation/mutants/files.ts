@@ -371,7 +371,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/ops/backup/lock.test.ts',
-      name: 'a command whose machine has slept learns that another one has taken over, before it removes anything',
+      name: 'a suspended command detects that it lost the lock before it deletes anything',
     },
   },
 ]
