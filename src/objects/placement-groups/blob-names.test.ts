@@ -1,4 +1,4 @@
-/** How many transactions uploads wait for, and what becomes of names that nobody needs. */
+/** Tests the reservation of blob ids: upload latency, and the cleanup of unused ids. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, latin1, ok } from '../../platform/base/index.ts'
@@ -10,7 +10,7 @@ import type { TakenLease } from '../metadata/index.ts'
 
 const COMMIT_MS = 5
 
-/** `records` are the keys of all records that exist, and `users` counts who still needs the lease. */
+/** `records` holds the keys of existing records, and `users` counts references to the lease. */
 function begin() {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
@@ -23,7 +23,7 @@ function begin() {
     good: (_shard: number): boolean => true,
     pass: (ms: number) => void simulation.run({ untilMs: simulation.nowMs + ms }),
     ask: (told: (named: NamedBlob | undefined) => void): void => names.take(told),
-    /** Takes a name, and returns how long that took. */
+    /** Takes a blob id, and returns how long that took. */
     take(): { readonly tookMs: number; readonly named: NamedBlob | undefined } {
       const beganMs = simulation.nowMs
       let told: { readonly tookMs: number; readonly named: NamedBlob | undefined } | undefined
@@ -59,7 +59,7 @@ function begin() {
   return stage
 }
 
-test('a single upload leaves no name behind, and of many only the first ones wait for a transaction', () => {
+test('a single upload reserves no spare id, and in a burst only the first uploads wait for a transaction', () => {
   const stage = begin()
   const first = stage.take()
   assert.deepEqual([first.tookMs >= COMMIT_MS, stage.records.size], [true, 1])
@@ -69,12 +69,12 @@ test('a single upload leaves no name behind, and of many only the first ones wai
   const ids = new Set(taken.map(({ named }) => named?.blob.id))
   assert.deepEqual([ids.size, ids.has(undefined)], [100, false])
   for (const { named } of [first, ...taken]) named?.lease.release()
-  // Nobody takes names any more.
+  // The allocator goes idle.
   stage.pass(60_000)
   assert.deepEqual([stage.users, stage.records.size], [0, 101])
 })
 
-test('no name is taken whose lease may have ended, or whose servers are gone', () => {
+test('a reserved id is not used if its lease is stale or its servers are unreachable', () => {
   const stage = begin()
   for (let i = 0; i < 9; i++) stage.take()
   stage.isFresh = false
@@ -86,7 +86,7 @@ test('no name is taken whose lease may have ended, or whose servers are gone', (
   assert.ok(stage.take().tookMs >= COMMIT_MS)
 })
 
-test('if no record can be written, whoever waits is told so, and later ones get a name', () => {
+test('waiters fail if no record can be written, and later callers succeed', () => {
   const stage = begin()
   stage.isReached = false
   assert.equal(stage.take().named, undefined)
@@ -98,7 +98,7 @@ test('if no record can be written, whoever waits is told so, and later ones get 
   assert.equal(stage.users, 0)
 })
 
-test('whoever asks while others are refused gets an answer too', () => {
+test('a caller that arrives while waiters are being failed also gets a result', () => {
   const stage = begin()
   stage.isReached = false
   const told: boolean[] = []
@@ -112,7 +112,7 @@ test('whoever asks while others are refused gets an answer too', () => {
   assert.equal(told.length, 2)
 })
 
-test('a record that could not be deleted goes later, although other uploads keep its lease alive', () => {
+test('a failed record deletion is retried, although other uploads keep its lease alive', () => {
   const stage = begin()
   for (let i = 0; i < 20; i++) stage.take().named?.lease.release()
   const kept = stage.users

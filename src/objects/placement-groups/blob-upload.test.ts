@@ -1,4 +1,4 @@
-/** What becomes of an upload if servers stop taking it. */
+/** Tests blob uploads with stalled or failed replicas. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../platform/base/index.ts'
@@ -9,7 +9,7 @@ import { createBlobUpload } from './blob-upload.ts'
 const BLOB = { shard: 1, id: '0'.repeat(32) }
 const PIECE_BYTES = 10
 
-/** A disk that takes nothing until `goOn` is called. */
+/** A replica whose disk stalls until the test resumes it. */
 type Copy = { heard?: BlobEvents; finish?: () => void; isDropped: boolean }
 
 type Stage = {
@@ -17,11 +17,11 @@ type Stage = {
   readonly copies: readonly Copy[]
   readonly pass: (ms: number) => void
   readonly heard: string[]
-  /** `counting` are the copies that the shard has at the end. It needs two of them. */
+  /** `counting` is the final replica set, of which two must have the blob. */
   readonly open: (counting?: readonly bigint[]) => void
 }
 
-/** `onRoom` is called whenever the upload takes more. */
+/** `onRoom` is called whenever the upload can accept more data. */
 function begin(onRoom: (upload: BlobUploading) => void = () => {}): Stage {
   let nowMs = 0
   const timers = new Map<object, { readonly atMs: number; readonly run: () => void }>()
@@ -70,7 +70,7 @@ function begin(onRoom: (upload: BlobUploading) => void = () => {}): Stage {
   }
 }
 
-test('a copy that never takes the first bytes is left behind', () => {
+test('a replica that stalls on the first bytes is dropped', () => {
   const { upload, copies, heard, open, pass } = begin()
   assert.equal(upload.write(new Uint8Array(10)), false)
   open()
@@ -81,7 +81,7 @@ test('a copy that never takes the first bytes is left behind', () => {
   assert.deepEqual([heard, copies.map(({ isDropped }) => isDropped)], [['room'], [false, false, true]])
 })
 
-test('a copy is also left behind if the others were slow for a while', () => {
+test('a stalled replica is dropped even if the others were slow for a while', () => {
   const { upload, copies, heard, open, pass } = begin()
   open()
   upload.write(new Uint8Array(10))
@@ -92,7 +92,7 @@ test('a copy is also left behind if the others were slow for a while', () => {
   assert.deepEqual([heard, copies.map(({ isDropped }) => isDropped)], [['room'], [false, false, true]])
 })
 
-test('a copy is left behind also if the client sends more as soon as it may', () => {
+test('a stalled replica is dropped even if the client writes as fast as it may', () => {
   const { upload, copies, heard, open, pass } = begin((uploading) => void uploading.write(new Uint8Array(10)))
   open()
   upload.write(new Uint8Array(10))
@@ -110,7 +110,7 @@ test('a copy is left behind also if the client sends more as soon as it may', ()
   )
 })
 
-test('an upload fails if too few copies go on, in its middle or at its end', () => {
+test('an upload fails if too few replicas progress, midway or at the end', () => {
   for (const isAtEnd of [false, true]) {
     const { upload, copies, heard, open, pass } = begin()
     open()
@@ -125,11 +125,11 @@ test('an upload fails if too few copies go on, in its middle or at its end', () 
   }
 })
 
-test('a blob is safe once it is on enough of the copies that the shard has then', () => {
+test('a blob is durable once enough of the current replicas have it', () => {
   const { upload, copies, heard, open } = begin()
   const counting = [1n, 2n, 3n]
   open(counting)
-  // The third server has left the shard, and a fourth one has its place.
+  // The fourth server has replaced the third in the placement group.
   counting[2] = 4n
   upload.finish(() => void heard.push('safe'))
   copies[2]?.finish?.()
@@ -139,7 +139,7 @@ test('a blob is safe once it is on enough of the copies that the shard has then'
   assert.deepEqual(heard, ['safe'])
 })
 
-test('if its shard has moved away from too many servers, an upload says who has the blob once all of them do', () => {
+test('if the placement group has moved too far, an upload waits for all its replicas and reports them', () => {
   const { upload, copies, heard, open } = begin()
   const counting = [1n, 2n, 3n]
   open(counting)

@@ -1,4 +1,4 @@
-/** New blobs go to servers that have room. */
+/** Tests blob placement with full servers, and the cleanup of uploads. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, memberId, ok } from '../../platform/base/index.ts'
@@ -10,7 +10,7 @@ import { createBlobs } from './blobs.ts'
 import { memoryFiles } from './fake-space.testkit.ts'
 import type { Shard } from './records.ts'
 
-/** The shards are on the servers 1, 2 and 3, or on 3, 4 and 5. */
+/** Placement groups are on servers 1, 2 and 3, or on 3, 4 and 5. */
 const serversOf = (shard: number): readonly bigint[] => (shard % 2 === 0 ? [1n, 2n, 3n] : [3n, 4n, 5n])
 const shardOf = (number: number): Shard => ({
   number,
@@ -23,7 +23,7 @@ const shardOf = (number: number): Shard => ({
   })),
 })
 
-/** Blobs of a server that has no files itself, and sends them to the others with `peers`. */
+/** The blob store of a server without local replicas, which writes through `peers`. */
 function blobsWith(world: World, peers: object, more: object = {}): Blobs {
   const lease = { id: 1n, release() {}, share: () => lease, isFresh: () => true }
   return createBlobs({
@@ -42,7 +42,7 @@ function blobsWith(world: World, peers: object, more: object = {}): Blobs {
   } as unknown as BlobsContext)
 }
 
-/** Sends 40 blobs, and returns what became of them. */
+/** Uploads 40 blobs, and returns their outcomes. */
 function upload(full: readonly string[]): readonly string[] {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
@@ -63,17 +63,17 @@ function upload(full: readonly string[]): readonly string[] {
   return outcomes
 }
 
-test('two servers without room refuse one upload, and the next ones go elsewhere', () => {
+test('two full servers fail one upload, and later uploads avoid them', () => {
   const outcomes = upload(['1', '2'])
   assert.deepEqual([outcomes.length, outcomes.filter((one) => one !== 'kept')], [40, ['disk-full']])
 })
 
-test('if no server has room, each upload is told so', () => {
+test('if all servers are full, every upload fails with disk-full', () => {
   const outcomes = upload(['1', '2', '3', '4', '5'])
   assert.deepEqual([outcomes.length, outcomes.filter((one) => one !== 'disk-full')], [40, []])
 })
 
-test('nothing is asked of other servers for a reader that has gone before the files were open', () => {
+test('a reader closed before the chunk store opens sends no requests to peers', () => {
   const { world } = createSimulation({ seed: 1 }).process('a')
   const waiting: (() => void)[] = []
   let asked = 0
@@ -88,7 +88,7 @@ test('nothing is asked of other servers for a reader that has gone before the fi
   assert.equal(asked, 1)
 })
 
-test('an upload gives its lease back however it ends, and its record too unless it was finished', () => {
+test('an upload always releases its lease, and deletes its record unless it finished', () => {
   for (const end of ['dropped at once', 'dropped', 'refused', 'finished'] as const) {
     const { around, files } = memoryFiles()
     const held = new Set<object>()
@@ -110,7 +110,7 @@ test('an upload gives its lease back however it ends, and its record too unless 
     blob.write(Uint8Array.of(1, 2, 3))
     if (end === 'finished') blob.finish(({ sizeBytes, shardRevision }) => told.push(sizeBytes, shardRevision))
     if (end !== 'dropped at once') around.settle()
-    // Callers drop every upload at its end, also while a transaction that keeps it is on its way.
+    // Callers always drop an upload at the end, even while its commit is in flight.
     if (end !== 'refused') blob.drop()
     around.settle()
     const wanted = { finished: [3, 7], refused: ['disk-full'] }[end as string] ?? []

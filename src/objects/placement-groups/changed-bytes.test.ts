@@ -1,4 +1,4 @@
-/** Bits that are flipped between servers without TLS. They may cost time, and never become content. */
+/** Tests bit flips between servers without TLS: they may cause delays, but never corrupt content. */
 import assert from 'node:assert/strict'
 import type { FaultPlan } from '../../lab/index.ts'
 import { startNemesis } from '../../lab/index.ts'
@@ -6,7 +6,7 @@ import { areEqual, contentOf, story, until } from './story.testkit.ts'
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'] as const
 
-story('flipped bits on the way between servers are neither stored nor served', { seed: 21 }, async (b) => {
+story('bits flipped in transit between servers are neither stored nor served', { seed: 21 }, async (b) => {
   const { simulation, cluster } = b
   const endMs = simulation.nowMs + 60_000
   const plan: FaultPlan = [0, 1, 2].map((target) => ({

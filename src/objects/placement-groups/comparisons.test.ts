@@ -1,4 +1,4 @@
-/** When shards are compared, what a comparison removes, and in which time everything on a disk is read. */
+/** Tests anti-entropy scheduling, orphan removal and the scrub cycle. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, err, failure, type FailureCode, memberId, ok } from '../../platform/base/index.ts'
@@ -15,14 +15,14 @@ const DAY_MS = 86_400_000
 const SELF = memberId(1n)
 const blobOf = (letter: string, shard = 0): BlobName => ({ shard, id: letter.repeat(32) })
 
-/** The shards 0 to 39 are on this server, and 40 is not. Chunks have ten bytes. */
+/** Placement groups 0 to 39 are on this server, and 40 is not. Chunks are ten bytes. */
 function begin() {
   const { around, files } = memoryFiles()
   for (let shard = 0; shard <= 40; shard++)
     around.plant(shardKey(shard), encodeShard({ copies: [copyOn(shard < 40 ? 1 : 3), copyOn(2)] }))
   const stage = {
     here: [] as ChunkName[],
-    /** What other servers answer, and which call of this disk fails. */
+    /** Injected faults: the peers' error code, and the local disk call that fails. */
     others: undefined as FailureCode | undefined,
     fails: '',
     deleted: 0,
@@ -77,7 +77,7 @@ function begin() {
   return { around, files, stage, chunks: chunks as ChunkStore, comparisons, record }
 }
 
-test('a shard is compared again after half a minute if something was wrong, seldom if it stays lost, and once a day', () => {
+test('anti-entropy reruns 30 seconds after a problem, rarely for lost blobs, and daily', () => {
   for (const [trouble, seconds, told] of [
     [{}, [0], '1 15 0 0 1'],
     [{ fails: 'list' }, [0, 30, 60], undefined],
@@ -109,7 +109,7 @@ test('a shard is compared again after half a minute if something was wrong, seld
   assert.deepEqual(stage.listed, ['1 at 30', '0 at 86400', '0 at 172800'])
 })
 
-test('some dozen shards are compared at once, and one that is due meanwhile once more afterwards', () => {
+test('dozens of groups are checked concurrently, and one that falls due meanwhile is checked again', () => {
   const { around, stage, comparisons } = begin()
   const begun: number[] = []
   around.onQuestion = () => {
@@ -120,7 +120,7 @@ test('some dozen shards are compared at once, and one that is due meanwhile once
   assert.deepEqual([begun[0], stage.told.length, stage.listed.at(-1)], [32, 41, '0 at 0'])
 })
 
-test('a server that has left a shard keeps only what is lost elsewhere, or still comes under a record', () => {
+test('a former replica keeps only lost blobs, and uploads in progress that have a record', () => {
   const { around, stage, comparisons, record } = begin()
   const [plain, lost, coming, unnamed] = ['a', 'b', 'c', 'cd'].map((name) => ({ shard: 40, id: name.padEnd(32, '0') }))
   assert.ok(plain && lost && coming && unnamed)
@@ -132,7 +132,7 @@ test('a server that has left a shard keeps only what is lost elsewhere, or still
   assert.deepEqual([[...new Set(stage.here.map(({ blob }) => blob))], stage.told], [[lost, coming], ['0 0 0 0 0']])
 })
 
-test('a deletion that the disk fails is told, and only the last deletions are remembered', () => {
+test('a failed chunk removal is reported, and only recent deletions are remembered', () => {
   for (const fails of ['list', 'remove', '']) {
     const { stage, chunks } = begin()
     const deletions = createDeletions(chunks)
@@ -155,7 +155,7 @@ test('a deletion that the disk fails is told, and only the last deletions are re
   }
 })
 
-test('each finished blob on this server is read once in a month, also if an answer is lost', () => {
+test('the scrubber reads each committed local blob once a month, even if a response is lost', () => {
   const { around, files, record } = begin()
   for (let shard = 41; shard < SHARDS; shard++) around.plant(shardKey(shard), encodeShard({ copies: [copyOn(1)] }))
   const blobs = [blobOf('a', 128), blobOf('b', 128), blobOf('a', SHARDS - 1), blobOf('a', 0), blobOf('a', 127)]

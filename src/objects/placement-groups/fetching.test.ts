@@ -1,4 +1,4 @@
-/** How many chunks a server fetches at once, and from whom. */
+/** Tests the concurrency and sources of chunk fetches. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
@@ -11,7 +11,7 @@ const ANSWER_MS = 50
 const LOST = err(failure('connection-lost', 'the server has gone'))
 const SIZES = { chunkBytes: 4_096, blockBytes: 1_024 }
 
-test('a few chunks are fetched at once, of many blobs and of a long one, and each is whole', () => {
+test('chunk fetches are bounded in concurrency and complete, for many blobs and for a long one', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world, disk } = simulation.process('a')
   let underWay = 0
@@ -50,7 +50,7 @@ test('a few chunks are fetched at once, of many blobs and of a long one, and eac
   assert.ok(tookMs > 0 && tookMs < (alone / FETCHES_AT_ONCE) * 1.5, `${tookMs} ms instead of ${alone} ms one by one`)
 })
 
-test('a chunk whose server fails in its middle leaves nothing behind, and can be fetched again', () => {
+test('a fetch that fails midway leaves nothing behind, and can be retried', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world, disk } = simulation.process('a')
   const chunks = createChunkStore(world, 'files', SIZES)

@@ -1,4 +1,4 @@
-/** What becomes of files if a server has room for the database, but takes no more files. */
+/** Tests blob placement when a server has space for its database but not for more blobs. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
@@ -6,19 +6,17 @@ import type { Bench } from './story.testkit.ts'
 import { contentOf, filesOf, story, until } from './story.testkit.ts'
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
-/**
- * Something else on the disk. Files leave a twentieth of a disk to the database, which is enough for the story then.
- */
+/** Other data on the disk, sized so that the 5% reserved for the database suffices for the test. */
 const BALLAST_BYTES = 64 * 1_048_576
 
-/** Makes the disk so small that files may take only this many further bytes. */
+/** Shrinks the disk so that only this many bytes remain for blobs. */
 async function leaveRoom({ simulation }: Bench, { process }: SimServer, roomBytes: number): Promise<void> {
   const ballast = new Uint8Array(BALLAST_BYTES)
   await simulation.call((done) => process.world.disk.replace('ballast', [ballast], done))
   process.disk.capacityBytes = (process.disk.usedBytes + roomBytes) / 0.95
 }
 
-/** Drains the server, and returns once no copy is left there. */
+/** Drains the server, and resolves once it has no replicas. */
 async function drain(b: Bench, going: SimServer): Promise<void> {
   const client = connectClient(b.simulation.process('operator').world, {
     endpoints: b.cluster.endpoints,
@@ -35,14 +33,14 @@ async function drain(b: Bench, going: SimServer): Promise<void> {
   client.close()
 }
 
-/** On how many disks the files are. */
+/** Returns how many disks hold each chunk. */
 function disksOf({ cluster }: Bench): readonly number[] {
   const counts = new Map<string, number>()
   for (const file of cluster.servers.flatMap(filesOf)) counts.set(file, (counts.get(file) ?? 0) + 1)
   return Array.from(new Set(counts.values()))
 }
 
-/** Drains a server while another one has room for so many bytes of files. */
+/** Drains a server while another has only `roomBytes` free for blobs. */
 const emptied = async (b: Bench, roomBytes: number): Promise<void> => {
   const { cluster } = b
   const contents = NAMES.map((_, salt) => contentOf(40_000, salt))
@@ -69,11 +67,11 @@ const emptied = async (b: Bench, roomBytes: number): Promise<void> => {
 }
 
 const CLUSTER = { servers: 4, seed: 31 } as const
-story('a server is emptied although another one takes no files', CLUSTER, async (b) => emptied(b, 0))
-story('a server is emptied although another one has little room', CLUSTER, async (b) => emptied(b, 100_000))
+story('a server is drained although another is full', CLUSTER, async (b) => emptied(b, 0))
+story('a server is drained although another is nearly full', CLUSTER, async (b) => emptied(b, 100_000))
 
 story(
-  'the last two copies of a file stay on drained servers until another one has room',
+  'an object’s last two replicas stay on drained servers until another has space',
   { servers: 4, seed: 32 },
   async (b) => {
     const { cluster, simulation } = b

@@ -1,4 +1,4 @@
-/** How quickly the space of deleted objects comes back if each write takes long. */
+/** Tests blob garbage collection with slow writes and backup pins. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromLatin1, latin1, ok } from '../../platform/base/index.ts'
@@ -9,7 +9,7 @@ import { collectGarbage, FREE_AFTER_MS } from './garbage.ts'
 import type { GarbageContext } from './garbage.ts'
 import { encodeBlobList, GARBAGE } from '../metadata/index.ts'
 
-test('a thousand objects that were deleted at once are freed within seconds of their time', () => {
+test('a thousand deleted objects are freed within seconds after the grace period', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const entries = new Map<string, KeyValue>()
@@ -27,7 +27,7 @@ test('a thousand objects that were deleted at once are freed within seconds of t
       done(ok([{ kvs: kvs.slice(0, asked?.limit), more: false, count: 0 }]))
     },
     commit({ success }, _patience, done) {
-      // So long takes a write between regions.
+      // Cross-region write latency.
       world.clock.setTimer(170, () => {
         for (const one of success) if (one.type === 'deleteRange') entries.delete(latin1(one.deleteRange.key))
         done(ok({ succeeded: true, responses: [] }))
@@ -43,7 +43,7 @@ test('a thousand objects that were deleted at once are freed within seconds of t
   assert.equal(entries.size, 0)
 })
 
-test('what was deleted after a hold has begun stays until the hold ends', () => {
+test('blobs deleted after a pin was created stay until it is released', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const stored = (name: string, revision: number): KeyValue => {

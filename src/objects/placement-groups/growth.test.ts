@@ -1,18 +1,18 @@
-/** What becomes of files while a cluster of one server grows. */
+/** Tests blob replication while a single-server cluster grows. */
 import assert from 'node:assert/strict'
 import { areEqual, contentOf, filesOf, story, until } from './story.testkit.ts'
 
-/** Longer than it takes to notice that a server is away. */
+/** Longer than it takes to detect an unreachable server. */
 const LONGEST_REFUSAL_MS = 10_000
 const SIZE = 3_000
 
 story(
-  'a cluster of one server grows while it takes files, and soon each is on two disks',
+  'a single-server cluster accepts uploads while it grows, and soon stores each on two disks',
   { servers: 1, seed: 21 },
   async (b) => {
     const { simulation, cluster } = b
     let written = 0
-    /** Writes an object, and returns on how many disks it was when the answer came. */
+    /** Writes an object, and returns how many disks had it when it was acknowledged. */
     const put = async (): Promise<number> => {
       const known = new Set(cluster.servers.flatMap(filesOf))
       const endMs = simulation.nowMs + LONGEST_REFUSAL_MS
@@ -26,7 +26,7 @@ story(
     }
     assert.equal(await put(), 1)
     for (const name of ['N1', 'N2']) cluster.join(name)
-    // From now on most shards have another copy, but none of them has everything yet.
+    // From here on, most placement groups have a second replica that is still backfilling.
     while ((await put()) < 2) await simulation.sleep(50)
     const late: number[] = []
     for (let i = 0; i < 40; i++) {
@@ -37,7 +37,7 @@ story(
       late.slice(20).filter((disks) => disks < 2),
       [],
     )
-    // A server that joins and stays away holds nobody up.
+    // A joining server that stays unreachable does not block writes.
     const [, , third] = cluster.servers
     third?.crash()
     for (let i = 0; i < 5; i++) await put()

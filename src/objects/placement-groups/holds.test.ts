@@ -1,4 +1,4 @@
-/** When holds end that keep deleted files for a backup. */
+/** Tests the expiry of backup pins. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { latin1, ok } from '../../platform/base/index.ts'
@@ -13,7 +13,7 @@ import { endHolds } from './holds.ts'
 const MINUTE_MS = 60_000
 const PLENTY_BYTES = 1e12
 
-/** A space with holds, a server that looks after them, and what a test may change of both. */
+/** Sets up a space with pins and the expiry task. */
 function begin(names: readonly string[]) {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
@@ -52,7 +52,7 @@ function begin(names: readonly string[]) {
   return { holds, state, renew, pass, close: () => tasks.close() }
 }
 
-test('a hold lasts for as long as somebody renews it, and at most some minutes longer', () => {
+test('a pin lasts while it is renewed, and expires within minutes afterwards', () => {
   const { holds, renew, pass, close } = begin(['renewed', 'left'])
   for (let minute = 0; minute < 10; minute++) {
     assert.equal(holds.has('left'), minute < 4 && (minute < 3 || holds.has('left')), `minute ${minute}`)
@@ -63,7 +63,7 @@ test('a hold lasts for as long as somebody renews it, and at most some minutes l
   assert.deepEqual([...holds.keys()], ['renewed'])
 })
 
-test('if a server has hardly any room left, all holds end at once', () => {
+test('all pins are dropped if a server is nearly full', () => {
   const { holds, state, renew, pass, close } = begin(['one', 'other'])
   state.roomBytes = 1_073_741_824
   pass(MINUTE_MS)
@@ -75,7 +75,7 @@ test('if a server has hardly any room left, all holds end at once', () => {
   close()
 })
 
-test('a hold that is renewed at the last moment stays', () => {
+test('a pin renewed concurrently with its expiry stays', () => {
   const { holds, state, renew, pass, close } = begin(['one'])
   state.beforeCommit = () => renew('one')
   pass(10 * MINUTE_MS)
@@ -83,7 +83,7 @@ test('a hold that is renewed at the last moment stays', () => {
   close()
 })
 
-test('only the server that leads ends holds, and it counts from when it has seen them itself', () => {
+test('only the leader expires pins, timed from when it first saw them', () => {
   const { holds, state, pass, close } = begin(['one'])
   pass(2 * MINUTE_MS)
   state.leads = false

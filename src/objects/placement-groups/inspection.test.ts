@@ -1,4 +1,4 @@
-/** What a check of all files says of the servers, from what these tell of themselves. */
+/** Tests the blob health report built from the servers' statistics. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../platform/base/index.ts'
@@ -32,7 +32,7 @@ type Told = {
   readonly shards?: readonly ShardTally[]
 }
 
-/** Asks the first of these servers. The others answer over the network. */
+/** Runs the inspection on the first server, which polls the others. */
 function inspect(servers: readonly Told[], shards: readonly (readonly ShardCopy[])[], without: readonly bigint[] = []) {
   const asked: number[] = []
   const tallies = ({ roomBytes = 1e9, shards: known = [] }: Told): ShardTallies => ({
@@ -65,7 +65,7 @@ function inspect(servers: readonly Told[], shards: readonly (readonly ShardCopy[
 
 const WHOLE = { isAway: false, parts: 2, bytes: 70, late: 0, unchecked: 0, isFull: false }
 
-test('a server that takes no more files is named, whether it has some or not', () => {
+test('a full server is reported, whether or not it holds blobs', () => {
   const having = { shards: [tally(0)] }
   const { seen, endangered, missing } = inspect(
     [having, { ...having, roomBytes: 0 }, having, { roomBytes: 0 }, {}],
@@ -84,7 +84,7 @@ test('a server that takes no more files is named, whether it has some or not', (
   assert.deepEqual([endangered, missing], [[], 0])
 })
 
-test('what a copy lacks is late if it joins or its server is away, and unchecked if nobody has looked', () => {
+test('blobs count as late on joining or unreachable replicas, and as unchecked before anti-entropy', () => {
   const having = { shards: [tally(0)] }
   const { asked, seen, away } = inspect(
     [having, {}, {}, { awayMs: 1 }, { isSilent: true }],
@@ -101,7 +101,7 @@ test('what a copy lacks is late if it joins or its server is away, and unchecked
       [5, { ...lacking, late: 2, isAway: true }],
     ],
   )
-  // Nobody waits for a server that is known to be away.
+  // A server known to be unreachable is not polled.
   assert.deepEqual(
     [asked, away],
     [
@@ -111,7 +111,7 @@ test('what a copy lacks is late if it joins or its server is away, and unchecked
   )
 })
 
-test('a shard is endangered if no whole copy is left without the servers that are named', () => {
+test('a placement group is at risk if no complete replica remains without the given servers', () => {
   const told = [
     { shards: [tally(0), tally(1), tally(2)] },
     { shards: [tally(0), tally(1, { late: 1 })] },
@@ -126,6 +126,6 @@ test('a shard is endangered if no whole copy is left without the servers that ar
   assert.deepEqual(inspect(told, shards, [1n]).endangered, [1, 2])
   assert.deepEqual(inspect(told, shards, [2n]).endangered, [])
   assert.deepEqual(inspect(told, shards, [1n, 2n]).endangered, [0, 1, 2])
-  // Each shard could have a copy more on the third server, and has two blobs.
+  // Each placement group has two blobs, and could have one more replica on the third server.
   assert.equal(inspect(told, shards).missing, 3 * 2)
 })

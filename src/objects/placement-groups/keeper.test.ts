@@ -1,4 +1,4 @@
-/** When a copy of a shard counts as whole, and what happens to blobs that nobody has. */
+/** Tests when a replica counts as complete, and how lost blobs are handled. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { FailureCode, Result } from '../../platform/base/index.ts'
@@ -29,7 +29,7 @@ const copy = (server: bigint, state: ShardCopy['state'], isChecked: boolean = fa
 
 const JOINING = [copy(1n, 'joining'), copy(2n, 'leaving'), copy(3n, 'stays')]
 
-/** This server joins a shard with one blob, for which the others give the answer that `other` says. */
+/** This server joins a placement group with one blob. `other` sets how peers respond to reads of it. */
 function bench(copies: readonly ShardCopy[] = JOINING): {
   readonly run: (ms: number) => void
   readonly states: readonly string[]
@@ -38,18 +38,18 @@ function bench(copies: readonly ShardCopy[] = JOINING): {
   readonly chunks: ChunkStore
   /** The paths of all files on this disk. */
   readonly files: () => readonly string[]
-  /** Flips a bit of one of them. */
+  /** Flips a bit in a local file. */
   readonly flip: () => void
-  /** Other servers have copies of the shard from now on. */
+  /** Changes the placement group's replica set. */
   readonly move: (copies: readonly ShardCopy[]) => void
   other: FailureCode | Uint8Array
-  /** How often the others were asked for the blob. */
+  /** How often peers were asked for the blob. */
   asked: number
-  /** How often records were read. */
+  /** The number of metadata reads. */
   reads: number
-  /** Whether the disk here takes anything. */
+  /** Whether the local disk has free space. */
   hasRoom: boolean
-  /** Whether the space for files takes changes of shards. */
+  /** Whether replica set changes can be committed. */
   isReached: boolean
 } {
   const simulation = createSimulation({ seed: 1 })
@@ -80,7 +80,7 @@ function bench(copies: readonly ShardCopy[] = JOINING): {
   }
   let shard = { ...record, number: BLOB.shard, revision: 7 }
   const files: Pick<KeeperContext['files'], 'read' | 'commit'> = {
-    // A copy of the space that is behind does not know the blob yet.
+    // A stale metadata replica does not have the blob's record yet.
     read(ranges, untilMs, done) {
       result.reads++
       readingOf(ranges.some(({ serializable }) => serializable) ? kvs.slice(0, 1) : kvs)(ranges, untilMs, done)
@@ -119,7 +119,7 @@ function bench(copies: readonly ShardCopy[] = JOINING): {
   return Object.assign(result, { keeper, chunks: context.chunks, files: paths, flip, move })
 }
 
-test('a copy stays only once it has everything that exists', () => {
+test('a joining replica is promoted only once it has every blob that exists', () => {
   const b = bench()
   b.other = 'connection-lost'
   b.run(20_000)
@@ -129,7 +129,7 @@ test('a copy stays only once it has everything that exists', () => {
   assert.deepEqual([b.states, b.commits], [['stays,leaving,stays'], []])
 })
 
-test('a file stays that a copy of the space for files which is behind does not know yet', () => {
+test('a chunk is not deleted because a stale metadata replica lacks its record', () => {
   const b = bench()
   b.other = Uint8Array.of(1, 2, 3)
   b.run(20_000)
@@ -138,7 +138,7 @@ test('a file stays that a copy of the space for files which is behind does not k
   assert.deepEqual(b.files(), [`files/05/${BLOB.id}-0`])
 })
 
-test('a blob that comes after its shard has left this server does not stay', () => {
+test('a blob that arrives after this server left its placement group is removed', () => {
   const b = bench([copy(2n, 'stays'), copy(3n, 'stays')])
   b.run(20_000)
   const chunks = hearWrites(b.chunks, b.keeper.onWritten)
@@ -150,7 +150,7 @@ test('a blob that comes after its shard has left this server does not stay', () 
   assert.deepEqual([files, b.files()], [[`files/05/${BLOB.id}-0`], []])
 })
 
-test('a blob whose record has gone does not stay, whether it is still being written or comes later', () => {
+test('a blob whose record was deleted is removed, whether in progress or arriving late', () => {
   for (const isLate of [false, true]) {
     const b = bench([copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')])
     b.other = Uint8Array.of(1, 2, 3)
@@ -172,7 +172,7 @@ test('a blob whose record has gone does not stay, whether it is still being writ
   }
 })
 
-test('a copy that could not say that it is whole says it again', () => {
+test('a replica retries reporting that it is complete', () => {
   const b = bench()
   b.other = Uint8Array.of(1, 2, 3)
   b.isReached = false
@@ -182,7 +182,7 @@ test('a copy that could not say that it is whole says it again', () => {
   assert.deepEqual(b.states, ['stays,leaving,stays'])
 })
 
-test('what is missing is asked for every half minute, however often the shard was to be compared', () => {
+test('missing blobs are refetched every 30 seconds, however often anti-entropy was requested', () => {
   const b = bench()
   b.other = 'connection-lost'
   for (let i = 0; i < 20; i++) {
@@ -194,9 +194,9 @@ test('what is missing is asked for every half minute, however often the shard wa
   assert.ok(b.asked >= 1 && b.asked <= 3, `${b.asked} times in a minute`)
 })
 
-test('what was not fetched yet is no damage, and a flipped bit is', () => {
+test('an unfetched chunk does not count as corruption, but a flipped bit does', () => {
   const b = bench([copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')])
-  // This server has just started, and somebody reads the blob here before it has come.
+  // The server has just started, and a client reads the blob before it has been fetched.
   b.other = 'connection-lost'
   b.run(20_000)
   b.other = Uint8Array.of(1, 2, 3)
@@ -209,7 +209,7 @@ test('what was not fetched yet is no damage, and a flipped bit is', () => {
   assert.deepEqual(b.keeper.damage, { found: 1, mended: 1 })
 })
 
-test('a server with a full disk asks the others for nothing until it has room', () => {
+test('a server with a full disk fetches nothing until it has space', () => {
   const b = bench()
   b.other = Uint8Array.of(1, 2, 3)
   b.hasRoom = false
@@ -220,8 +220,8 @@ test('a server with a full disk asks the others for nothing until it has room', 
   assert.deepEqual(b.states, ['stays,leaving,stays'])
 })
 
-test('what no server has is noted before the copy goes on without it', () => {
-  // A sector that cannot be read any more is as lost as a file that is gone.
+test('a blob that no server has is marked lost before the replica is promoted', () => {
+  // An unreadable sector counts as lost, like a missing file.
   for (const why of ['not-found', 'data-corrupt', 'disk-failed'] as const) noteLoss(why)
 })
 
@@ -234,7 +234,7 @@ function noteLoss(why: FailureCode): void {
     commit?.success.map((one) => (one.type === 'put' ? latin1(one.put.key) : one.type)),
     [latin1(lostKey(BLOB))],
   )
-  // A server may have got the blob, or have left the shard, after it was asked.
+  // The compares guard against a server receiving the blob, or leaving the group, after it was asked.
   assert.deepEqual(commit?.compare.map(({ key }) => latin1(key)).slice(0, 2), [
     latin1(blobKey(BLOB)),
     latin1(shardKey(5)),
@@ -242,10 +242,10 @@ function noteLoss(why: FailureCode): void {
   assert.deepEqual(b.states, ['stays,leaving,stays'])
 }
 
-test('servers that ask each other for a lost blob do not make each other ask more often', () => {
+test('peers asking each other for a lost blob cause no feedback loop', () => {
   const b = bench()
   b.other = 'not-found'
-  // A new loss is looked at once more.
+  // A new loss is rechecked once.
   b.run(100_000)
   b.asked = 0
   b.keeper.miss(BLOB)
@@ -253,7 +253,7 @@ test('servers that ask each other for a lost blob do not make each other ask mor
   assert.equal(b.asked, 0)
 })
 
-test('a blob that is still being written here is no reason to compare its shard', () => {
+test('a miss on a blob still being written does not trigger anti-entropy', () => {
   const b = bench([copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')])
   b.other = Uint8Array.of(1, 2, 3)
   b.run(20_000)
@@ -271,7 +271,7 @@ test('a blob that is still being written here is no reason to compare its shard'
   assert.ok(readsAfterMiss(late) > 0)
 })
 
-test('a blob is on two disks before it counts, and a copy goes only once two others were compared', () => {
+test('a blob needs two disks, and a replica is removed only after two others are verified', () => {
   const copies = [copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')]
   assert.deepEqual([neededCopies({ copies }), neededCopies({ copies: copies.slice(0, 1) })], [2, 1])
   const leaving = [copy(1n, 'stays'), copy(2n, 'leaving'), copy(3n, 'stays')]
@@ -290,7 +290,7 @@ test('a blob is on two disks before it counts, and a copy goes only once two oth
   )
 })
 
-test('a server looks at its files again before it says of other copies that nothing is missing', () => {
+test('a server reruns anti-entropy before it confirms completeness for a new replica set', () => {
   const it = bench([copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')])
   it.other = Uint8Array.of(1, 2, 3)
   it.run(60_000)
@@ -302,7 +302,7 @@ test('a server looks at its files again before it says of other copies that noth
   assert.deepEqual(it.states, ['stays,leaving,stays,stays'])
 })
 
-test('only servers whose word or files are needed compare a shard that moves', () => {
+test('a move triggers anti-entropy only on the servers that it affects', () => {
   const before = [copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')]
   const moving = [copy(1n, 'stays'), copy(2n, 'leaving'), copy(3n, 'stays'), copy(4n, 'joining')]
   const joined = [copy(1n, 'stays'), copy(2n, 'leaving'), copy(3n, 'stays'), copy(4n, 'stays')]

@@ -1,4 +1,4 @@
-/** How the records of shards, blobs and losses are made, read and deleted, also if answers of the space are lost. */
+/** Tests creating, reading and deleting placement group, blob and loss records, with lost responses. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { err, failure, memberId, ok, type Result, utf8 } from '../../platform/base/index.ts'
@@ -34,7 +34,7 @@ function withBlobs(count: number): ReturnType<typeof memoryFiles> {
   return { around, files }
 }
 
-test('all blobs of a shard are read with their losses, and with the servers that it has at the end', () => {
+test('a group scan returns all blobs and loss markers, with the final replica set', () => {
   for (const event of ['none', 'moves', 'lost', 'damaged'])
     for (const at of [0, 1, 2]) {
       const { around, files } = withBlobs(502)
@@ -59,7 +59,7 @@ test('all blobs of a shard are read with their losses, and with the servers that
     }
 })
 
-test('a loss is noted until two servers have the blob again, and only if nothing has changed since all were asked', () => {
+test('a loss marker is written only if the records are unchanged, and stays until two servers have the blob', () => {
   const { around, files } = withBlobs(1)
   const contextOf = (server: number) => ({ world: around.world, self: memberId(BigInt(server)), files })
   const once = <T>(start: (done: (told: T) => void) => void): T => {
@@ -70,7 +70,7 @@ test('a loss is noted until two servers have the blob again, and only if nothing
     return told[0] as T
   }
   const state = (blob = BLOB): BlobState | undefined => once((done) => readNote(contextOf(1), blob, done))
-  /** Without a number of lost bytes the server has the whole blob. */
+  /** Without `lostBytes`, reports that the server has recovered the blob. */
   const note = (server: number, lostBytes?: number, between = (): void => {}): string => {
     const asked = state() ?? assert.fail()
     between()
@@ -103,7 +103,7 @@ test('a loss is noted until two servers have the blob again, and only if nothing
   assert.equal(state(), undefined)
 })
 
-test('an object of many blobs is freed whole after ten minutes under one leader, whichever answer is lost', () => {
+test('an object with many blobs is fully freed after ten minutes under one leader, whichever response is lost', () => {
   for (const lost of [0, 1, 2, 3, 4, 'none']) {
     const { around, files } = withBlobs(151)
     const blobs = Array.from({ length: 150 }, (_, i) => blobOf(i))
@@ -122,14 +122,14 @@ test('an object of many blobs is freed whole after ten minutes under one leader,
     let questions = 0
     around.onQuestion = () => (questions++ === lost ? 'lost before' : 'answered')
     assert.deepEqual(leftAfter(lost === 'none' ? 1 : 60_000), [1, 0, 0])
-    // An entry that comes again under its name has its whole time again.
+    // A garbage entry that reappears under the same key gets a full grace period again.
     around.pass(60_000)
     around.plant(records.garbageKey(BLOB), records.encodeBlobList({ blobs: [blobOf(150)] }))
     assert.deepEqual(leftAfter(590_000), [1, 0, 1])
   }
 })
 
-/** A map whose watch tells what the test says. */
+/** A placement map whose watch events the test controls. */
 function mapOf(servers: readonly number[], more: Partial<ShardMapContext> = {}) {
   const { around, files } = memoryFiles()
   const heard: string[] = []
@@ -149,7 +149,7 @@ function mapOf(servers: readonly number[], more: Partial<ShardMapContext> = {}) 
   return { around, map, heard, followers, whenMade }
 }
 
-test('the first upload makes all shards once, spread evenly, and is told if that cannot be done', () => {
+test('the first upload creates all placement groups once, evenly spread, or fails with the reason', () => {
   const older = {
     need: (_what, _untilMs, done) => done(err(failure('unimplemented', 'older'))),
   } as Partial<ShardMapContext>
@@ -189,7 +189,7 @@ test('the first upload makes all shards once, spread evenly, and is told if that
   )
 })
 
-test('a map takes only newer records, and knows where no files are only while it hears of changes', () => {
+test('the placement map ignores older records, and reports a server as empty only while its watch is connected', () => {
   const { around, map, heard, followers } = mapOf([])
   const at = (modRevision: number, value: Uint8Array) => ({ ...storedAs(records.shardKey(17), value), modRevision })
   const isOn = (): readonly boolean[] => [1n, 2n].map((id) => map.isOn(memberId(id)))
@@ -219,7 +219,7 @@ test('a map takes only newer records, and knows where no files are only while it
   assert.equal(followers.size, 0)
 })
 
-test('figures add up the shards of a server, and count blobs as thin whose other copies are away or not whole', () => {
+test('metrics sum over placement groups, and count blobs with unreachable or incomplete replicas as under-replicated', () => {
   const all = [
     [copyOn(1), copyOn(2)],
     [copyOn(1), copyOn(3)],
@@ -244,7 +244,7 @@ test('figures add up the shards of a server, and count blobs as thin whose other
   })
 })
 
-test('no timer of a closed clock runs, or keeps the process alive', () => {
+test('a closed clock fires no timers and does not keep the process alive', () => {
   const { around } = memoryFiles()
   const { clock, close } = createOwnClock(around.world.clock)
   const ran: number[] = []

@@ -45,7 +45,7 @@ async function uploadWhileDraining(b: Bench, path: string, body: Uint8Array): Pr
   const [staying = assert.fail(), ...drained] = receivers()
   const ids = drained.map(idOf)
   for (const id of ids) await client.spaces.drain(id)
-  // Draining is idempotent, and only its answer lists the space of objects.
+  // Draining is idempotent, and only its response lists the object space.
   const holdsBlobs = async (): Promise<boolean> =>
     (await client.spaces.drain(ids[0] ?? 0n)).spaces.some(
       ({ name, copies }) => name === FILES_SPACE && copies.some(({ memberId }) => ids.includes(memberId)),

@@ -1,4 +1,4 @@
-/** The space for files may be made again after a loss. The content of its earlier life must still be there then. */
+/** Tests that recreating the object metadata space preserves the blobs of its earlier generation. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MemberId } from '../../platform/base/index.ts'
@@ -18,7 +18,7 @@ const SELF: MemberId = memberId(1n)
 const NO_LEADER = err(failure('no-leader', 'nobody leads'))
 const BLOB = { shard: 5, id: 'b'.repeat(32) }
 
-test('a server removes no content of another life of the space for files', () => {
+test('a server deletes no blobs of another generation of the metadata space', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world, disk } = simulation.process('a')
   const run = (): void => void simulation.run({ untilMs: simulation.nowMs + 20_000 })
@@ -26,7 +26,7 @@ test('a server removes no content of another life of the space for files', () =>
     storedAs(shardKey(shard), encodeShard({ copies: [{ id: SELF, server: SELF, state: 'stays', reason: 'created' }] })),
   )
 
-  /** Starts a server in one life of the space. */
+  /** Starts a server in one generation of the space. */
   const begin = (
     life: bigint,
     blobs: readonly KeyValue[],
@@ -39,7 +39,7 @@ test('a server removes no content of another life of the space for files', () =>
       tasks: createTasks(world),
       self: SELF,
       store: {
-        // A server that starts often finds no leader at first, and has to ask again.
+        // A starting server often finds no leader at first, and must retry.
         life: (_untilMs: number, done: (life: unknown) => void) => done(asked++ === 0 ? NO_LEADER : ok(life)),
         read: readingOf([...shards, ...blobs]),
       },
@@ -70,7 +70,7 @@ test('a server removes no content of another life of the space for files', () =>
   assert.equal(files(), 1)
   begin(2n, []).stop()
   assert.equal(files(), 1)
-  // In its own life the same content goes once no record names it.
+  // In its own generation, the same blob is deleted once it has no record.
   begin(1n, []).stop()
   assert.equal(files(), 0)
 })

@@ -1,7 +1,4 @@
-/**
- * How copies of shards move: quickly also if each write takes long, and safely in whatever order servers are drained,
- * lost and return.
- */
+/** Tests rebalancing: fast despite slow writes, and safe for any order of drains, failures and returns. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -47,7 +44,7 @@ const whole = (...servers: readonly MemberId[]): ShardRecord => ({
   copies: servers.map((server) => ({ id: drawId(), server, state: 'stays', reason: 'created' })),
 })
 
-test('a server with copies of all shards is told at once to give them away', () => {
+test('all moves off a server that is in every placement group start at once', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const [, , going] = SERVERS as [MemberId, MemberId, MemberId]
@@ -62,7 +59,7 @@ test('a server with copies of all shards is told at once to give them away', () 
     get: (number: number) => shards[number],
     change({ number, revision }: Shard, copies: ShardRecord['copies'], done: (result: Result<void>) => void) {
       writes++
-      // So long a write takes between regions.
+      // Cross-region write latency.
       world.clock.setTimer(170, () => {
         shards[number] = { number, revision: revision + 1, copies }
         done(ok())
@@ -77,12 +74,12 @@ test('a server with copies of all shards is told at once to give them away', () 
   assert.deepEqual([writes, shards.filter(({ copies }) => copies[2]?.state === 'leaving').length], [SHARDS, SHARDS])
 })
 
-/** `server` counts from 0. Each server looks at its files, and says later what it has found. */
+/** `server` is 0-based. A server's anti-entropy pass and its report of the result are separate steps. */
 type Step =
   | { readonly type: 'plan' | 'write' | 'undrain' | 'return' }
   | { readonly type: 'look' | 'say' | 'drain' | 'leave'; readonly server: number }
 
-/** A cluster with one shard. One server at a time may be drained, and one away for longer than copies wait. */
+/** A model with one placement group. At most one server is drained, and one is down long enough to be replaced. */
 class Model {
   readonly shard: { copies: ShardRecord['copies'] } = { copies: whole(...SERVERS.slice(0, 3)).copies }
   readonly disks = new Map<MemberId, Set<number>>(SERVERS.map((server) => [server, new Set()]))
@@ -112,7 +109,7 @@ class Model {
     if (plan !== undefined) this.shard.copies = plan.copies.map(unchecked)
   }
 
-  /** The slowest copy that is not needed is left behind. */
+  /** Writes a blob, skipping the slowest replica if it is not needed. */
   write(): void {
     const able = takingCopies(this.shard).filter(({ server }) => server !== this.away)
     const having = able.length > 2 ? able.filter((_, at) => at !== this.blobs % able.length) : able
@@ -139,7 +136,7 @@ class Model {
       this.shard.copies = settled(this.shard, server) ?? this.shard.copies
   }
 
-  /** Each blob is on two disks. */
+  /** Asserts that each blob is on two disks. */
   check(): void {
     for (let blob = 0; blob < this.blobs; blob++) {
       const copies = SERVERS.filter((server) => this.disks.get(server)?.has(blob) === true).length
@@ -156,7 +153,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ type: fc.constantFrom('drain', 'leave'), server: anyServer }) },
 )
 
-test('in whatever order servers are drained, stay away and return, each blob is on two disks, and on three in the end', () => {
+test('for any order of drains, failures and returns, each blob is on two disks, and eventually on three', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 40, maxLength: 80 }), (steps) => {
       const model = new Model()

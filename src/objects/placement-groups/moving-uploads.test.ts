@@ -1,4 +1,4 @@
-/** Uploads whose shard moves to other servers before they end. */
+/** Tests uploads whose placement group moves before they finish. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
 import type { Bench } from './story.testkit.ts'
@@ -7,7 +7,7 @@ import { contentOf, story, until } from './story.testkit.ts'
 const UPLOADS = 8
 const SIZE_BYTES = 130_000
 
-/** Takes all copies from a server, and lets it have some again afterwards. */
+/** Drains a server, then undrains it. */
 async function passBy({ simulation, cluster }: Bench, server: number): Promise<void> {
   const { world } = simulation.process('operator')
   const client = connectClient(world, { endpoints: cluster.endpoints, timeoutMs: 30_000 })
@@ -24,13 +24,13 @@ async function passBy({ simulation, cluster }: Bench, server: number): Promise<v
 }
 
 story(
-  'an upload is stored although its shard has left the servers to which it was sent',
+  'an upload succeeds although its placement group has left the servers that received it',
   { servers: 4, seed: 21 },
   async (b) => {
     const path = (salt: number): string => `/photos/${salt}`
     const first = await b.ask(0, { method: 'PUT', path: '/photos/first', body: contentOf(20_000, 99) })
     assert.equal(first.status, 200)
-    // The last bytes come after two servers have given away all copies, one after the other.
+    // The last bytes arrive after two servers have been drained in turn.
     let ended = 0
     const uploads = Array.from({ length: UPLOADS }, async (_, salt) => {
       const body = contentOf(SIZE_BYTES, salt)

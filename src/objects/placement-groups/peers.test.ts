@@ -1,4 +1,4 @@
-/** Transfers between servers that stop. */
+/** Tests blob transfers during shutdown and peer failure. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../platform/base/index.ts'
@@ -6,7 +6,7 @@ import { createServerConnection } from '../../client/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { createPeers } from './peers.ts'
 
-test('a read that goes on while this server stops fails, and ends nothing else', () => {
+test('a read during shutdown fails without crashing the server', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')
   const connection = createServerConnection(world, 'S2:2379', undefined, 1_000)
@@ -25,7 +25,7 @@ test('a read that goes on while this server stops fails, and ends nothing else',
   assert.deepEqual([codes, released], [['connection-lost'], 1])
 })
 
-test('what another server says of a blob counts once, and gives its line back once', () => {
+test('a peer’s write result is handled once, and releases its connection once', () => {
   const { world } = createSimulation({ seed: 1 }).process('S1')
   const [done, lost] = [Uint8Array.of(1), { status: { code: 14, message: 'gone' }, metadata: new Map() }]
   for (const [first, expected] of [

@@ -1,4 +1,4 @@
-/** On how many disks a new blob has to be. */
+/** Tests the durability rule for new blobs. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MemberId } from '../../platform/base/index.ts'
@@ -7,7 +7,7 @@ import type { ShardCopy, ShardRecord } from './records.ts'
 import { decodeShard, encodeShard, isSafe } from './records.ts'
 
 const idsOf = (...ids: readonly bigint[]): readonly MemberId[] => ids.map(memberId)
-/** The copy with the id 1 is on the server 1, and so on. */
+/** Replica 1 is on server 1, and so on. */
 const record = (...states: readonly ShardCopy['state'][]): ShardRecord => ({
   copies: states.map((state, at) => {
     const id = memberId(BigInt(at + 1))
@@ -15,7 +15,7 @@ const record = (...states: readonly ShardCopy['state'][]): ShardRecord => ({
   }),
 })
 
-test('while a cluster of one server grows, a blob needs a second disk as soon as there is one', () => {
+test('while a single-server cluster grows, a blob needs a second disk as soon as there is one', () => {
   const growing = record('stays', 'joining', 'joining')
   const judge = (having: readonly MemberId[], able: readonly MemberId[]): boolean => isSafe(growing, having, () => able)
   assert.equal(
@@ -24,12 +24,12 @@ test('while a cluster of one server grows, a blob needs a second disk as soon as
   )
   assert.equal(judge(idsOf(1n), idsOf(1n, 2n)), false)
   assert.equal(judge(idsOf(1n, 3n), idsOf(1n, 2n, 3n)), true)
-  // Nobody waits for servers that cannot be reached, or that have refused the blob.
+  // Writes do not wait for servers that are unreachable or have rejected the blob.
   assert.equal(judge(idsOf(1n), idsOf(1n)), true)
   assert.equal(judge([], []), false)
 })
 
-test('with two whole copies one disk is never enough, and a copy that joins can be the second', () => {
+test('with two complete replicas one disk is never enough, and a joining replica can be the second', () => {
   const moving = record('stays', 'leaving', 'joining')
   assert.equal(
     isSafe(moving, idsOf(1n), () => idsOf(1n)),
@@ -39,14 +39,14 @@ test('with two whole copies one disk is never enough, and a copy that joins can 
     isSafe(moving, idsOf(1n, 3n), () => idsOf(1n, 3n)),
     true,
   )
-  // Nobody looks again at what comes to a copy that leaves and has its successor.
+  // A leaving replica whose successor has joined does not count: later blobs on it are never copied.
   assert.equal(
     isSafe(record('stays', 'leaving', 'stays'), idsOf(1n, 2n), () => idsOf(1n, 2n)),
     false,
   )
 })
 
-test('the record of a shard is on disk as earlier versions have written it', () => {
+test('the placement group encoding matches earlier releases', () => {
   const copy = { id: memberId(3n), server: memberId(4n), state: 'joining', reason: 'created', isChecked: true } as const
   const written = encodeShard({ copies: [copy] })
   assert.equal(toHex(written), '0a18080310041a076a6f696e696e672207637265617465642801')

@@ -1,4 +1,4 @@
-/** What servers repair of large objects without anybody's help, and what they say of the rest. */
+/** Tests automatic blob repair, and the reporting of data that cannot be repaired. */
 import assert from 'node:assert/strict'
 import type { Client, FilesCheck } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
@@ -38,7 +38,7 @@ const drainOf = (b: Bench, server: SimServer): Promise<unknown> =>
 const checked = (b: Bench, without: readonly SimServer[] = []): Promise<FilesCheck> =>
   withClient(b, (client) => client.buckets.check({ without: without.map(idOf) }))
 
-story('a check names what would be lost without some servers', { servers: 4, seed: 14 }, async (b) => {
+story('a check reports what would be lost without given servers', { servers: 4, seed: 14 }, async (b) => {
   await put(b, 'first', 1)
   await until(b, 'three copies', () => b.cluster.servers.filter((server) => filesOf(server).length === 3).length === 3)
   const having = b.cluster.servers.filter((server) => filesOf(server).length > 0)
@@ -54,7 +54,7 @@ story('a check names what would be lost without some servers', { servers: 4, see
   assert.deepEqual(elsewhere.files, [])
 })
 
-story('a check does not count on a server that is away', { seed: 14 }, async (b) => {
+story('a check does not count an unreachable server', { seed: 14 }, async (b) => {
   await put(b, 'first', 1)
   await until(b, 'three copies', () => areEqual(b))
   const [first, second] = b.cluster.servers as readonly [SimServer, SimServer]
@@ -66,11 +66,11 @@ story('a check does not count on a server that is away', { seed: 14 }, async (b)
   assert.equal((await check()).nameCopiesLeft, 1)
 })
 
-story('flipped bits are found without a reader, and mended', { seed: 11, scrubMs: 60_000 }, async (b) => {
+story('scrubbing finds and repairs flipped bits', { seed: 11, scrubMs: 60_000 }, async (b) => {
   const content = await put(b, 'first', 1)
   await until(b, 'three copies', () => areEqual(b))
   const [first, , third] = b.cluster.servers as readonly [SimServer, SimServer, SimServer]
-  // Only what is stored for good can be damaged at rest.
+  // Only fsynced data can be corrupted at rest.
   for (const { process } of [first, third])
     await until(b, 'a damaged file', () => process.disk.damage('flip', 'data/files') !== undefined)
   await until(b, 'whole copies', () => b.cluster.servers.every(({ process }) => !process.disk.isDamaged))
@@ -78,7 +78,7 @@ story('flipped bits are found without a reader, and mended', { seed: 11, scrubMs
   assert.deepEqual((await b.ask(2, { method: 'GET', path: '/photos/first' })).body, content)
 })
 
-story('a drained server loses nothing', { servers: 4, seed: 12 }, async (b) => {
+story('draining a server loses no data', { servers: 4, seed: 12 }, async (b) => {
   const names = ['a', 'b', 'c', 'd', 'e', 'f']
   const contents: Uint8Array[] = []
   for (const [salt, name] of names.entries()) contents.push(await put(b, name, salt))
@@ -95,7 +95,7 @@ story('a drained server loses nothing', { servers: 4, seed: 12 }, async (b) => {
 })
 
 story(
-  'what is lost on all servers is said, holds nothing up, and comes back with its bytes',
+  'a blob lost on all servers is reported, blocks nothing, and recovers when its data returns',
   { servers: 4, seed: 13 },
   async (b) => {
     const content = await put(b, 'lost', 1)
@@ -109,7 +109,7 @@ story(
     const bytes = having[0]?.process.disk.peek(path)
     assert.ok(bytes)
     for (const server of having) await remove(b, server, path)
-    // The server that is asked has no copy itself, so the others hear only from it that theirs are missing.
+    // Read through a non-replica, so that the replicas learn of their missing chunks only from its requests.
     const without = b.cluster.servers.findIndex((server) => !having.includes(server))
     assert.equal((await b.ask(without, { method: 'GET', path: '/photos/lost' })).isWhole, false)
     await until(b, 'the loss is said', () => b.events.includes('files-lost'))
@@ -126,7 +126,7 @@ story(
     )
     const [found] = having.filter((server) => server !== going) as [SimServer]
     await write(b, found, path, bytes)
-    // Servers compare everything when they start. Otherwise they ask again after ten minutes.
+    // Restarting triggers anti-entropy. Otherwise lost blobs are retried after ten minutes.
     for (const server of b.cluster.servers) {
       server.crash()
       server.start()
@@ -139,11 +139,11 @@ story(
   },
 )
 
-/** As `skein bucket check` judges it. */
+/** The health criterion of `skein bucket check`. */
 const isWell = ({ files, servers, missing }: FilesCheck): boolean =>
   files.length + missing === 0 && servers.every(({ isAway, late, unchecked }) => !isAway && late + unchecked === 0)
 
-story('what a replaced server had is missing until the new one has it', { seed: 16 }, async (b) => {
+story('a replaced server’s blobs count as missing until its replacement has them', { seed: 16 }, async (b) => {
   await put(b, 'first', 1)
   await until(b, 'three copies', () => areEqual(b))
   const gone = b.cluster.servers.findLast((server) => server !== b.cluster.leader()) as SimServer
@@ -168,7 +168,7 @@ story('what a replaced server had is missing until the new one has it', { seed: 
   assert.ok(isWhole(), 'all is said to be well before the new server has the files')
 })
 
-story('after a restart of all servers nothing counts as whole before somebody has looked', { seed: 17 }, async (b) => {
+story('after a full restart no replica counts as complete before anti-entropy', { seed: 17 }, async (b) => {
   await put(b, 'first', 1)
   await until(b, 'three copies', () => areEqual(b))
   const [first] = b.cluster.servers as readonly [SimServer]
@@ -185,7 +185,7 @@ story('after a restart of all servers nothing counts as whole before somebody ha
   assert.ok(answers.length > 0 && !answers.includes(true), answers.join())
 })
 
-story('a server with a wrong clock goes on keeping files', { seed: 15 }, async (b) => {
+story('a server with a wrong clock keeps storing blobs', { seed: 15 }, async (b) => {
   b.cluster.servers[1]?.process.clock.jumpWall(2_000_000)
   await put(b, 'first', 1)
   await until(b, 'three copies', () => areEqual(b))

@@ -1,4 +1,4 @@
-/** How much room the server that moves copies of shards counts on. */
+/** Tests the rebalancer's free space estimates. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, memberId } from '../../platform/base/index.ts'
@@ -13,13 +13,13 @@ function begin() {
   const state = {
     nowMs: 10_000,
     asked: 0,
-    /** The room of each server, or undefined if it does not answer. */
+    /** Each server's free space, or undefined if it does not respond. */
     room: new Map<number, number | undefined>([
       [1, 500],
       [2, 300],
       [3, Number.POSITIVE_INFINITY],
     ]),
-    /** The servers with copies of the only shard, and those to which one is on its way. */
+    /** The servers and replica states of the only placement group. */
     copies: [[1, 'stays']] as (readonly [number, string])[],
   }
   const tallies = (number: number): ShardTallies | undefined => {
@@ -35,7 +35,7 @@ function begin() {
     places: () => [1, 2, 3].map((number) => ({ server: server(number), awayMs: 0, address: number })),
     ownTallies: () => tallies(1),
     askTallies(address: number, untilMs: number, done: (told: ShardTallies | undefined) => void) {
-      // No copy moves while a silent server is waited for.
+      // The poll timeout must be short, because it blocks rebalancing.
       assert.ok(untilMs > state.nowMs && untilMs <= state.nowMs + 2_000)
       state.asked++
       done(tallies(address))
@@ -55,7 +55,7 @@ function begin() {
   return { state, ask, leastBytes }
 }
 
-test('servers are asked again only after a while, and one that is silent has what it had', () => {
+test('poll results are cached, and an unresponsive server keeps its last value', () => {
   const { state, ask, leastBytes } = begin()
   assert.deepEqual(
     [1, 2, 3, 4].map((number) => ask().of(server(number))),
@@ -71,13 +71,13 @@ test('servers are asked again only after a while, and one that is silent has wha
   assert.equal(leastBytes(), 200)
 })
 
-test('a copy that has come since the servers were asked takes room there', () => {
+test('a replica that joined since the last poll reduces the server’s free space', () => {
   const { state, ask } = begin()
   state.copies.push([2, 'joining'], [3, 'joining'])
   assert.equal(ask().of(server(2)), 300)
   state.copies[1] = [2, 'stays']
   assert.deepEqual([ask().of(server(1)), ask().of(server(2))], [500, 300 - 103])
   state.nowMs += 2_000
-  // Now the server has counted it itself.
+  // After a new poll, the server's own figure includes the replica.
   assert.equal(ask().of(server(2)), 300)
 })

@@ -1,4 +1,4 @@
-/** What becomes of a blob whose shard has moved before a transaction could keep it. */
+/** Tests blobs whose placement group moves before they are committed. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, EMPTY, latin1, memberId, ok } from '../../platform/base/index.ts'
@@ -38,7 +38,7 @@ const shardOn = (number: number, servers: readonly bigint[]): Shard => ({
 
 type Outcome = { readonly blob: WrittenBlob | undefined; readonly givenUp: readonly string[]; readonly sent: number }
 
-/** `servers` are those that have the shard now. */
+/** `servers` is the placement group's current replica set. */
 function secure(blob: WrittenBlob, servers: readonly bigint[], hasRecord: boolean): Outcome {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
@@ -100,16 +100,16 @@ function secure(blob: WrittenBlob, servers: readonly bigint[], hasRecord: boolea
   return { blob: told[0], givenUp, sent: sent.size }
 }
 
-test('a blob is kept only if it is safe on the servers that have its shard now, or is copied to others', () => {
+test('a blob is committed only if it is durable on the current replicas, and is relocated otherwise', () => {
   const old = latin1(blobKey(WRITTEN))
-  // Two of its servers still have the shard.
+  // Two of the blob's servers are still replicas.
   const same = { ...WRITTEN, shardRevision: REVISION }
   assert.deepEqual(secure(WRITTEN, [1n, 2n, 4n], true), { blob: same, givenUp: [], sent: 0 })
-  // Only one of them has, so a new blob is made.
+  // Only one is still a replica, so the blob is copied.
   const copied = secure(WRITTEN, [1n, 5n, 6n], true)
   assert.ok(copied.blob !== undefined && copied.blob.id !== WRITTEN.id && copied.blob.copies.length >= 2)
   assert.deepEqual([copied.blob.sizeBytes, copied.givenUp.includes(old)], [CONTENT.length, true])
-  // Nothing has moved, so the transaction has failed for another reason. Without a record its files may be gone.
+  // Give up if nothing moved (the commit failed for another reason), or if the record is gone (so chunks may be too).
   for (const outcome of [secure(same, [1n, 2n, 3n], true), secure(WRITTEN, [1n, 2n, 4n], false)])
     assert.deepEqual(outcome, { blob: undefined, givenUp: [old], sent: 0 })
 })

@@ -1,4 +1,4 @@
-/** What a server does if another one asks for a blob that is damaged here, and who may ask at all. */
+/** Tests the peer blob RPCs: corruption reports and authorization. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BlobName } from '../../storage/blobs/index.ts'
@@ -11,7 +11,7 @@ import { chunkServices } from './serving.ts'
 const BLOB = { shard: 3, id: 'b'.repeat(32) }
 const SIZE_BYTES = 60_000
 
-test('damage that another server finds is heard of here, as is a blob that is missing', () => {
+test('a peer’s read of a corrupt or missing blob notifies the local server', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world, disk } = simulation.process('a')
   const chunks = createChunkStore(world, 'files')
@@ -50,7 +50,7 @@ test('damage that another server finds is heard of here, as is a blob that is mi
   assert.deepEqual([read(BLOB), damaged], ['data-corrupt', [BLOB]])
 })
 
-test('only servers of the cluster read, write and count blobs, and only under the names of blobs', () => {
+test('only cluster members may read, write and count blobs, and only with valid blob names', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world, disk } = simulation.process('a')
   const chunks = createChunkStore(world, 'files')
@@ -62,7 +62,7 @@ test('only servers of the cluster read, write and count blobs, and only under th
     onDamage: () => assert.fail(),
     onMissing() {},
   })
-  /** Returns the code of the refusal, or an empty text. */
+  /** Returns the error code, or an empty string. */
   const ask = (path: string, blob: BlobName, token: string): string => {
     let answer: string | undefined
     const end = ({ metadata }: { readonly metadata?: ReadonlyMap<string, string> }): void =>

@@ -1,4 +1,4 @@
-/** How changes of shards are joined, so that a write to another region is not needed for each. */
+/** Tests the batching of replica set changes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { latin1, memberId, ok } from '../../platform/base/index.ts'
@@ -14,7 +14,7 @@ const shard = (number: number): Shard => ({
   copies: [{ id, server: id, state: 'stays', reason: 'created' }],
 })
 
-test('changes of the same moment are one transaction, in which each has its own condition, and none is made twice', () => {
+test('concurrent changes share a transaction, each with its own compare, and none is applied twice', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const sent: (readonly RequestOp[])[] = []
@@ -25,7 +25,7 @@ test('changes of the same moment are one transaction, in which each has its own 
       done(ok({ succeeded: true, responses: [] }))
     },
   })
-  // Two blobs of the server want to change the first shard.
+  // Two changes target the first placement group.
   for (const number of [0, 0, 1, 2]) change(shard(number), [], (answered) => void (answers += Number(answered.ok)))
   simulation.run({ untilMs: simulation.nowMs + 1_000 })
   const conditions = sent.map((ops) =>

@@ -1,4 +1,4 @@
-/** What the leader of the home group learns of files before it lets a server leave. */
+/** Tests the check for blob replicas that the home group's leader makes before removing a server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../platform/base/index.ts'
@@ -51,7 +51,7 @@ const mapOf = (world: World, stage: Stage): ShardMap =>
     onLoad() {},
   })
 
-test('a server counts as empty only after the records were read anew, also if the watch hears nothing', () => {
+test('a server counts as empty only after a fresh read, even if the watch is stale', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const stage = { record: recordOf(5, [1, 2, 3]), isReached: true }
@@ -63,7 +63,7 @@ test('a server counts as empty only after the records were read anew, also if th
   assert.deepEqual([map.isOn(four), map.mayBeOn(four)], [false, true])
   pass(100)
   assert.equal(map.mayBeOn(four), false)
-  // The shard moves from 2 to 4 while this server is cut off and its watch hears of nothing.
+  // The placement group moves from server 2 to 4 while this server is partitioned and its watch is stale.
   stage.isReached = false
   stage.record = recordOf(9, [1, 4, 3])
   pass(60_000)
@@ -76,12 +76,12 @@ test('a server counts as empty only after the records were read anew, also if th
   map.close()
 })
 
-test('a server that keeps its files holds up no other one that leaves', () => {
+test('a server that still has replicas does not block another from leaving', () => {
   const simulation = createSimulation({ seed: 1 })
   const map = mapOf(simulation.process('a').world, { record: recordOf(5, [1, 2, 3]), isReached: true })
   const [three, four] = [memberId(3n), memberId(4n)]
   map.look()
-  // The leader asks about all of them in the same order, again and again.
+  // The leader polls all leaving servers repeatedly, in the same order.
   const ask = (): readonly boolean[] => [map.mayBeOn(three), map.mayBeOn(four)]
   for (let i = 0; i < 3; i++) {
     ask()

@@ -1,28 +1,32 @@
-/** Large objects on several servers that fail. */
+/** Integration tests of large objects on clusters with failing servers. */
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
 import { areEqual, contentOf, filesOf, story, until } from './story.testkit.ts'
 
-story('a large object is on every disk, comes back in any range, and its space comes back', { seed: 1 }, async (b) => {
-  const content = contentOf(100_000, 1)
-  assert.equal((await b.ask(0, { method: 'PUT', path: '/photos/large', body: content })).status, 200)
-  for (const server of [0, 1, 2]) {
-    const got = await b.ask(server, { method: 'GET', path: '/photos/large' })
-    assert.deepEqual([got.status, got.isWhole], [200, true])
-    assert.deepEqual(got.body, content)
-  }
-  const blob = await b.ask(1, { method: 'GET', path: '/photos/large', fields: { range: 'bytes=16000-33000' } })
-  assert.deepEqual(blob.body, content.slice(16_000, 33_001))
-  await until(b, 'three copies', () => areEqual(b))
-  assert.equal(filesOf(b.cluster.servers[0] as SimServer).length, 7)
-  assert.equal((await b.ask(2, { method: 'PUT', path: '/photos/large', body: contentOf(20_000, 2) })).status, 200)
-  assert.equal((await b.ask(2, { method: 'DELETE', path: '/photos/large' })).status, 204)
-  await until(b, 'no files', () => b.cluster.servers.every((server) => filesOf(server).length === 0), 900_000)
-})
+story(
+  'a large object is replicated to every disk, serves any range, and is freed after deletion',
+  { seed: 1 },
+  async (b) => {
+    const content = contentOf(100_000, 1)
+    assert.equal((await b.ask(0, { method: 'PUT', path: '/photos/large', body: content })).status, 200)
+    for (const server of [0, 1, 2]) {
+      const got = await b.ask(server, { method: 'GET', path: '/photos/large' })
+      assert.deepEqual([got.status, got.isWhole], [200, true])
+      assert.deepEqual(got.body, content)
+    }
+    const blob = await b.ask(1, { method: 'GET', path: '/photos/large', fields: { range: 'bytes=16000-33000' } })
+    assert.deepEqual(blob.body, content.slice(16_000, 33_001))
+    await until(b, 'three copies', () => areEqual(b))
+    assert.equal(filesOf(b.cluster.servers[0] as SimServer).length, 7)
+    assert.equal((await b.ask(2, { method: 'PUT', path: '/photos/large', body: contentOf(20_000, 2) })).status, 200)
+    assert.equal((await b.ask(2, { method: 'DELETE', path: '/photos/large' })).status, 204)
+    await until(b, 'no files', () => b.cluster.servers.every((server) => filesOf(server).length === 0), 900_000)
+  },
+)
 
-story('a server that was away gets what it lacks, and a damaged copy is replaced', { seed: 2 }, async (b) => {
+story('a returning server catches up, and a corrupt replica is repaired', { seed: 2 }, async (b) => {
   const content = contentOf(50_000, 3)
   const [, , third] = b.cluster.servers as readonly [SimServer, SimServer, SimServer]
   assert.equal((await b.ask(0, { method: 'PUT', path: '/photos/first', body: content })).status, 200)
@@ -36,29 +40,25 @@ story('a server that was away gets what it lacks, and a damaged copy is replaced
   await until(b, 'a whole copy', () => !third.process.disk.isDamaged)
 })
 
-story(
-  'an upload whose server dies leaves nothing behind, and a download goes on without a server',
-  { seed: 3 },
-  async (b) => {
-    const content = contentOf(120_000, 4)
-    const [first, second] = b.cluster.servers as readonly [SimServer, SimServer, SimServer]
-    const slow = b.ask(0, { method: 'PUT', path: '/photos/cut', body: content, pauseMs: 100 })
-    await until(b, 'some chunks', () => filesOf(second).length > 1)
-    first.crash()
-    assert.equal((await slow).status, 0)
-    first.start()
-    await until(b, 'no files', () => b.cluster.servers.every((server) => filesOf(server).length === 0), 300_000)
-    assert.equal((await b.ask(1, { method: 'GET', path: '/photos/cut' })).status, 404)
-  },
-)
+story('an upload whose server dies leaks nothing, and a download survives a server failure', { seed: 3 }, async (b) => {
+  const content = contentOf(120_000, 4)
+  const [first, second] = b.cluster.servers as readonly [SimServer, SimServer, SimServer]
+  const slow = b.ask(0, { method: 'PUT', path: '/photos/cut', body: content, pauseMs: 100 })
+  await until(b, 'some chunks', () => filesOf(second).length > 1)
+  first.crash()
+  assert.equal((await slow).status, 0)
+  first.start()
+  await until(b, 'no files', () => b.cluster.servers.every((server) => filesOf(server).length === 0), 300_000)
+  assert.equal((await b.ask(1, { method: 'GET', path: '/photos/cut' })).status, 404)
+})
 
-story('a server leaves the cluster only once its files are on others', { servers: 4, seed: 4 }, async (b) => {
+story('a server leaves the cluster only after its blobs have moved', { servers: 4, seed: 4 }, async (b) => {
   const { simulation, cluster } = b
   assert.equal((await b.ask(0, { method: 'PUT', path: '/photos/large', body: contentOf(40_000, 5) })).status, 200)
   const having = (): readonly SimServer[] => cluster.servers.filter((server) => filesOf(server).length === 3)
   await until(b, 'three copies', () => having().length === 3)
   const going = having().find((server) => server !== cluster.leader())
-  // The server that goes might stop before it has answered.
+  // The leaving server might stop before it responds.
   const endpoints = cluster.endpoints.filter((endpoint) => endpoint !== going?.address)
   const client = connectClient(simulation.process('operator').world, { endpoints, timeoutMs: 30_000 })
   const remove = (): Promise<string> =>
@@ -67,7 +67,7 @@ story('a server leaves the cluster only once its files are on others', { servers
       (error: unknown) => (error instanceof SkeinError ? error.code : String(error)),
     )
   let outcome = await remove()
-  // The files still move, and asking again waits for them.
+  // Blobs are still moving, so retry until the removal succeeds.
   while (['config-change-refused', 'outcome-unknown'].includes(outcome)) outcome = await remove()
   assert.ok(['removed', 'member-not-found'].includes(outcome), outcome)
   assert.deepEqual(
@@ -77,7 +77,7 @@ story('a server leaves the cluster only once its files are on others', { servers
   client.close()
 })
 
-story('an upload may take minutes, also after others were refused', { seed: 5 }, async (b) => {
+story('an upload may take minutes, even after others were rejected', { seed: 5 }, async (b) => {
   const { simulation, cluster } = b
   const [, second, third] = cluster.servers as readonly [SimServer, SimServer, SimServer]
   const put = { method: 'PUT', path: '/photos/large', body: contentOf(20_000, 6) }
@@ -96,9 +96,9 @@ story('an upload may take minutes, also after others were refused', { seed: 5 },
   assert.deepEqual((await b.ask(1, { method: 'GET', path: '/photos/slow' })).body, body)
 })
 
-story('a server with a wrong clock takes files as the others do', { seed: 6 }, async (b) => {
+story('a server with a wrong clock accepts uploads like the others', { seed: 6 }, async (b) => {
   const put = { method: 'PUT', path: '/photos/large', body: contentOf(20_000, 8) }
-  // Servers tell each other their clocks every ten seconds.
+  // Servers exchange clock readings every ten seconds.
   await b.simulation.sleep(12_000)
   for (const byMs of [-86_400_000, 2 * 86_400_000]) {
     b.cluster.servers[0]?.process.clock.jumpWall(byMs)

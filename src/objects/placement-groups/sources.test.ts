@@ -1,4 +1,4 @@
-/** What can be read of a blob whose copies are damaged or away, and when it counts as lost. */
+/** Tests reads from corrupt or unreachable replicas, and when a blob counts as lost. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -15,7 +15,7 @@ import { everySource, othersWith } from './sources.ts'
 const BLOB = { shard: 1, id: 'a'.repeat(32) }
 const CONTENT = Uint8Array.from({ length: 12 }, (_, at) => at + 1)
 
-/** A copy that lacks some bytes, and says so with `code`. */
+/** A replica that fails with `code` at the offsets in `lacks`. */
 type Copy = { readonly lacks: ReadonlySet<number>; readonly code: FailureCode; readonly pieceBytes: number }
 
 function reading({ lacks, code, pieceBytes }: Copy, from: number, to: number): BlobReading {
@@ -36,7 +36,7 @@ function reading({ lacks, code, pieceBytes }: Copy, from: number, to: number): B
   }
 }
 
-/** Returns the bytes, or the code of the failure. */
+/** Returns the bytes, or the error code. */
 function readAll(sources: readonly Source[], from: number, to: number): Uint8Array | FailureCode {
   const blobs: Uint8Array[] = []
   let failed: FailureCode | undefined
@@ -53,7 +53,7 @@ function readAll(sources: readonly Source[], from: number, to: number): Uint8Arr
   return failed ?? concatBytes(blobs)
 }
 
-test('a blob is read as long as each byte is whole somewhere, and is lost only if every copy lacks one', () => {
+test('a blob is readable if each byte is intact on some replica, and lost only if all replicas lack one', () => {
   const copy = fc.record({
     lacks: fc.uniqueArray(fc.nat(CONTENT.length - 1), { maxLength: 9 }).map((list) => new Set(list)),
     code: fc.constantFrom<FailureCode>('not-found', 'data-corrupt', 'disk-failed', 'connection-lost'),
@@ -84,13 +84,13 @@ test('a blob is read as long as each byte is whole somewhere, and is lost only i
 const SELF = 1n
 type Stage = {
   readonly copies: Readonly<Record<string, ShardCopy['state']>>
-  /** For how long each server is away. One that is missing here is unknown. */
+  /** How long each server has been unreachable. Servers not listed are unknown. */
   readonly awayMs: Readonly<Record<string, number>>
-  /** Servers that do not answer although they seem to be there. */
+  /** Servers that appear reachable but do not respond. */
   readonly silent?: readonly string[]
 }
 
-/** Asks everybody for a blob that nobody has. */
+/** Asks all repair sources for a blob that no server has. */
 function judged({ copies, awayMs, silent = [] }: Stage): { readonly code: unknown; readonly asked: readonly string[] } {
   const asked: string[] = []
   const answer = (server: string): BlobReading => ({
@@ -119,7 +119,7 @@ function judged({ copies, awayMs, silent = [] }: Stage): { readonly code: unknow
   return { code, asked }
 }
 
-test('nothing counts as lost while a server is away that should have a copy, and all others are asked', () => {
+test('a blob is not declared lost while a replica is unreachable, and all other servers are asked', () => {
   const [here, all] = [{ 1: 0, 2: 0, 3: 0, 4: 0 }, ['1', '2', '3', '4']]
   const copies = { 1: 'stays', 2: 'stays', 3: 'stays' } as const
   const leaving = { ...copies, 3: 'leaving' } as const
@@ -129,10 +129,10 @@ test('nothing counts as lost while a server is away that should have a copy, and
     [{ copies, awayMs: { 1: 0, 2: 0 } }, 'connection-lost'],
     [{ copies, awayMs: { ...here, 3: 1e9 } }, 'connection-lost'],
     [{ copies, awayMs: here, silent: ['2'] }, 'connection-lost'],
-    // Whoever has no copy is asked in case of luck, and nobody waits for it.
+    // A non-replica is asked on a best-effort basis, and its silence is ignored.
     [{ copies, awayMs: here, silent: ['4'] }, 'not-found'],
     [{ copies, awayMs: { ...here, 4: 1 } }, 'not-found'],
-    // A server that is to lose its copy is waited for as long as a restart takes.
+    // A leaving replica is awaited for as long as a restart takes.
     [{ copies: leaving, awayMs: { ...here, 3: 30_000 } }, 'connection-lost'],
     [{ copies: leaving, awayMs: { ...here, 3: 61_000 } }, 'not-found'],
     [{ copies: leaving, awayMs: { 1: 0, 2: 0 } }, 'not-found'],

@@ -1,4 +1,4 @@
-/** What a server counts and removes while records of blobs come and go. */
+/** Tests blob statistics and chunk removal as blob records change. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -17,7 +17,7 @@ const blobOf = (number: number): BlobName => ({ shard: number % 2, id: String(nu
 const recordOf = (number: number, sizeBytes: number | undefined): KeyValue | undefined =>
   sizeBytes === undefined ? undefined : storedAs(blobKey(blobOf(number)), encodeBlobRecord({ sizeBytes }))
 
-test('after any changes of records a server counts as if it had compared the shard again', () => {
+test('incrementally updated statistics match a fresh anti-entropy pass', () => {
   // A record has the size 0 while its blob is being written.
   const change = fc.record({ blob: fc.nat(5), sizeBytes: fc.constantFrom(undefined, 0, 0, 7, 300) })
   fc.assert(
@@ -41,7 +41,7 @@ test('after any changes of records a server counts as if it had compared the sha
   )
 })
 
-test('each change counts once, whenever the pages of a comparison are read and however late the watch is', () => {
+test('each change is counted once, however scan pages and watch events interleave', () => {
   const change = fc.record({ blob: fc.nat(5), sizeBytes: fc.constantFrom(undefined, 0, 7, 300) })
   const moments = (count: number): fc.Arbitrary<number[]> =>
     fc.array(fc.nat(20), { minLength: count, maxLength: count }).map((all) => all.toSorted((a, b) => a - b))
@@ -80,7 +80,7 @@ test('each change counts once, whenever the pages of a comparison are read and h
   )
 })
 
-test('of blobs whose records were deleted nothing stays, whether they were whole or were still coming, and all others do', () => {
+test('deleted blobs are removed whether complete or in progress, and all others stay', () => {
   for (let seed = 0; seed < 40; seed++) {
     const simulation = createSimulation({ seed })
     const { world, disk } = simulation.process('a')

@@ -1,4 +1,4 @@
-/** A blob on its way from one server to another: how much waits, and what is left if one side goes. */
+/** Tests blob transfers between two servers: flow control, and cleanup after either side aborts. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -24,7 +24,7 @@ const BLOB = { shard: 1, id: '0'.repeat(32) }
 const TALLIES = { shards: [], roomAndOne: 5 }
 const pieceOf = (number: number): Uint8Array => new Uint8Array(262_144).fill(number)
 
-/** A disk that has room only if the test says so. */
+/** A disk that accepts data only when the test allows it. */
 function slowDisk() {
   const disk = {
     taken: [] as Uint8Array[],
@@ -44,7 +44,7 @@ function slowDisk() {
   return Object.assign(disk, { begin })
 }
 
-/** Two servers and a line between them. Everything takes a turn: the line, and opening the other one's files. */
+/** Two connected servers. Each message, and opening the peer's chunk store, takes one turn. */
 function begin(read: (from: number) => Result<Uint8Array> = () => assert.fail(), isOpen = true) {
   const { around } = memoryFiles()
   const { world, later } = around
@@ -107,7 +107,7 @@ function begin(read: (from: number) => Result<Uint8Array> = () => assert.fail(),
   return { around, disk, open, peers, heard, events }
 }
 
-test('a server sends only half a megabyte more than the other disk has taken, and the blob arrives whole', () => {
+test('a sender is at most 512 KiB ahead of the peer’s disk, and the blob arrives intact', () => {
   for (const endsEarly of [false, true]) {
     const { around, disk, open, peers, heard, events } = begin()
     const writer = peers.write('other', BLOB, events)
@@ -135,7 +135,7 @@ test('a server sends only half a megabyte more than the other disk has taken, an
   }
 })
 
-test('a transfer that one side ends is ended on the other, with its reason, and gives its line back', () => {
+test('a transfer aborted by one side fails on the other with its reason, and releases its connection', () => {
   for (const [end, told, ends] of [
     ['drop', [], ['dropped']],
     ['drop early', [], []],
@@ -157,7 +157,7 @@ test('a transfer that one side ends is ended on the other, with its reason, and 
   }
 })
 
-test('a read goes on behind what has come, tells why it fails, and gives its line back also if it is closed', () => {
+test('a read resumes at its offset, reports errors, and releases its connection even when closed', () => {
   const readAll = (code?: FailureCode, isOpen = true): readonly unknown[] => {
     const read = (from: number) =>
       code === undefined
@@ -190,7 +190,7 @@ test('a read goes on behind what has come, tells why it fails, and gives its lin
   assert.deepEqual([told, open.lines], [[encodeShardTallies(TALLIES)], 0])
 })
 
-test('an upload that ends in any way holds no bytes, no timer and no writer, and says so at most once', () => {
+test('however an upload ends, it leaks no buffer, timer or writer, and reports at most once', () => {
   for (const end of ['drop', 'drop early', 'fail', 'too few', 'copies fail', 'finish'] as const) {
     const { around, heard, events } = begin()
     const disks = [slowDisk(), slowDisk(), slowDisk()]

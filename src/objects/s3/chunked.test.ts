@@ -1,4 +1,4 @@
-// The signed bodies are the examples of AWS' documentation: 65 KiB of the letter a, in chunks of 64 KiB and 1 KiB.
+// Tests `aws-chunked` decoding. The signed bodies are AWS's examples: 65 KiB of `a`, in chunks of 64 KiB and 1 KiB.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sha256 } from '@noble/hashes/sha2.js'
@@ -54,7 +54,7 @@ const TRAILED_BODY = signedBody(
   ],
   TRAILER,
 )
-/** Feeds the body in pieces of this size. */
+/** Decodes the body, fed in slices of `pieceBytes`. */
 const unframed = (body: Uint8Array, signature: Signature, pieceBytes = body.length): Result<Opened, Problem> => {
   const content: Uint8Array[] = []
   const unframing = unframe(
@@ -87,7 +87,7 @@ test('the signed bodies of AWS’ examples are accepted', () => {
   assert.deepEqual([...trailers], [['x-amz-checksum-crc32c', 'sOO8/Q==']])
 })
 
-test('a changed byte, a missing chunk and a changed trailer are noticed', () => {
+test('a changed byte, a missing chunk and a changed trailer are detected', () => {
   const changed = Uint8Array.from(BODY)
   changed[1000] = 0x62
   assert.equal(codeOf(changed, PLAIN), 'SignatureDoesNotMatch')
@@ -97,7 +97,7 @@ test('a changed byte, a missing chunk and a changed trailer are noticed', () => 
   assert.equal(codeOf(BODY.subarray(0, 50_000), PLAIN), 'IncompleteBody')
 })
 
-test('an unsigned body has its checksum behind the last chunk', () => {
+test('an unsigned body carries its checksum in a trailer', () => {
   const { content, trailers } = open(utf8('5\r\nhello\r\n0\r\nx-amz-checksum-crc32:NhCmhg==\r\n\r\n'), UNSIGNED)
   assert.equal(text(content), 'hello')
   assert.deepEqual([...trailers], [['x-amz-checksum-crc32', 'NhCmhg==']])
@@ -107,7 +107,7 @@ test('an unsigned body has its checksum behind the last chunk', () => {
   assert.equal(!unknown.ok && unknown.error.code, 'NotImplemented')
 })
 
-test('MinIO’s client for Go has an empty line more, before the signature of the checksum or at the end', () => {
+test('minio-go’s extra empty line is accepted, before the trailer signature or at the end', () => {
   const checksum = [['x-amz-checksum-crc32c', 'sOO8/Q==']]
   const signed = text(TRAILED_BODY).replace('==\r\n', '==\n\r\n')
   assert.deepEqual([...open(utf8(signed), TRAILED).trailers], checksum)
@@ -116,11 +116,11 @@ test('MinIO’s client for Go has an empty line more, before the signature of th
   assert.deepEqual([...open(utf8(unsigned), UNSIGNED).trailers], checksum)
   for (const more of ['\r\n', 'x', '0\r\n'])
     assert.equal(codeOf(utf8(unsigned + more), UNSIGNED), 'InvalidRequest', JSON.stringify(more))
-  // A body whose kind has no fields at its end must not get any behind an empty line either.
+  // A payload type without trailers must reject them after an empty line too.
   assert.equal(codeOf(utf8(`${text(BODY)}x-amz-checksum-crc32c:sOO8/Q==\r\n`), PLAIN), 'InvalidRequest')
 })
 
-test('one chunk can have a whole body of 4 GiB and more', () => {
+test('a single chunk may be 4 GiB or larger', () => {
   const piece = new Uint8Array(268_435_456)
   const pieces = 4_294_967_296 / piece.length
   let sizeBytes = 0
@@ -136,7 +136,7 @@ test('one chunk can have a whole body of 4 GiB and more', () => {
   assert.equal(sizeBytes, 4_294_967_297)
 })
 
-test('any division into chunks gives the same bytes, and no bytes make it throw', () => {
+test('any chunking decodes to the same bytes, and no input throws', () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 })), fc.uint8Array(), (chunks, noise) => {
       const framed = chunks.flatMap((chunk) => [utf8(`${chunk.length.toString(16)}\r\n`), chunk, utf8('\r\n')])

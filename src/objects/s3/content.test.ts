@@ -1,4 +1,4 @@
-/** What a body is compared with. */
+/** Tests the verification of request bodies. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32, utf8 } from '../../platform/base/index.ts'
@@ -9,7 +9,7 @@ import { digestsOf } from './digests.ts'
 const HELLO = '2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824'
 const FRAMED = 'STREAMING-UNSIGNED-PAYLOAD-TRAILER'
 
-/** Returns the checksums that are stored, or the code of the refusal. */
+/** Returns the stored checksums, or the error code. */
 function judged(payload: string, body: string, fields: Readonly<Record<string, string>> = {}, needed?: 'crc32') {
   const signature = {
     payload,
@@ -32,7 +32,7 @@ function judged(payload: string, body: string, fields: Readonly<Record<string, s
   return described.ok ? described.value.checksums.map(({ value }) => value) : described.error.code
 }
 
-test('a hash of the body is compared however it is written, and anything else in its place is refused', () => {
+test('the payload hash is verified case-insensitively, and invalid values are rejected', () => {
   for (const payload of [HELLO, HELLO.toUpperCase()]) {
     assert.equal(checkPayload({ payload }).ok, true)
     assert.deepEqual(judged(payload, 'hello'), [])
@@ -42,18 +42,18 @@ test('a hash of the body is compared however it is written, and anything else in
     assert.equal(checkPayload({ payload }).ok, false, payload)
 })
 
-test('a checksum that was announced must follow the body', () => {
+test('an announced checksum trailer must be present and correct', () => {
   const fields = { 'x-amz-trailer': 'x-amz-checksum-crc32' }
   assert.deepEqual(judged(FRAMED, '5\r\nhello\r\n0\r\nx-amz-checksum-crc32:NhCmhg==\r\n\r\n', fields), ['NhCmhg=='])
   assert.equal(judged(FRAMED, '5\r\nhello\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n', fields), 'BadDigest')
   assert.equal(judged(FRAMED, '5\r\nhello\r\n0\r\n\r\n', fields), 'InvalidRequest')
-  // Nobody would compare one that was not announced.
+  // An unannounced checksum trailer is rejected, because it would go unverified.
   assert.equal(judged(FRAMED, '5\r\nhello\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n'), 'InvalidRequest')
-  // Other fields say nothing about the bytes.
+  // Other trailers are ignored.
   assert.deepEqual(judged(FRAMED, '5\r\nhello\r\n0\r\nx-note:1\r\n\r\n'), [])
 })
 
-test('the checksum that an upload needs is computed if its client does not send it', () => {
+test('a multipart upload’s checksum is computed if the client sends none', () => {
   assert.deepEqual(judged(HELLO, 'hello', {}, 'crc32'), ['NhCmhg=='])
   assert.equal(judged(HELLO, 'hello', { 'x-amz-checksum-crc32': 'AAAAAA==' }, 'crc32'), 'BadDigest')
 })

@@ -46,7 +46,7 @@ test('the source of a copy is found however its client encodes it', () => {
     assert.equal(service.ask('PUT /photos/out', from(source)).outcome, '400 InvalidArgument', source)
 })
 
-test('a copy gets the checksum that is asked for, and otherwise that of its source', () => {
+test('a copy gets the requested checksum, or else that of its source', () => {
   for (const versioning of [undefined, 'Enabled'])
     for (const body of ['', 'inline', 'stored in a blob'])
       for (const target of ['a', 'b']) {

@@ -1,4 +1,4 @@
-/** Which blobs belong to an object after it was written or copied. */
+/** Tests which blobs an object references after a write or copy. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32, latin1, utf8 } from '../../platform/base/index.ts'
@@ -80,14 +80,14 @@ test('an object that is copied onto itself keeps its content', () => {
   assert.deepEqual([blobsUnder(b, 'l/'), blobsUnder(b, 'g/')], [[{ shard: blob.shard, id: blob.id }], []])
 })
 
-test('a copy whose client has gone does not replace what was written since then', () => {
+test('a copy whose client has disconnected does not overwrite a newer write', () => {
   const b = bench()
   assert.equal(put(b, b.space.blob()), 200)
   const target = { ...b.ask({ 'x-amz-copy-source': '/photos/a' }), key: 'b' }
   const content = { sizeBytes: 1, checksums: [], bytes: utf8('x'), blob: undefined }
   const write = (etag: string): Told => b.now((reply) => putObject(b.context, target, { ...content, etag }, reply))
   assert.equal(write('newer'), 200)
-  // The server has not heard of the newer object when it sends the copy, and then it has.
+  // The server's revision is stale on the first attempt, and current afterwards.
   const revisions = [0]
   const store = { ...b.space.store, revision: () => revisions.shift() ?? b.space.store.revision() }
   const copy = (isGone: boolean): Told =>
@@ -99,7 +99,7 @@ test('a copy whose client has gone does not replace what was written since then'
   assert.equal(blobsUnder(b, 'l/photos/b').length, 1)
 })
 
-test('an object never names a blob whose record is gone, or whose shard has moved', () => {
+test('an object never references a blob whose record is gone or whose placement group has moved', () => {
   const b = bench()
   const change = (success: Parameters<typeof b.space.store.commit>[0]['success']): void => {
     b.space.store.commit({ compare: [], success, failure: [] }, { untilMs: 0 }, () => {})
@@ -115,7 +115,7 @@ test('an object never names a blob whose record is gone, or whose shard has move
   assert.deepEqual([blobsUnder(b, 'l/'), b.space.under('c/')], [[], []])
 })
 
-test('an object whose blob has to go to other servers at the last moment is stored all the same', () => {
+test('an object is stored even if its blob must be re-replicated just before the commit', () => {
   const b = bench()
   const moved = b.space.blob()
   b.space.store.commit(
@@ -133,7 +133,7 @@ test('an object whose blob has to go to other servers at the last moment is stor
   )
 })
 
-test('a short content is copied once, however quickly it is taken', () => {
+test('short content is copied exactly once, even if the writer completes immediately', () => {
   const taken: number[] = []
   const blob = { shard: 1, id: 'a'.repeat(32), sizeBytes: 3, copies: [], shardRevision: 1 }
   let copied: unknown

@@ -1,7 +1,4 @@
-/**
- * The table of header fields and parameters has everything that AWS' reference has, and `docs/files.md` says the same
- * as the table.
- */
+/** Tests that the header support table covers AWS's reference and matches `docs/files.md`. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
@@ -24,19 +21,14 @@ const askOf = (method: string, path: string, query: string, fields: Readonly<Rec
   untilMs: 0,
 })
 
-/**
- * What the SDK knows of an operation: its method, path and query, and the names of the fields and parameters that it
- * can send.
- */
+/** An operation in the AWS SDK: its method, path, query, headers and parameters. */
 type Known = {
   readonly name: string
   readonly http: readonly [method: string, target: string]
   readonly names: readonly string[]
 }
 
-/**
- * Reads the model from which AWS makes its SDK. An operation is `[9, namespace, name, traits, input, output]` there.
- */
+/** Reads the AWS SDK's schema, in which an operation is `[9, namespace, name, traits, input, output]`. */
 function knownOperations(): readonly Known[] {
   return Object.values(aws).flatMap((schema: unknown) => {
     if (!Array.isArray(schema) || schema[0] !== 9) return []
@@ -58,7 +50,7 @@ const isServed = ({ http: [method, target], names }: Known): boolean => {
   return operationOf(askOf(method, path, [query, ...needed].join('&'))).ok
 }
 
-test('something is decided about each header field and parameter that AWS has for what is served', () => {
+test('the support table lists every AWS header and parameter of the implemented operations', () => {
   // Directory buckets are another service of AWS, whose listing looks like one of ordinary buckets.
   const served = knownOperations().filter((known) => known.name !== 'ListDirectoryBuckets' && isServed(known))
   const names = served.map(({ name }) => name)

@@ -1,4 +1,4 @@
-/** Many objects in one request. */
+/** Tests DeleteObjects. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32, latin1, utf8 } from '../../platform/base/index.ts'
@@ -11,10 +11,10 @@ import type { StoredBlob } from '../metadata/index.ts'
 import type { Store } from './store.ts'
 import { accessKeyKey, bucketKey, encodeBlobList, headKey, listKey, putting } from '../metadata/index.ts'
 
-/** The largest transaction that the space takes. */
+/** The transaction size limit. */
 const MOST_BYTES = 1_572_864
 
-test('objects of thousands of blobs are deleted in transactions that the space takes', () => {
+test('objects with thousands of blobs are deleted within the transaction size limit', () => {
   const space = new MemorySpace()
   const blobsOf = (object: number): readonly StoredBlob[] =>
     Array.from({ length: 5000 }, (_, at) => ({

@@ -1,4 +1,4 @@
-/** A deletion whose request could be read in more than one way deletes nothing. */
+/** Tests that ambiguous delete requests delete nothing. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Sent, Service, switching } from './service.testkit.ts'

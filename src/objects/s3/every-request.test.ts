@@ -1,7 +1,4 @@
-/**
- * Each request of S3's API and each call of an operator, while answers of the space are lost, its records are damaged,
- * or another server changes the same object.
- */
+/** Runs every S3 operation and admin RPC under lost metadata responses, corrupt records and concurrent writes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, failure, fromLatin1, text, toHex, utf8 } from '../../platform/base/index.ts'
@@ -16,11 +13,11 @@ const HOLD = 'a'.repeat(32)
 const RULE = '<Rule><ID>a</ID><Status>Enabled</Status><Expiration><Days>9</Days></Expiration></Rule>'
 const RULES = `<LifecycleConfiguration>${RULE}</LifecycleConfiguration>`
 
-/** Returns the outcome. All attempts of one act have the same name, as with AWS' SDKs. */
+/** Runs a request and returns its outcome. Retries share an invocation id, as with AWS SDKs. */
 type Act = (service: Service) => string
 type Acts = Readonly<Record<string, Act>>
 
-/** A bucket with a large and a small file, an upload, a deleted file, rules and a reader. */
+/** Sets up a bucket with a large, a small and a deleted object, an upload, lifecycle rules and a read-only user. */
 function begin(mode: (typeof MODES)[number]): { readonly start: Service; readonly racing: Acts; readonly all: Acts } {
   const start = Service.withBucket(['ann'])
   const { etag: firstTag = '' } = start.must('PUT /photos/cat', { body: `${LONG}, the first` }).fields
@@ -137,7 +134,7 @@ function callsOf(key: string): Acts {
   return Object.fromEntries(messages.map(([path, message], at) => [`${path} ${at}`, actOf(path, message)]))
 }
 
-/** Says what users can see, without the ids that servers draw. */
+/** Describes the user-visible state, without random ids. */
 function pictureOf(service: Service): string {
   service.checkBlobs()
   const records = service.space.under('').flatMap(([key, value]) => {
@@ -148,11 +145,11 @@ function pictureOf(service: Service): string {
     const { etag, isMarker, isNull } = valueOf(decodeObjectHead(value))
     return [`${name} ${etag} ${isMarker} ${isNull}`]
   })
-  // A repetition begins a second upload.
+  // A retried CreateMultipartUpload starts a second upload.
   return records.filter((one, at) => !one.startsWith('u/') || one !== records[at - 1]).join('\n')
 }
 
-/** Returns the outcome of an act if nothing disturbs it, and how many questions it asks. */
+/** Runs a request without faults, and returns its outcome and number of metadata requests. */
 function alone(service: Service, act: Act): { readonly outcome: string; readonly questions: number } {
   let questions = 0
   service.onQuestion = () => void questions++
@@ -211,7 +208,7 @@ for (const mode of MODES) {
   })
 }
 
-test('a request that reads a damaged record ends as usual or with an error of the server', () => {
+test('a request that reads a corrupt record completes normally or with a server error', () => {
   for (const mode of ['never', 'Enabled'] as const) {
     const { start, all } = begin(mode)
     for (const [name, act] of Object.entries(all)) {
@@ -229,7 +226,7 @@ test('a request that reads a damaged record ends as usual or with an error of th
   }
 })
 
-test('a write whose client has gone replaces nothing that was written since then, and its work ends', () => {
+test('a write whose client has disconnected terminates, and overwrites no newer write', () => {
   const many = '<Delete><Object><Key>cat</Key></Object></Delete>'
   for (const mode of ['never', 'Enabled'] as const)
     for (const [line, body = ''] of [
@@ -249,13 +246,13 @@ test('a write whose client has gone replaces nothing that was written since then
       exchange.onBody(utf8(body))
       exchange.onBodyEnd()
       service.settle()
-      // The memory of a body is counted until its request has an answer, also if nobody reads that.
+      // The request must still get a response, because that releases its body's memory.
       assert.deepEqual([service.must('GET /photos/cat').text, seen.heads.length], ['newer', 1], `${mode}: ${line}`)
       service.checkBlobs()
     }
 })
 
-test('a call that is no message is refused, and changes nothing', () => {
+test('a malformed RPC message is rejected and changes nothing', () => {
   const { start } = begin('Enabled')
   const before = start.space.under('')
   for (const path of start.files.unary.keys())
@@ -263,7 +260,7 @@ test('a call that is no message is refused, and changes nothing', () => {
   assert.deepEqual(start.space.under(''), before)
 })
 
-test('a request that needs what the rest of the server cannot give says so, and changes nothing', () => {
+test('a request fails without effect if a server dependency is unavailable', () => {
   const { start, all } = begin('Enabled')
   const before = start.space.under('')
   const refused = (what: keyof Service['troubles']): readonly string[] => {

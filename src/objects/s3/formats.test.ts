@@ -11,7 +11,7 @@ import { parametersOf, percentDecoded, percentEncoded } from './percent.ts'
 import { httpDate, isoDate, parseBasicDate, parseHttpDate } from './times.ts'
 import { readXml, xmlOf } from './xml.ts'
 
-test('every digest has the published value of 123456789', () => {
+test('every digest matches its published check value for 123456789', () => {
   const digests = digestsOf({ checksum: crc32 })
   const values = Object.entries(digests).map(([name, begin]) => {
     const hasher = begin()
@@ -28,7 +28,7 @@ test('every digest has the published value of 123456789', () => {
   })
 })
 
-test('times are those of the calendar', () => {
+test('timestamps are formatted and parsed like Date', () => {
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 253_402_300_799 }), (seconds) => {
       const date = new Date(seconds * 1000)
@@ -39,7 +39,7 @@ test('times are those of the calendar', () => {
     }),
     { seed: SEED },
   )
-  // Programs in Python write the time zone so.
+  // Python clients write the time zone as a numeric offset.
   for (const zone of ['GMT', '+0000', '-0000'])
     assert.equal(parseHttpDate(`Fri, 24 May 2013 00:00:00 ${zone}`), Date.UTC(2013, 4, 24), zone)
   assert.equal(parseHttpDate('Fri, 24 May 2013 00:00:00 +0100'), undefined)
@@ -47,7 +47,7 @@ test('times are those of the calendar', () => {
     assert.equal(parseBasicDate(wrong), undefined, wrong)
 })
 
-test('names survive percent-encoding byte for byte', () => {
+test('percent-encoding round-trips any bytes', () => {
   fc.assert(
     fc.property(fc.uint8Array(), (bytes) => assert.deepEqual(percentDecoded(percentEncoded(bytes)), bytes)),
     { seed: SEED },
@@ -64,18 +64,17 @@ test('names survive percent-encoding byte for byte', () => {
   )
 })
 
-/** Any characters but halves of a pair, which have no bytes. */
+/** Any code points except surrogates, which UTF-8 cannot encode. */
 const CODES = fc.array(fc.oneof(fc.integer({ min: 0, max: 0xd7ff }), fc.integer({ min: 0xe000, max: 0x10ffff })))
 const TEXT = CODES.map((codes) => String.fromCodePoint(...codes))
 
-/** Returns the code of a refusal. */
 const codeOf = (result: Result<unknown, Problem>) => (result.ok ? undefined : result.error.code)
 
-/** Whether XML 1.0 can contain a character, written as it is or by its number. */
+/** Whether XML 1.0 allows a character, literally or as a reference. */
 const isXml = (code: number): boolean =>
   [0x9, 0xa, 0xd].includes(code) || (code >= 0x20 && !(code >= 0xd800 && code <= 0xdfff) && (code & ~1) !== 0xfffe)
 
-test('XML that was written is read with the same text, but for characters that no XML can contain', () => {
+test('XML text round-trips, except for characters that XML forbids', () => {
   fc.assert(
     fc.property(TEXT, (given) => {
       const isKept = (letter: string): boolean => isXml(letter.codePointAt(0) ?? 0)
@@ -104,7 +103,7 @@ test('XML that was written is read with the same text, but for characters that n
   )
 })
 
-test('XML with declarations, comments and namespaces is read, and anything else is refused', () => {
+test('XML with declarations, comments and namespaces is parsed, and malformed XML is rejected', () => {
   const read = readXml(utf8('<?xml version="1.0"?>\n<!-- a --><s3:A xmlns:s3="x"><B/>x&#x41;&amp;</s3:A>\n'))
   assert.deepEqual(read.ok && read.value, { name: 'A', text: 'xA&', children: [{ name: 'B', text: '', children: [] }] })
   const deep = '<a>'.repeat(20) + '</a>'.repeat(20)
@@ -126,7 +125,7 @@ test('XML with declarations, comments and namespaces is read, and anything else 
   )
 })
 
-test('a bucket has a name that could be part of a host name', () => {
+test('bucket names must be valid in a host name', () => {
   for (const name of ['abc', '7up', 'a-b.c-d', 'x'.repeat(63)]) assert.ok(isBucketName(name), name)
   for (const name of [
     'ab',
@@ -143,7 +142,7 @@ test('a bucket has a name that could be part of a host name', () => {
     assert.ok(!isBucketName(name), name)
 })
 
-test('a time that no clock shows is no time', () => {
+test('invalid dates and times are rejected', () => {
   for (const time of ['20260001T000000', '20261301T000000', '20260100T000000', '20260431T000000'])
     assert.equal(parseBasicDate(`${time}Z`), undefined, time)
   for (const time of ['240000', '006000', '000061']) assert.equal(parseBasicDate(`20260101T${time}Z`), undefined, time)

@@ -1,4 +1,4 @@
-/** Which calls of an operator make the space for files. */
+/** Tests which admin RPCs create the object metadata space. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ok } from '../../platform/base/index.ts'
@@ -8,7 +8,7 @@ import { encodeFilesRequest, FILES_PATHS } from '../../protocol/wire/index.ts'
 import { filesHandlers } from './handlers.ts'
 import { MemorySpace, NO_USERS } from './memory-space.testkit.ts'
 
-test('only a new bucket or access key makes the space for files, and every call is answered', () => {
+test('only creating a bucket or access key creates the metadata space, and every RPC gets a response', () => {
   const { world } = createSimulation({ seed: 1 }).process('a')
   const space = new MemorySpace()
   let prepared = 0

@@ -1,11 +1,11 @@
-/** Which part of a host name can be a bucket. `test/compatibility/s3/s3-hosts.test.ts` asks a server under such names. */
+/** Tests the parsing of virtual-hosted-style host names. `test/s3-hosts.test.ts` covers a real server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { readHost } from './host-bucket.ts'
 
 const KNOWN = ['127.0.0.1', '::1', '', 'Photos.example.com', 'example.com', 's3.example.com.', 'skein', 'db-1.skein']
 
-test('a bucket is what stands before the longest known name', () => {
+test('the bucket is the part before the longest known host suffix', () => {
   for (const [host, bucket] of [
     ['films.localhost', 'films'],
     ['films.localhost:7701', 'films'],
@@ -27,7 +27,7 @@ test('a bucket is what stands before the longest known name', () => {
     )
 })
 
-test('known names, addresses and names without a dot have no bucket', () => {
+test('known hosts, IP addresses and single-label hosts name no bucket', () => {
   for (const host of [
     undefined,
     '',

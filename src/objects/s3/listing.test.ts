@@ -1,4 +1,4 @@
-/** Listings in pages, compared with a plain list of all names. */
+/** Tests paginated listings against a model. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -29,8 +29,7 @@ const ASK: Ask = {
 const HEAD = encodeObjectHead({ sizeBytes: 1, etag: 'e', modifiedMs: 1, fields: [], invocation: '' })
 
 /**
- * `read` counts the names that were read. `isBehind` makes every read of the past fail, as if the copy did not have it
- * yet. Each read takes `readMs`.
+ * `read` counts the keys read. `isBehind` fails reads at a revision, like a lagging replica. Each read takes `readMs`.
  */
 function bucketWith(names: readonly string[], isBehind: boolean = false, readMs: number = 0) {
   const space = new MemorySpace()
@@ -88,7 +87,7 @@ function expected(
   return Array.from(new Set(entries)).sort()
 }
 
-test('the pages of a listing have every name or folder once and in order', () => {
+test('a paginated listing has every key or common prefix once, in order', () => {
   const name = fc.string({ unit: fc.constantFrom('a', 'b', '/', '\u00ff'), minLength: 1, maxLength: 5 })
   const wanted = fc.record({
     prefix: fc.constantFrom('', 'a', 'a/', '\u00ff'),
@@ -103,7 +102,7 @@ test('the pages of a listing have every name or folder once and in order', () =>
   )
 })
 
-test('a listing of large folders reads few names of each', () => {
+test('a delimited listing reads few keys under each common prefix', () => {
   const names = Array.from({ length: 3_000 }, (_, i) => `${100 + Math.floor(i / 100)}/${i % 100}`)
   const { list, counts } = bucketWith(names)
   assert.equal(list({ prefix: '', delimiter: '/', most: 20 }).length, 30)
@@ -113,7 +112,7 @@ test('a listing of large folders reads few names of each', () => {
   assert.ok(counts.reads <= 4, JSON.stringify(counts))
 })
 
-test('a listing of many folders comes in shorter pages if each read has a long way', () => {
+test('a listing of many common prefixes uses shorter pages when reads are slow', () => {
   const names = Array.from({ length: 4_000 }, (_, i) => `${100 + Math.floor(i / 10)}/${i % 10}`)
   assert.equal(bucketWith(names, false, 100).list({ prefix: '', delimiter: '/', most: 1000 }).length, 400)
 })

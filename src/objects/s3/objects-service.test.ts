@@ -1,4 +1,4 @@
-/** What the service for S3's API does while most copies of the files cannot be reached. */
+/** Tests the S3 service while the object metadata space has no quorum. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
@@ -28,7 +28,7 @@ function signedPut(path: string, fields: Readonly<Record<string, string>> = {}):
   return { ...request, fields: signedFields(request, { id: 'KEY', secret: SECRET }, Date.now()) }
 }
 
-test('bodies whose writes wait for the cluster count towards the limit of memory, even if their clients go', async (t) => {
+test('bodies of pending writes count towards the memory limit, even after their clients disconnect', async (t) => {
   const world = openNodeWorld({
     onFail(violation) {
       throw violation
@@ -81,7 +81,7 @@ test('bodies whose writes wait for the cluster count towards the limit of memory
   waiting[0]?.({ ok: true, value: { succeeded: true, responses: [] } })
   put()
   assert.deepEqual([waiting.length, statuses], [65, [503, 200]])
-  // What says itself that it is too large is refused before it comes.
+  // An oversized `Content-Length` is rejected before the body arrives.
   service.open(signedPut('/photos/a', { 'content-length': '5368709121' }), out)
   await setImmediate()
   assert.deepEqual(statuses, [503, 200, 400])
@@ -89,7 +89,7 @@ test('bodies whose writes wait for the cluster count towards the limit of memory
   waiting[64]?.({ ok: true, value: { succeeded: true, responses: [] } })
   const { open, receivedBytes, operations } = counts.figures()
   const { ended, seconds } = operations.get('PutObject') ?? assert.fail()
-  // Clients that have gone got no answer.
+  // Requests of disconnected clients are not counted.
   assert.deepEqual(Object.fromEntries(ended), { OK: 1, SlowDown: 1, EntityTooLarge: 1 })
   assert.equal(seconds.count, 3)
   assert.deepEqual([open, receivedBytes], [0, 66 * BODY_BYTES])

@@ -1,4 +1,4 @@
-/** Requests for objects in any order, compared with a plain list of objects and rights. */
+/** Model-based test of random object requests and grants. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -17,7 +17,7 @@ import type { Problem } from './problem.ts'
 
 const BUCKETS = ['cats', 'dogs'] as const
 const KEYS = ['a', 'a/b'] as const
-/** Longer content goes into blobs. */
+/** Larger objects go into blobs. */
 const INLINE_BYTES = 4
 const USER = 5
 
@@ -61,16 +61,13 @@ const nameOf = ({ bucket, key }: Place): string => `${bucket}/${key}`
 const reads = ({ type }: Step): boolean => type === 'get' || type === 'head'
 const copies = ({ type }: Step): boolean => type === 'copy' || type === 'replace'
 const sourceOf = (one: Step): Place => (one.type === 'replace' ? one : one.source)
-/**
- * Returns the range that is asked for, as it stands in the header and as two positions. Undefined stands
- * for everything.
- */
+/** Returns the step's `Range` header and its offsets, or undefined for the whole object. */
 function rangeOf({ type, from }: Step): readonly [header: string, from: number, to?: number] | undefined {
   if (type !== 'get' || from === 9) return undefined
   return from < 0 ? [`bytes=${from}`, from] : from > 6 ? [`bytes=${from}-`, from] : [`bytes=${from}-6`, from, 7]
 }
 
-/** Makes the field of a condition that names the present tag, another one, or any. */
+/** Builds a precondition header with the current ETag, a different one, or `*`. */
 function fieldOf(name: string, asked: Condition, etag: string | undefined): readonly (readonly [string, string])[] {
   return asked === '' ? [] : [[name, { same: `"${etag ?? 'none'}"`, other: '"other"', any: '*' }[asked]]]
 }
@@ -78,13 +75,13 @@ function fieldOf(name: string, asked: Condition, etag: string | undefined): read
 const isNamed = (asked: Condition, etag: string | undefined): boolean =>
   etag !== undefined && (asked === 'same' || asked === 'any')
 
-/** What the requests should have led to. */
+/** The expected state after the requests. */
 class Model {
   readonly objects = new Map<string, Stored>()
   readonly grants = new Map<string, Step['grant']>()
   hasKey = true
 
-  /** Returns the status or the code that the request should get. */
+  /** Returns the expected status or error code. */
   outcomeOf(one: Step): string | number {
     const { type, ifMatch, ifNoneMatch } = one
     const old = this.objects.get(nameOf(one))
@@ -237,7 +234,7 @@ function checkContent(one: Step, { fields = [], lengthBytes, body, content }: An
   assert.deepEqual(contentIn({ body, ...(content && { content }) }), wanted)
 }
 
-/** Each part belongs to one object, or was freed once. Nothing is left of others. */
+/** Asserts that each blob belongs to one object or was freed once, and that no others remain. */
 function checkParts(space: MemorySpace, model: Model): void {
   const idsIn = (prefix: string): readonly string[] =>
     space.under(prefix).flatMap(([, value]) => {
@@ -256,7 +253,7 @@ function checkParts(space: MemorySpace, model: Model): void {
   assert.deepEqual(values, short.sort())
 }
 
-test('whatever is written, copied, deleted and allowed, each request gets what the last ones have left, and no part is lost or kept', () => {
+test('random writes, copies, deletes and grants match the model, and no blob is lost or leaked', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), (steps) => {
       const trial = new Trial()

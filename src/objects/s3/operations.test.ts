@@ -1,6 +1,4 @@
-/**
- * Every operation with any parameters: each request is answered once, and nobody gets or changes what is not allowed.
- */
+/** Fuzzes every operation with random parameters, checking authorization and that there is exactly one response. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -26,7 +24,7 @@ import { encodeUpload, uploadKey } from './uploads/records.ts'
 
 const USER = 5
 const UPLOAD = 'f'.repeat(32)
-/** A method, and the parameter that selects one of its operations. */
+/** A method and its subresource parameter. */
 const SELECTED: readonly (readonly [method: string, parameter: string])[] = [
   ...['GET', 'HEAD', 'PUT', 'POST', 'DELETE'].map((method) => [method, ''] as const),
   ...['location', 'versioning', 'versions', 'acl', 'uploads', 'attributes', 'tagging'].map(
@@ -71,7 +69,7 @@ const request = fc.record({
   parameters: fc.array(parameter, { maxLength: 6 }),
   fields: fc.array(field, { maxLength: 2 }),
   body: fc.constantFrom(...BODIES),
-  /** Root, a user who may only read, one who may do nothing, and somebody whose key was revoked. */
+  /** Root, a read-only user, a user without grants, and a revoked access key. */
   who: fc.constantFrom('root', 'reader', 'stranger', 'revoked'),
 })
 type Request = typeof request extends fc.Arbitrary<infer T> ? T : never
@@ -132,7 +130,7 @@ const textOf = (space: MemorySpace): string =>
     .map(([key, value]) => `${key} ${toHex(value)}`)
     .join('\n')
 
-test('every request is answered once, and nobody sees or changes what is not allowed', () => {
+test('every request gets one response, and no unauthorized read or write succeeds', () => {
   const asked = new Set<string>()
   fc.assert(
     fc.property(request, (one) => {

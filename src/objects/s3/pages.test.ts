@@ -1,4 +1,4 @@
-/** Each kind of listing, read page by page as programs do it, beside a plain list of names. */
+/** Tests the pagination of every kind of listing against a model. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
@@ -8,7 +8,7 @@ import { type Heard, Service, switching, textsIn, valueOf } from './service.test
 import { encodeUpload, uploadKey } from './uploads/records.ts'
 
 const NAMES = ['a', 'a b+', 'b/', 'b/1', 'b/2/x', 'c\u0001', 'd/1', 'ä']
-/** The query, the parameter with the size of a page, the element of an entry, and what says where to go on. */
+/** For each listing: its query, page size parameter, entry element and pagination markers. */
 const KINDS = [
   ['', 'max-keys', 'Contents', { marker: 'NextMarker' }],
   ['list-type=2', 'max-keys', 'Contents', { 'continuation-token': 'NextContinuationToken' }],
@@ -16,7 +16,7 @@ const KINDS = [
   ['uploads', 'max-uploads', 'Upload', { 'key-marker': 'NextKeyMarker', 'upload-id-marker': 'NextUploadIdMarker' }],
 ] as const
 
-/** Each name has two versions and two uploads. */
+/** Each object has two versions and two multipart uploads. */
 function filled(): Service {
   const service = Service.withBucket()
   service.must('PUT /photos?versioning', switching('Enabled'))
@@ -64,7 +64,7 @@ test('the pages of every listing are full, and have each entry once', () => {
     }
 })
 
-test('a page has at most a thousand entries, an empty one has no next one, and wrong numbers and markers are refused', () => {
+test('pages hold at most 1,000 entries, empty pages are final, and invalid limits and markers are rejected', () => {
   const service = Service.withBucket()
   const head = encodeObjectHead({ sizeBytes: 0, etag: '', modifiedMs: 0, fields: [], invocation: '' })
   const upload = encodeUpload({ createdMs: 0, fields: [], etag: '', algorithm: '', checksumType: '', version: '' })
@@ -96,7 +96,7 @@ test('a page has at most a thousand entries, an empty one has no next one, and w
     assert.equal(service.ask(`GET ${path}`).outcome, '400 InvalidArgument', path)
 })
 
-test('a listing begins behind the name that it is given, and names owners if it is asked to', () => {
+test('a listing starts after the given key, and includes owners on request', () => {
   const service = filled()
   for (const [query, element, count, owners] of [
     ['marker=d/1', 'Contents', 1, 1],
@@ -116,7 +116,7 @@ test('a listing begins behind the name that it is given, and names owners if it 
   }
 })
 
-test('the reader of a listing gets its names back, and takes half of a list for no list', () => {
+test('the listing parser round-trips keys, and rejects a truncated page without a token', () => {
   const service = filled()
   const pageOf = (query: string): Heard =>
     service.must(`GET /photos?list-type=2&encoding-type=url&delimiter=/&${query}`)
@@ -132,7 +132,7 @@ test('the reader of a listing gets its names back, and takes half of a list for 
     assert.equal(readListPage(utf8(body)).ok, false)
 })
 
-test('buckets are listed in pages, and a user sees all that they may read, however many there are', () => {
+test('ListBuckets paginates, and shows a user all readable buckets however many there are', () => {
   const service = Service.withBucket(['ann'])
   const names = Array.from({ length: 140 }, (_, i) => `b-${100 + i}`)
   for (const name of names) service.entries('createBucket', { name })

@@ -1,4 +1,4 @@
-/** What operators and users can do with calls, and with the access keys that they get by them. */
+/** Tests the admin RPCs, and the permissions of the access keys that they create. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, text, utf8 } from '../../platform/base/index.ts'
@@ -11,7 +11,7 @@ const [READ, WRITE, READWRITE] = [1, 2, 3]
 const PLACE = { bucket: 'photos', prefix: EMPTY, after: EMPTY }
 const UNDELETE = { ...PLACE, withinMs: 1_000, isDryRun: false, withExpired: false }
 
-/** `writer` and `reader` have rights to the bucket, and `stranger` has none. */
+/** `writer` and `reader` have grants on the bucket, and `stranger` has none. */
 function withUsers(): Service {
   const service = Service.withBucket(['writer', 'reader', 'stranger', 'admin'])
   service.entries('allow', { name: 'photos', user: 'writer', right: READWRITE })
@@ -27,7 +27,7 @@ const answerOf = <T>(decode: (bytes: Uint8Array) => Result<T>, told: Uint8Array 
 const refusalOf = (service: Service, path: string, asked: object, user = 'root'): string =>
   codeOf(service.call(path, wire.encodeFilesRequest({ name: '', user: '', right: 0, ...asked }), { user }))
 
-test('each user may do what their right says, by a key, by a call and by an address', () => {
+test('grants are enforced for access keys, RPCs and presigned URLs', () => {
   const start = withUsers()
   const rules = '<LifecycleConfiguration><Rule><Status>Disabled</Status></Rule></LifecycleConfiguration>'
   const [readers, writers, roots] = ['root admin writer reader', 'root admin writer', 'root admin']
@@ -81,7 +81,7 @@ test('each user may do what their right says, by a key, by a call and by an addr
   assert.equal(start.ask('PUT /films', { key }).outcome, '403 InvalidAccessKeyId')
 })
 
-test('users make, see and revoke their own keys only, and a key ends with its user', () => {
+test('users create, list and revoke only their own access keys, which stop working when the user is deleted', () => {
   const service = withUsers()
   const [own, other] = [keyOf(service, 'reader'), service.entries('createKey', { user: 'writer' }, 'admin')[0]]
   assert.deepEqual([other?.user, other?.secret], ['writer', `secret of ${other?.name}`])
@@ -107,7 +107,7 @@ test('users make, see and revoke their own keys only, and a key ends with its us
   )
 })
 
-test('a key from before there were users opens nothing once there are some', () => {
+test('an access key created before auth was enabled is rejected afterwards', () => {
   const service = Service.withBucket()
   assert.equal(refusalOf(service, FILES_PATHS.createKey, { user: 'ann' }), 'invalid-request')
   const made = (sequence: string): string => {
@@ -121,7 +121,7 @@ test('a key from before there were users opens nothing once there are some', () 
   assert.equal(service.ask('GET /photos').outcome, '403 AccessDenied')
 })
 
-test('rights are given, changed and taken back, and end with their bucket', () => {
+test('grants are added, changed and revoked, and deleted with their bucket', () => {
   const service = withUsers()
   const rights = (name: string): string =>
     service
@@ -151,7 +151,7 @@ test('rights are given, changed and taken back, and end with their bucket', () =
   assert.deepEqual([rights('photos'), service.must('PUT /photos/cat').fields['x-amz-version-id']], ['', undefined])
 })
 
-test('versions are switched on together with a rule that ends them, and other rules stay', () => {
+test('enabling versioning adds a lifecycle rule for noncurrent versions, and keeps other rules', () => {
   const service = Service.withBucket()
   const keep = (act: string, days = 0, bucket = 'photos'): string => {
     const told = service.call(FILES_PATHS.keep, wire.encodeKeepRequest({ bucket, act, days }))
@@ -177,7 +177,7 @@ test('versions are switched on together with a rule that ends them, and other ru
   assert.deepEqual(textsIn(rules, 'Rule/Expiration/ExpiredObjectDeleteMarker'), ['true'])
 })
 
-test('files are put back in pages, also from under many markers, and only within the prefix and the time', () => {
+test('undelete paginates, removes many delete markers, and respects its prefix and time window', () => {
   const start = Service.withBucket()
   const undelete = (service: Service, asked: object): readonly string[] => {
     const keys: string[] = []
@@ -199,7 +199,7 @@ test('files are put back in pages, also from under many markers, and only within
   start.pass(1_001)
   for (const name of ['a', ...names, ...[...names, ...names.slice(70)].flatMap(() => ['b/100', 'b/none'])])
     start.must(`DELETE /photos/${name}`)
-  // Slow answers make pages shorter.
+  // Slow reads make pages shorter.
   for (const takesMs of [0, 500]) {
     const service = new Service(start)
     service.onQuestion = () => void ((service.nowMs += takesMs), (service.offsetMs -= takesMs))
@@ -210,7 +210,7 @@ test('files are put back in pages, also from under many markers, and only within
   }
 })
 
-test('people look into folders page by page, measure them, and get an address that saves a file for a minute', () => {
+test('users browse and measure prefixes page by page, and get a one-minute download URL', () => {
   const service = Service.withBucket()
   for (const name of ['a/1', 'a/b/2', 'a/b/3', 'a/c%20%C3%A4', 'b'])
     service.must(`PUT /photos/${name}`, { body: 'cat' })

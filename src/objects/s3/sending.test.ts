@@ -1,4 +1,4 @@
-/** Content on its way to clients that read at any speed. */
+/** Tests streaming content to fast and slow clients. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, ok } from '../../platform/base/index.ts'
@@ -23,7 +23,7 @@ test('a client that reads faster than the disk gets every byte once', () => {
   }
   const sending = sendContent(world, { next: (done: Done<Uint8Array>) => void asked.push(done), close() {} }, out)
   asked[0]?.(ok(Uint8Array.of(1)))
-  // The client has emptied a full connection before the second piece has come from the disk.
+  // The client drains the connection while the second disk read is still pending.
   sending.onWritable()
   assert.equal(asked.length, 2)
   hasRoom = false
@@ -36,7 +36,7 @@ test('a client that reads faster than the disk gets every byte once', () => {
   assert.deepEqual(sent, [1, 2, 'end'])
 })
 
-test('content that is there at once follows its head, and goes on each time that a slow client has read', () => {
+test('synchronously available content follows the headers, and resumes whenever a slow client drains', () => {
   const { world } = createSimulation({ seed: 1 }).process('server')
   const left = [Uint8Array.of(1), Uint8Array.of(2), Uint8Array.of(3)]
   const sent: (number | string)[] = []

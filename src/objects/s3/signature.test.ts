@@ -62,7 +62,7 @@ const PRESIGNED = {
   fields: new Map([['host', 'examplebucket.s3.amazonaws.com']]),
 }
 
-test('the examples of AWS have the right signatures', () => {
+test('AWS’s example signatures are verified', () => {
   const lifecycle = 'fea454ca298b7da1c68078a5d1bdbfbbe0d65c699e0f91ac7a200a0136783543'
   const list = '34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7'
   for (const request of [
@@ -70,18 +70,18 @@ test('the examples of AWS have the right signatures', () => {
     PUT,
     signed('GET', '/?lifecycle', NAMES, lifecycle),
     signed('GET', '/?max-keys=2&prefix=J', NAMES, list),
-    // The order of the parameters is not signed.
+    // The order of query parameters does not affect the signature.
     signed('GET', '/?prefix=J&max-keys=2', NAMES, list),
     PRESIGNED,
   ])
     assert.deepEqual(judge(request), ok(), request.path)
 })
 
-test('a signature made over encoded characters fits a path that has them plainly', () => {
+test('a signature over the encoded path matches the unencoded path', () => {
   assert.deepEqual(judge({ ...PUT, path: '/test$file.text' }), ok())
 })
 
-test('a changed request, another secret and an unsigned header are refused', () => {
+test('a modified request, a wrong secret and an unsigned header are rejected', () => {
   assert.equal(codeOf(judge(GET, 'other')), 'SignatureDoesNotMatch')
   assert.equal(codeOf(judge({ ...GET, method: 'DELETE' })), 'SignatureDoesNotMatch')
   assert.equal(codeOf(judge({ ...GET, path: '/test.txt?acl' })), 'SignatureDoesNotMatch')
@@ -93,7 +93,7 @@ test('a changed request, another secret and an unsigned header are refused', () 
   assert.equal(codeOf(judge(copying)), 'AccessDenied')
 })
 
-test('a request counts for a quarter of an hour, and a presigned URL as long as it says', () => {
+test('a signed request is valid for 15 minutes, and a presigned URL until it expires', () => {
   const codeAt = (request: Request, ms: number) => {
     const signature = readSignature(request, targetOf(request))
     return codeOf(signature.ok ? checkTime(signature.value, AT_MS + ms) : signature)
@@ -106,7 +106,7 @@ test('a request counts for a quarter of an hour, and a presigned URL as long as 
   assert.equal(codeAt(PRESIGNED, -900_001), 'RequestTimeTooSkewed')
 })
 
-test('requests are recognised by how they are signed, and old or malformed signatures are named', () => {
+test('S3 requests are recognized by their signature, and V2 or malformed signatures get specific errors', () => {
   assert.ok(isSigned(GET) && isSigned(PRESIGNED))
   assert.ok(!isSigned({ method: 'GET', path: '/metrics', fields: new Map([['authorization', 'Bearer AWS']]) }))
   const header = (authorization: string) => ({

@@ -1,4 +1,4 @@
-/** What stands in the space for files, byte by byte. Servers of other versions read and write the same records. */
+/** Golden tests of the object metadata format, which other releases also read and write. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../../platform/base/index.ts'
@@ -53,7 +53,7 @@ const VERSION = { version: 'v', isNull: true, replacedMs: 6, isMarker: true, isB
 const UPLOAD = { createdMs: 5, fields: [FIELD], etag: 'e', algorithm: 'crc32', checksumType: 'COMPOSITE', version: 'v' }
 const PART = { modifiedMs: 5, etag: 'e', sizeBytes: 7, content: [STORED], checksums: [FIELD] }
 
-test('records are on disk as earlier versions have written them', () => {
+test('record encodings match earlier releases', () => {
   for (const { name, hex, written, isRead } of [
     kept(
       'head',
@@ -93,7 +93,7 @@ test('records are on disk as earlier versions have written them', () => {
   }
 })
 
-test('records stand where earlier versions look for them', () => {
+test('record keys match earlier releases', () => {
   const keys = [
     bucketKey('photos'),
     accessKeyKey('SKEINA'),
@@ -133,7 +133,7 @@ test('records stand where earlier versions look for them', () => {
   )
 })
 
-test('an access key says to whom it belongs, as its id has always done', () => {
+test('access key ids encode their owner as in earlier releases', () => {
   const random = new Uint8Array(14).fill(1)
   assert.deepEqual(
     (['open', 'root', 0, 33, 1_050_625] as const).map((owner) => accessKeyId(owner, random)),

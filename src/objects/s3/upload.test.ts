@@ -4,7 +4,7 @@ import type { Blobs } from '../../storage/blobs/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import { createUpload, tooLarge } from './upload.ts'
 
-/** `told` has the outcome of each answer. Content of more than `inlineBytes` goes into blobs. */
+/** `told` collects each outcome. Bodies over `inlineBytes` go into blobs. */
 function begin(given: { readonly inlineBytes: number; readonly limitBytes: number; readonly heldBytes?: number }) {
   const stage = { passPeriod: () => {}, makeRoom: () => {}, told: [] as string[] }
   const blobs: Blobs = {
@@ -39,7 +39,7 @@ function begin(given: { readonly inlineBytes: number; readonly limitBytes: numbe
   return { stage, upload, held }
 }
 
-test('a client may send nothing while this server lets it wait, and for a while after that', () => {
+test('the minimum rate is not enforced while the server pauses the client, or just after', () => {
   const { stage, upload } = begin({ inlineBytes: 0, limitBytes: 1_000_000 })
   upload.onBody(new Uint8Array(100_000))
   stage.passPeriod()
@@ -50,7 +50,7 @@ test('a client may send nothing while this server lets it wait, and for a while 
   assert.deepEqual(stage.told, ['RequestTimeout'])
 })
 
-test('a body is refused once, whatever is wrong with it, and gives its memory back', () => {
+test('a bad body is rejected exactly once and releases its memory', () => {
   for (const [limitBytes, heldBytes, code] of [
     [10, 0, 'EntityTooLarge'],
     [1000, 67_108_864, 'SlowDown'],

@@ -1,14 +1,11 @@
-/** What a client sends reaches whoever takes it, whenever that is decided. */
+/** Tests the buffering of a request body until its handler is attached. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { text, utf8 } from '../../platform/base/index.ts'
 import type { HttpExchange } from '../../protocol/http/index.ts'
 import { waitingFor } from './waiting.ts'
 
-/**
- * Everything that happens, in its order. The taker stops its client at the first bytes, as an upload does whose disk
- * is slow.
- */
+/** Records all events in order. The handler pauses the client at the first bytes, like an upload to a slow disk. */
 function bench() {
   const heard: string[] = []
   const taker: HttpExchange = {
@@ -25,7 +22,7 @@ function bench() {
   return { heard, taker, waiting }
 }
 
-test('a body arrives whole and once, wherever in it the taker is found', () => {
+test('the body arrives complete and once, whenever the handler is attached', () => {
   const events = ['a', 'b', 'end'] as const
   for (let at = 0; at <= events.length; at++) {
     const { heard, taker, waiting } = bench()
@@ -36,13 +33,13 @@ test('a body arrives whole and once, wherever in it the taker is found', () => {
     }
     if (at === events.length) waiting.go(taker)
     waiting.onWritable()
-    // The client goes on before the taker may stop it, and never after that.
+    // The buffer resumes the client before the handler can pause it, never after.
     const held = at === 0 ? [] : ['pause', 'resume']
     assert.deepEqual(heard, [...held, 'a', 'taker pauses', 'b', 'end', 'writable'], `after ${at}`)
   }
 })
 
-test('a client that goes early is not served any more', () => {
+test('a client that disconnects early is not served', () => {
   const { heard, taker, waiting } = bench()
   waiting.onBody(utf8('a'))
   waiting.onCancel()

@@ -1,4 +1,4 @@
-/** Writes that are held up between the servers. */
+/** Tests writes that are delayed between servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Blobs } from '../../storage/blobs/index.ts'
@@ -18,7 +18,7 @@ const NO_BLOBS: Blobs = {
   read: () => assert.fail(),
 }
 
-test('a write without conditions leaves an object alone that is newer, unless its client is still there', () => {
+test('an unconditional write overwrites a newer object only if its client is still connected', () => {
   const sent: TxnRequest[] = []
   let isGone = false
   const store: Store = {

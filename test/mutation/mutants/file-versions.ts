@@ -23,7 +23,7 @@ export const FILE_VERSION_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/objects/s3/versions/settings.ts', text: 'deleting(bucketKey(bucket)),', replacement: '' }],
     test: {
       file: 'src/objects/s3/versions/settings.test.ts',
-      name: 'a late write of an older server takes no effect once a bucket keeps versions, and a late bucket hides none',
+      name: 'an older server’s delayed write fails on a versioned bucket, and its delayed CreateBucket hides nothing',
     },
   },
   {
@@ -38,7 +38,7 @@ export const FILE_VERSION_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/s3/versions/versions.test.ts',
-      name: 'a bucket whose versions are switched on and off answers as a plain list of versions would',
+      name: 'a bucket whose versioning is enabled and suspended matches the model',
     },
   },
   {
@@ -77,7 +77,7 @@ export const FILE_VERSION_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/s3/versions/versions.test.ts',
-      name: 'a bucket whose versions are switched on and off answers as a plain list of versions would',
+      name: 'a bucket whose versioning is enabled and suspended matches the model',
     },
   },
   {
@@ -104,7 +104,7 @@ export const FILE_VERSION_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/s3/versions/undelete.test.ts',
-      name: 'a file that is written while an old one is put back stays',
+      name: 'undelete preserves a concurrent write',
     },
   },
   {
@@ -125,7 +125,7 @@ export const FILE_VERSION_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/s3/versions/undelete.test.ts',
-      name: 'a number of old versions stays, and markers do not count',
+      name: 'NewerNoncurrentVersions retains that many versions, not counting delete markers',
     },
   },
   {

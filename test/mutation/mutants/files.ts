@@ -45,7 +45,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/s3/writing.test.ts',
-      name: 'a write without conditions leaves an object alone that is newer, unless its client is still there',
+      name: 'an unconditional write overwrites a newer object only if its client is still connected',
     },
   },
   {
@@ -78,7 +78,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/placement-groups/records.test.ts',
-      name: 'while a cluster of one server grows, a blob needs a second disk as soon as there is one',
+      name: 'while a single-server cluster grows, a blob needs a second disk as soon as there is one',
     },
   },
   {
@@ -93,7 +93,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/placement-groups/keeper.test.ts',
-      name: 'a file stays that a copy of the space for files which is behind does not know yet',
+      name: 'a chunk is not deleted because a stale metadata replica lacks its record',
     },
   },
   {
@@ -108,7 +108,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/placement-groups/lives.test.ts',
-      name: 'a server removes no content of another life of the space for files',
+      name: 'a server deletes no blobs of another generation of the metadata space',
     },
   },
   {
@@ -123,7 +123,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/placement-groups/keeper.test.ts',
-      name: 'a copy stays only once it has everything that exists',
+      name: 'a joining replica is promoted only once it has every blob that exists',
     },
   },
   {
@@ -138,7 +138,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/s3/copying.test.ts',
-      name: 'an object never names a blob whose record is gone, or whose shard has moved',
+      name: 'an object never references a blob whose record is gone or whose placement group has moved',
     },
   },
   {
@@ -266,7 +266,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/placement-groups/changed-bytes.test.ts',
-      name: 'flipped bits on the way between servers are neither stored nor served',
+      name: 'bits flipped in transit between servers are neither stored nor served',
     },
   },
   {
@@ -281,7 +281,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/placement-groups/rooms.test.ts',
-      name: 'a copy that has come since the servers were asked takes room there',
+      name: 'a replica that joined since the last poll reduces the server’s free space',
     },
   },
   {
@@ -296,7 +296,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/placement-groups/keeper.test.ts',
-      name: 'a blob whose record has gone does not stay, whether it is still being written or comes later',
+      name: 'a blob whose record was deleted is removed, whether in progress or arriving late',
     },
   },
   {

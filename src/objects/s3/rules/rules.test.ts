@@ -1,4 +1,4 @@
-/** Which rules a bucket takes, and what they end as days go by. */
+/** Tests the validation of lifecycle rules, and expiration over time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../../platform/base/index.ts'
@@ -34,14 +34,14 @@ const rules = (...each: readonly string[]): Sent => ({
   ),
 })
 
-/** Begins the daily work of a server. */
+/** Starts the daily lifecycle task. */
 function applying(service: Service, leads = (): boolean => true): void {
   service.files.applyRules({ tasks: createTasks(service.world), leads })
 }
 const namesIn = ({ space }: Service, prefix: string): readonly string[] =>
   space.under(`${prefix}/photos/`).map(([key]) => key.slice(9).replace(/\0.*/s, ''))
 
-test('rules that could end something else than was meant are refused, and others are read back with ids', () => {
+test('ambiguous lifecycle rules are rejected, and valid ones are read back with ids', () => {
   const service = Service.withBucket()
   const id = (length: number): string => tag('ID', 'a'.repeat(length))
   const many = (count: number): Sent => rules(...Array.from({ length: count }, () => ''))
@@ -104,7 +104,7 @@ test('rules that could end something else than was meant are refused, and others
   assert.deepEqual(textsIn(read, 'Rule/NoncurrentVersionExpiration/NoncurrentDays'), ['1', '7'])
 })
 
-test('an object ends in the night that its answers name, by the earliest rule that covers it', () => {
+test('an object expires on the date in x-amz-expiration, by the earliest matching rule', () => {
   const service = Service.withBucket()
   const sizes = tag('And', tag('Prefix', 's') + tag('ObjectSizeGreaterThan', 2) + tag('ObjectSizeLessThan', 4))
   service.must(
@@ -156,7 +156,7 @@ test('an object ends in the night that its answers name, by the earliest rule th
   assert.equal(service.must('PUT /photos/s').fields['x-amz-expiration'], undefined)
 })
 
-/** A bucket with objects and an upload that have ended, and two uploads that have not. */
+/** A bucket with expired objects, one expired upload and two live uploads. */
 function overdue(count: number): Service {
   const service = Service.withBucket()
   service.must('PUT /films')
@@ -169,7 +169,7 @@ function overdue(count: number): Service {
   return service
 }
 
-test('nothing ends on a server that does not lead, or within an hour after its clock has jumped', () => {
+test('nothing expires on a follower, or within an hour of a clock jump', () => {
   const service = overdue(1)
   let leads = false
   applying(service, () => leads)
@@ -182,7 +182,7 @@ test('nothing ends on a server that does not lead, or within an hour after its c
   assert.deepEqual([namesIn(service, 'o'), namesIn(service, 'u')], [[], ['other', 'u-new']])
 })
 
-test('a night’s work is finished whichever answer is lost, and spares what is written meanwhile', () => {
+test('a lifecycle run completes whichever response is lost, and spares concurrent writes', () => {
   const start = overdue(2)
   for (let at = 0, questions = 1; at < questions; at++)
     for (const event of ['lost', 'written', 'another leads']) {
@@ -208,10 +208,10 @@ test('a night’s work is finished whichever answer is lost, and spares what is 
     }
 })
 
-test('a walk of several pages keeps a marker that hides something, and as many old versions as it is told', () => {
+test('a multi-page scan keeps delete markers that hide versions, and the configured number of noncurrent versions', () => {
   const service = Service.withBucket()
   const head = encodeObjectHead({ sizeBytes: 1, etag: 'a', modifiedMs: 0, fields: [], invocation: '' })
-  // The marker of `b` is the last entry of the first page, and the second one ends among the versions of `d`.
+  // The delete marker of `b` is the last entry of the first page, and the second page ends among the versions of `d`.
   for (let i = 0; i < 499; i++) service.plant(headKey('photos', `a${i}`), head)
   for (let i = 0; i < 496; i++) service.plant(headKey('photos', `c${i}`), head)
   service.must('PUT /photos?versioning', switching('Enabled'))
@@ -236,7 +236,7 @@ test('a walk of several pages keeps a marker that hides something, and as many o
   assert.deepEqual(counts, [[996, 997, 3, 4]])
 })
 
-test('open uploads end after a week and answers of finished ones after a day, however many there are', () => {
+test('incomplete uploads expire after a week and completed upload records after a day, across pages', () => {
   const service = Service.withBucket()
   const upload = textsIn(service.must('POST /photos/open?uploads'), 'UploadId').join()
   service.must(`PUT /photos/open?uploadId=${upload}&partNumber=1`, { body: 'part' })
@@ -260,7 +260,7 @@ test('open uploads end after a week and answers of finished ones after a day, ho
   service.checkBlobs()
 })
 
-test('a server knows the rules that others write and delete', () => {
+test('the rule cache follows writes and deletions by other servers', () => {
   const known = rememberRules()
   const stored = (bucket: string) => ({
     key: rulesKey(bucket),
@@ -299,7 +299,7 @@ function expired(service: Service): readonly string[] {
 
 const TMP = tag('Prefix', 'tmp/')
 const IN_TMP = ['tmp/&large', 'tmp/small']
-/** Filters of which versions up to 0.4.0 read only a part. */
+/** Filters that Skein up to 0.4.0 read only partly. */
 const SPREAD: readonly (readonly [filter: string, selected: readonly string[]])[] = [
   [TMP + tag('Filter', ''), IN_TMP],
   [TMP + tag('Filter', tag('Prefix', '')), IN_TMP],
@@ -318,7 +318,7 @@ test('every condition of a new rule counts exactly as it was sent', () => {
   ] as const) {
     const service = Service.withBucket()
     service.must('PUT /photos?lifecycle', rules(tag('ID', '') + filter + days(1)))
-    // `bucket versions` writes all rules again. Without flaws, an older server reads them in the same way.
+    // `bucket versions` rewrites all rules. No flaws means that an older server interprets them the same way.
     assert.deepEqual(keep(service, 'on', 30).flaws, [], filter)
     assert.deepEqual(expired(service), selected, filter)
     assert.equal(textsIn(service.must('GET /photos?lifecycle'), 'Rule/ID').length, 2)

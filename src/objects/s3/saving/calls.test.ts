@@ -1,4 +1,4 @@
-/** The calls by which files are saved and brought back, made one by one. */
+/** Tests the backup and restore RPCs individually. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32, EMPTY, readU32, text, utf8 } from '../../../platform/base/index.ts'
@@ -26,7 +26,7 @@ function held(users?: readonly string[]): Service {
   return service
 }
 
-/** Returns what the call has sent, and how it has ended. */
+/** Returns the RPC's response messages and final status. */
 function writeBlob(service: Service, messages: readonly Uint8Array[], end: 'onHalfClose' | 'onCancel' = 'onHalfClose') {
   const told = { sent: [] as Uint8Array[], ends: [] as string[] }
   const call: Partial<StreamCall> = {
@@ -43,7 +43,7 @@ function writeBlob(service: Service, messages: readonly Uint8Array[], end: 'onHa
   return told
 }
 
-/** Returns what a call has answered, as the names of its flags and the missing users. */
+/** Formats a restore response as its set flags and missing users. */
 function restore(service: Service, path: string, message: Uint8Array): string {
   const told = service.call(path, message)
   if (typeof told === 'string') return told
@@ -75,7 +75,7 @@ function restoreFile(service: Service, content: string, { version, ...wish }: Wi
   return restore(service, SAVING_PATHS.restoreFile, wire.encodeRestoreFileRequest(request))
 }
 
-test('a hold says when it began, also to a repetition, and nothing once it has ended', () => {
+test('creating a pin is idempotent and returns its revision, and a released pin returns 0', () => {
   const service = Service.withBucket()
   const began = Number(hold(service, 'begin'))
   assert.equal(began, service.store.revision())
@@ -88,7 +88,7 @@ test('a hold says when it began, also to a repetition, and nothing once it has e
   assert.deepEqual([hold(service, 'renew'), hold(service, 'end'), service.space.under('h/')], [0, 0, []])
 })
 
-test('content is acknowledged piece by piece, becomes a file, and is read back behind its checksum', () => {
+test('blob messages are acknowledged, become an object, and are read back with a checksum', () => {
   for (const isKept of [false, true]) {
     const service = held()
     if (isKept) service.must('PUT /photos?versioning', switching('Enabled'))
@@ -115,7 +115,7 @@ test('content is acknowledged piece by piece, becomes a file, and is read back b
   }
 })
 
-test('content that cannot be kept ends its call once, and leaves no blob', () => {
+test('a failed blob upload finishes its RPC once and leaks no blob', () => {
   const content = [NAME, utf8('a'), utf8('b')]
   const names = [
     { hold: 'a', file: FILE },
@@ -139,7 +139,7 @@ test('content that cannot be kept ends its call once, and leaves no blob', () =>
   assert.deepEqual([writeBlob(service, content, 'onCancel').ends, service.unfinished], [[], 0])
 })
 
-test('a file comes back only under a hold, and replaces another one only if it is told to', () => {
+test('an object is restored only under a pin, and overwrites another only on request', () => {
   for (const isKept of [false, true]) {
     const service = Service.withBucket()
     if (isKept) service.must('PUT /photos?versioning', switching('Enabled'))
@@ -159,7 +159,7 @@ test('a file comes back only under a hold, and replaces another one only if it i
       ['', '', 'isNew'],
     )
     assert.deepEqual([service.must('GET /photos/cat').text, service.space.under('o/').length], ['a newer content', 1])
-    // The second call is a repetition.
+    // The second call is a retry.
     assert.deepEqual(
       [true, false].map((replaces) => restoreFile(service, 'saved', { replaces })),
       ['isNew', 'isNew'],
@@ -172,7 +172,7 @@ test('a file comes back only under a hold, and replaces another one only if it i
   }
 })
 
-test('the versions of a name come back with their ids, and those that are there stay unless they are to be replaced', () => {
+test('versions are restored with their ids, and existing ones are overwritten only on request', () => {
   const source = held()
   source.must('PUT /photos/cat', { body: 'null' })
   source.must('PUT /photos?versioning', switching('Enabled'))
@@ -199,13 +199,13 @@ test('the versions of a name come back with their ids, and those that are there 
   assert.deepEqual(all({ replaces: true }), ['', 'isNew', '', 'isNew', 'isNew'])
   for (const path of ['/photos?versions', '/photos/cat?versionId=null', `/photos/cat?versionId=${heads[1]?.version}`])
     assert.equal(service.must(`GET ${path}`).text, source.must(`GET ${path}`).text)
-  // The file that was deleted last comes back as the newest version, above its marker.
+  // A deleted object is restored as the newest version, above its delete marker.
   for (const act of ['end', 'begin']) hold(service, act)
   assert.equal(restoreFile(service, 'next', { version: heads[1] ?? {} }), 'isNew')
   assert.deepEqual([service.must('GET /photos/cat').text, service.space.under('v/').length], ['next', 5])
 })
 
-test('a bucket comes back closed with all its rights, and opens once it has its files', () => {
+test('a bucket is restored hidden with all its grants, and opens once its objects are restored', () => {
   const users = Array.from({ length: 130 }, (_, i) => `user-${100 + i}`)
   for (const versions of [records.KEEPING.never, records.KEEPING.on]) {
     const service = held(users)
@@ -250,7 +250,7 @@ test('a bucket comes back closed with all its rights, and opens once it has its 
   }
 })
 
-test('an access key comes back unless its number is another user’s', () => {
+test('an access key is restored unless its user number belongs to another user', () => {
   const source = Service.withBucket(['ann'])
   const id = source.entries('createKey', {}, 'ann')[0]?.name ?? ''
   const key = (service: Service, more: object = {}): string =>
@@ -270,7 +270,7 @@ test('an access key comes back unless its number is another user’s', () => {
   service.must('GET /', { key: id })
 })
 
-test('every server learns within a minute when the last backup was made, and one that has just started earlier', () => {
+test('every server learns the last backup time within a minute, and sooner after startup', () => {
   const service = held()
   let exists = false
   const last = readLastBackup(service.world, createTasks(service.world), service.store as never, () => exists)

@@ -1,4 +1,4 @@
-/** Files and buckets come back into a cluster that has gone on since the backup. */
+/** Tests restoring objects and buckets into a cluster that has changed since the backup. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../../../platform/base/index.ts'
@@ -29,7 +29,7 @@ const CLOCK = { wallMs: () => 9, monotonicMs: () => 0 }
 const headOf = (etag: string, modifiedMs: number): Uint8Array =>
   encodeObjectHead({ sizeBytes: 3, etag, modifiedMs, fields: [], invocation: '' })
 
-/** A bucket with a file that was written before the bucket kept versions. */
+/** A bucket with an object that predates versioning. */
 function spaceWith(...records: readonly (readonly [Uint8Array, Uint8Array])[]): MemorySpace {
   const space = new MemorySpace()
   const success = [[holdKey(HOLD), EMPTY] as const, ...records].map(([key, value]) => putting(key, value))
@@ -38,7 +38,7 @@ function spaceWith(...records: readonly (readonly [Uint8Array, Uint8Array])[]): 
   return space
 }
 
-/** Brings back `old`, which is older than `new`. */
+/** Restores the version `old`, which predates `new`. */
 function restoreOld(space: MemorySpace, wish: { readonly isOld: boolean; readonly replaces: boolean }): Restored {
   const told: Result<Restored>[] = []
   const file = { hold: HOLD, file: FILE, bucket: 'photos', key: 'cat', asks: false, ...wish }
@@ -53,7 +53,7 @@ function restoreOld(space: MemorySpace, wish: { readonly isOld: boolean; readonl
 const KEPT = [keptBucketKey('photos'), encodeBucket({ createdMs: 0, versions: KEEPING.on })] as const
 const CONTENT = [contentKey('photos', 'cat'), utf8('new')] as const
 
-test('a file that is replaced stays as an old version, also if neither of the two has an id', () => {
+test('an overwritten object stays as a noncurrent version, even if neither version has an id', () => {
   const space = spaceWith(KEPT, [headKey('photos', 'cat'), headOf('new', 2)], CONTENT)
   assert.equal(restoreOld(space, { isOld: false, replaces: false }), 'kept')
   assert.equal(restoreOld(space, { isOld: false, replaces: true }), 'new')
@@ -65,7 +65,7 @@ test('a file that is replaced stays as an old version, also if neither of the tw
   assert.equal(space.under('v/').length, 1)
 })
 
-test('an old version takes the place of no other one, and whoever restores it learns that it is lacking', () => {
+test('a restored noncurrent version never replaces another, and is reported as left out', () => {
   const current = [headKey('photos', 'cat'), encodeObjectHead({ ...NAMED, sizeBytes: 0 })] as const
   const there = [versionKey('photos', 'cat', FIRST_ID), headOf('new', 2)] as const
   const space = spaceWith(KEPT, current, there, [oldNullKey('photos', 'cat'), utf8(FIRST_ID)], CONTENT)
@@ -76,7 +76,7 @@ test('an old version takes the place of no other one, and whoever restores it le
 })
 const NAMED = { etag: 'newest', modifiedMs: 3, fields: [], invocation: '', version: 'fffffffe'.padEnd(24, '0') }
 
-test('a bucket with versions comes back only if all servers know them, also if no user has a right to it', () => {
+test('restoring a versioned bucket requires the feature level, even without grants', () => {
   const restore = (versions: number): Result<RestoreResponse> | undefined => {
     const space = new MemorySpace()
     const context = {

@@ -1,4 +1,4 @@
-/** The checksum of a whole object, as it follows from those of its parts. */
+/** Tests the checksums of multipart objects. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -17,7 +17,7 @@ const digest = (name: ChecksumName, bytes: Uint8Array): Uint8Array => {
   return hasher.digest()
 }
 
-test('the CRCs of parts make that of all their bytes', () => {
+test('combining the parts’ CRCs gives the CRC of the whole', () => {
   const pieces = fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1, maxLength: 6 })
   fc.assert(
     fc.property(fc.constantFrom('crc32', 'crc32c', 'crc64nvme'), pieces, (name, parts) => {
@@ -26,7 +26,7 @@ test('the CRCs of parts make that of all their bytes', () => {
     }),
     { seed: SEED },
   )
-  // Zero bytes behind a CRC of zeros move it, however many there are. A part may have 5 GiB.
+  // Exercises a shift by a length beyond 32 bits: a part may be 5 GiB.
   const zeros = { crc: new Uint8Array(4), sizeBytes: 2 ** 32 }
   const halves = [2 ** 31, 2 ** 31].map((sizeBytes) => ({ crc: new Uint8Array(4), sizeBytes }))
   const first = { crc: digest('crc32', Uint8Array.of(1)), sizeBytes: 1 }
@@ -35,7 +35,7 @@ test('the CRCs of parts make that of all their bytes', () => {
 
 const BYTES = [new Uint8Array(70).fill(1), new Uint8Array(9).fill(2)]
 
-/** Returns what the object gets, or the code of the refusal. */
+/** Returns the object's checksums, or the error code. */
 function judged(name: ChecksumName, fields: Readonly<Record<string, string>>, sent: ChecksumName = name): unknown {
   const parts = BYTES.map((bytes): UploadedPart => {
     const checksums = [{ name: `x-amz-checksum-${sent}`, value: toBase64(digest(sent, bytes)) }]
@@ -46,7 +46,7 @@ function judged(name: ChecksumName, fields: Readonly<Record<string, string>>, se
   return result.ok ? result.value.map(({ value }) => value) : result.error.code
 }
 
-test('a wrong checksum of the whole object is refused, in both of its types', () => {
+test('a wrong FULL_OBJECT or COMPOSITE checksum is rejected', () => {
   for (const name of ['crc32', 'crc32c', 'crc64nvme', 'sha1', 'sha256'] as const) {
     const header = `x-amz-checksum-${name}`
     const whole = toBase64(digest(name, concatBytes(BYTES)))
@@ -68,7 +68,7 @@ test('a wrong checksum of the whole object is refused, in both of its types', ()
   assert.deepEqual(judged('crc32', {}), [])
 })
 
-test('an upload cannot ask for a checksum that does not exist', () => {
+test('an upload cannot declare an unsupported checksum algorithm or type', () => {
   const codeOf = (algorithm: string, type: string): string => {
     const fields = new Map([
       ['x-amz-checksum-algorithm', algorithm],
@@ -88,7 +88,7 @@ test('an upload cannot ask for a checksum that does not exist', () => {
     assert.equal(codeOf(algorithm, type), 'InvalidRequest', `${algorithm} ${type}`)
 })
 
-test('an answer has the checksums of an object, and none of its other fields', () => {
+test('checksum elements include only an object’s checksum headers', () => {
   const fields = [
     { name: 'content-type', value: 'image/png' },
     { name: 'x-amz-checksum-crc32', value: 'NhCmhg==' },

@@ -1,4 +1,4 @@
-/** An object of parts, from the beginning of its upload to the reading of each part. */
+/** Tests multipart objects from CreateMultipartUpload to reading each part. */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
@@ -20,7 +20,7 @@ function begin(service: Service, fields: Sent['fields'] = {}): readonly [path: s
 const naming = (...parts: readonly (readonly [number: number | string, etag?: string, more?: string])[]): string =>
   `<CompleteMultipartUpload>${parts.map(([number, etag, more = '']) => `<Part><PartNumber>${number}</PartNumber><ETag>${etag}</ETag>${more}</Part>`).join('')}</CompleteMultipartUpload>`
 
-test('parts that are sent or copied get the checksum of their upload, and each can be read and described later', () => {
+test('uploaded and copied parts get the upload’s checksum, and can be read and listed individually', () => {
   const service = Service.withBucket()
   service.must('PUT /photos/source', { body: '0123456789' })
   const [upload, begun] = begin(service, { 'x-amz-checksum-algorithm': 'SHA1', 'content-type': 'video/mp4' })
@@ -88,7 +88,7 @@ test('parts that are sent or copied get the checksum of their upload, and each c
   service.checkBlobs()
 })
 
-test('an upload is not finished with what is not its parts, its size or its checksum', () => {
+test('completing an upload with wrong parts, size or checksum is rejected', () => {
   const service = Service.withBucket()
   const [upload] = begin(service, { 'x-amz-checksum-algorithm': 'SHA1' })
   for (const number of [1, 2]) service.must(`PUT ${upload}&partNumber=${number}`, { body: PARTS[1] })
@@ -129,7 +129,7 @@ test('an empty part, sent or copied, makes an empty object', () => {
   }
 })
 
-test('a part whose shard moves at the last moment is kept if it can be copied, and refused otherwise', () => {
+test('a part whose placement group moves before the commit is re-replicated, or else rejected', () => {
   for (const canCopy of [true, false]) {
     const service = Service.withBucket()
     const [upload] = begin(service)

@@ -1,4 +1,4 @@
-/** Uploads in parts, also if several clients work on the same one and answers are lost. */
+/** Tests multipart uploads with concurrent clients and lost responses. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -57,7 +57,7 @@ class Bench {
     return { sizeBytes, etag, checksums: [], bytes: NO_BYTES, blob: this.space.blob() }
   }
 
-  /** Runs an operation alone. */
+  /** Runs one operation to completion, without concurrency. */
   now(run: (reply: (answer: { ok: true; value: Answer } | { ok: false; error: Problem }) => void) => void): Told {
     let told: Told | undefined
     run((answer) => (told = answer.ok ? answer.value : answer.error))
@@ -79,10 +79,7 @@ class Bench {
     return this.now((reply) => completeUpload(this.context, this.ask({ uploadId }), naming(parts), reply))
   }
 
-  /**
-   * Every part that exists must be named exactly once: by an object, by an upload, or among those that are to
-   * be removed.
-   */
+  /** Asserts that each blob is referenced exactly once: by an object, an upload or a garbage entry. */
   check(): void {
     const listed = [...this.space.under('l/'), ...this.space.under('g/')].flatMap(([, value]) => {
       const list = decodeBlobList(value)
@@ -110,7 +107,7 @@ function naming(parts: readonly (readonly [number, string])[]): Content {
   return { sizeBytes: bytes.length, etag: '', checksums: [], bytes, blob: undefined }
 }
 
-test('an object is made of the parts that are named, and the others are freed', () => {
+test('an object consists of the listed parts, and the others are freed', () => {
   const bench = new Bench()
   const id = bench.begin()
   assert.match(
@@ -151,7 +148,7 @@ test('an object is made of the parts that are named, and the others are freed', 
   ] as const
   const done = bodyOf(bench.finish(id, named))
   assert.match(done, /<ETag>&quot;[0-9a-f]{32}-2&quot;/)
-  // The answer may have been lost.
+  // A retry after a lost response gets the same result.
   assert.equal(bodyOf(bench.finish(id, named)), done)
   assert.equal(codeOf(bench.send(id, 1, etagOf(5))), 'NoSuchUpload')
   assert.equal(
@@ -163,7 +160,7 @@ test('an object is made of the parts that are named, and the others are freed', 
   bench.check()
 })
 
-test('both of two attempts to finish an upload learn that it has made the object, which must not have existed', () => {
+test('two concurrent attempts to complete an upload with if-none-match both succeed', () => {
   const bench = new Bench()
   const finish = (id: string, attempts: number): readonly (string | number)[] => {
     const told: (string | number)[] = []
@@ -173,7 +170,7 @@ test('both of two attempts to finish an upload learn that it has made the object
         told.push(answer.ok ? answer.value.status : answer.error.code),
       )
     }
-    // The attempts take turns, so that each has read the upload before one of them finishes it.
+    // The attempts interleave, so that both read the upload before either commits.
     bench.space.settle()
     return told
   }
@@ -184,7 +181,7 @@ test('both of two attempts to finish an upload learn that it has made the object
   bench.check()
 })
 
-test('no part is lost or left over, whatever happens at once and whichever answers are lost', () => {
+test('no part is lost or leaked under concurrency and lost responses', () => {
   const operation = fc.record({
     kind: fc.constantFrom('part', 'part', 'part', 'complete', 'complete', 'abort', 'put', 'delete'),
     upload: fc.nat(1),

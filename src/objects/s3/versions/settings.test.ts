@@ -1,4 +1,4 @@
-/** What servers that do not know versions have sent before these were switched on, and what arrives only afterwards. */
+/** Tests delayed requests from older servers that arrive after versioning is enabled. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, latin1 } from '../../../platform/base/index.ts'
@@ -17,7 +17,7 @@ import { makeBucket, readBuckets } from '../buckets.ts'
 import { contentSpace } from '../content-space.testkit.ts'
 import { switchVersions } from './settings.ts'
 
-test('a late write of an older server takes no effect once a bucket keeps versions, and a late bucket hides none', () => {
+test('an older server’s delayed write fails on a versioned bucket, and its delayed CreateBucket hides nothing', () => {
   const { space, context } = contentSpace()
   const { store } = space
   const commit = (request: TxnRequest): boolean | undefined => {
@@ -30,7 +30,7 @@ test('a late write of an older server takes no effect once a bucket keeps versio
   makeBucket(context, { bucket: 'photos', untilMs: 0 }, () => {})
   space.settle()
   const head = encodeObjectHead({ sizeBytes: 0, etag: 'e', modifiedMs: 1, fields: [], invocation: '' })
-  // Release 0.3.0 demands this and nothing else of a bucket.
+  // This is the only compare on the bucket that release 0.3.0 makes.
   const write = {
     compare: [exists(accessKeyKey('KEY')), exists(bucketKey('photos'))],
     success: [putting(headKey('photos', 'cat'), head)],

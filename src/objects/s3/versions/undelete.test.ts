@@ -1,4 +1,4 @@
-/** What comes back after mistakes, and what ends by rules, compared with a plain list of what happened. */
+/** Tests undelete and lifecycle expiration against a model. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -29,7 +29,7 @@ const askOf = (method: string, key: string): Ask => ({
   method,
 })
 
-/** A bucket that keeps versions, and a clock that the test sets. */
+/** A versioned bucket and a manual clock. */
 function bench(isKept: boolean = true) {
   const { space, context: plain } = contentSpace()
   const time = { nowMs: 100 * DAY_MS }
@@ -75,7 +75,7 @@ function bench(isKept: boolean = true) {
       'key' in entry ? `${entry.key} ${entry.head.isMarker ? 'deleted' : entry.head.etag}` : '',
     )
   }
-  /** Returns how many objects and old versions are left, and their bytes. */
+  /** Runs a lifecycle scan, and returns the counts and sizes of the remaining current and noncurrent versions. */
   const walk = (rules: readonly Rule[]): readonly number[] => {
     const moment = { nowMs: time.nowMs, dayMs: DAY_MS }
     const goesOn = (): boolean => true
@@ -87,7 +87,7 @@ function bench(isKept: boolean = true) {
   return { context, now, time, put, remove, read, bringBack, list, walk }
 }
 
-test('undelete brings back what was deleted since the given time, and nothing that was deleted before', () => {
+test('undelete restores objects deleted since the given time, and no earlier ones', () => {
   const step = fc.record({ key: fc.constantFrom('a', 'a\0', 'b/c', 'd'), isDeletion: fc.boolean() })
   const history = fc.array(step, { maxLength: 30, size: 'max' })
   fc.assert(
@@ -99,7 +99,7 @@ test('undelete brings back what was deleted since the given time, and nothing th
         time.nowMs += 1_000
         if (isDeletion) {
           remove(key)
-          // A file that is deleted already, or never existed, is not deleted once more.
+          // Deleting a deleted or missing object does not change its deletion time.
           if (newest.has(key) && !deletedAt.has(key)) deletedAt.set(key, at)
         } else {
           put(key, `${at}`)
@@ -121,7 +121,7 @@ test('undelete brings back what was deleted since the given time, and nothing th
   )
 })
 
-test('a file that is written while an old one is put back stays', () => {
+test('undelete preserves a concurrent write', () => {
   const { context, now, put, remove, read } = bench()
   put('a', 'old')
   remove('a')
@@ -139,7 +139,7 @@ const rulesIn = (rule: string): readonly Rule[] => {
   return read.ok ? storedRules(read.value) : assert.fail(read.error.message)
 }
 
-test('old versions end some days after they were replaced, and a marker once nothing is below it', () => {
+test('noncurrent versions expire after their days, and a delete marker once no versions remain', () => {
   const { time, put, remove, list, walk } = bench()
   const own = storedRules(withOwnRule(undefined, 30))
   put('cat', 'one')
@@ -157,7 +157,7 @@ test('old versions end some days after they were replaced, and a marker once not
   assert.deepEqual(list(), ['cat two'])
 })
 
-test('current files end by days, and come back only if people ask for expired ones', () => {
+test('current versions expire by age, and are undeleted only with withExpired', () => {
   const { time, put, read, bringBack, list, walk } = bench()
   const rules = rulesIn('<Filter><Prefix>log/</Prefix></Filter><Expiration><Days>3</Days></Expiration>')
   for (const key of ['log/a', 'log/b', 'logs']) put(key, 'x')
@@ -172,7 +172,7 @@ test('current files end by days, and come back only if people ask for expired on
   assert.equal(read('log/a'), 'x')
 })
 
-test('a number of old versions stays, and markers do not count', () => {
+test('NewerNoncurrentVersions retains that many versions, not counting delete markers', () => {
   const { time, put, remove, list, walk } = bench()
   const number = '<NewerNoncurrentVersions>2</NewerNoncurrentVersions>'
   const rules = rulesIn(
@@ -187,7 +187,7 @@ test('a number of old versions stays, and markers do not count', () => {
   assert.deepEqual(list(), ['cat 4', 'cat deleted', 'cat 3', 'cat 2'])
 })
 
-test('in a bucket without versions, ended files are deleted', () => {
+test('expired objects in an unversioned bucket are deleted', () => {
   const { time, put, list, walk } = bench(false)
   put('cat', 'x')
   time.nowMs += 3 * DAY_MS
@@ -196,7 +196,7 @@ test('in a bucket without versions, ended files are deleted', () => {
   assert.deepEqual(list(), ['dog x'])
 })
 
-test('a refusal in the middle of a page ends the page, so that no restored object goes unreported', () => {
+test('an error in the middle of a page truncates it, so that no restored object goes unreported', () => {
   const { context, now, put, remove } = bench()
   for (const key of ['a', 'b']) put(key, key)
   for (const key of ['a', 'b']) remove(key)

@@ -1,7 +1,4 @@
-/**
- * Random requests to a bucket whose versions are switched on and off, compared with a plain list of the versions of
- * each name.
- */
+/** Model-based test of random requests to a bucket whose versioning is enabled and suspended. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -22,7 +19,7 @@ import { listAllVersions } from './listing-answer.ts'
 import { getVersioning, putVersioning } from './settings.ts'
 
 const KEYS = ['a', 'a\0', 'a\0b', 'a/b', 'b/c'] as const
-/** Longer content goes into blobs. */
+/** Larger objects go into blobs. */
 const INLINE_BYTES = 4
 
 type Key = (typeof KEYS)[number]
@@ -59,7 +56,7 @@ const askOf = (method: string, key: string, parameters: Readonly<Record<string, 
 
 class Trial {
   readonly #bench = contentSpace()
-  /** The versions of each name, the newest first. */
+  /** Each object's versions, newest first. */
   readonly #versions = new Map<Key, Version[]>(KEYS.map((key) => [key, []]))
   readonly #seen = new Set<string>()
   #state: 'never' | 'on' | 'off' = 'never'
@@ -230,7 +227,7 @@ class Trial {
     return this.#noteNew(other, { id, bytes: version.bytes })
   }
 
-  /** Deletes some versions of two names by their ids, and a third name without one. */
+  /** Deletes some versions of two objects by id, and a third object without a version id. */
   #deleteMany({ key, other, which }: Step): void {
     const chosen = [key, ...(other === key ? [] : [other])].flatMap((name) =>
       this.#of(name)
@@ -247,7 +244,7 @@ class Trial {
     for (const { name, version } of chosen) this.#of(name).splice(this.#of(name).indexOf(version), 1)
   }
 
-  /** Several clients write one name at once. Nobody knows the order, but every answered version is there. */
+  /** Concurrent writes to one key: their order is unknown, but every acknowledged version must exist. */
   #race({ key, size, order }: Step): void {
     if (this.#state !== 'on') return
     const { space } = this.#bench
@@ -306,7 +303,7 @@ class Trial {
   }
 }
 
-test('a bucket whose versions are switched on and off answers as a plain list of versions would', () => {
+test('a bucket whose versioning is enabled and suspended matches the model', () => {
   fc.assert(
     fc.property(fc.array(step, { size: 'max', maxLength: 50 }), (steps) => {
       const trial = new Trial()
