@@ -1,7 +1,4 @@
-/**
- * Tests the script `./skein` in a small checkout whose build only leaves a note, and whose command prints
- * its arguments.
- */
+/** Tests the `./skein` wrapper in a fake checkout, whose build only logs and whose CLI prints its arguments. */
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
@@ -44,14 +41,14 @@ const run = (path: string, ...args: string[]): { code: number | null; words: str
 const touch = (path: string, seconds: number): void =>
   utimesSync(path, new Date(), new Date(Date.now() + seconds * 1000))
 
-test('it builds where there is no build, and passes every word on', () => {
+test('builds if there is no build, and passes all arguments through', () => {
   const first = run(file('skein'), 'put', 'a b', '$x', '')
   assert.equal(first.code, 0, first.stderr)
   assert.equal(first.stderr, 'skein: building\nbuilt\n')
   assert.deepEqual(first.words, [file('skein'), 'put', 'a b', '$x', ''])
 })
 
-test('it does not build again until a source is newer', () => {
+test('rebuilds only when a source file is newer', () => {
   for (const source of [
     file('src', 'deep', 'a.ts'),
     file('src', 'deep'),
@@ -71,7 +68,7 @@ test('it does not build again until a source is newer', () => {
   assert.equal(run(file('skein')).stderr, '')
 })
 
-test('it is found through a symbolic link', () => {
+test('works through a symlink', () => {
   const link = join(temporary.path, 'link')
   symlinkSync(file('skein'), link)
   const { code, words } = run(link, 'x')
@@ -79,7 +76,7 @@ test('it is found through a symbolic link', () => {
   assert.deepEqual(words, [link, 'x'])
 })
 
-test('it becomes node: the process is the same, and so signals reach it', async () => {
+test('execs node, so that signals reach the command', async () => {
   const child = spawn(file('skein'), [], { stdio: ['ignore', 'pipe', 'ignore'] })
   let stdout = ''
   child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text))
@@ -87,7 +84,7 @@ test('it becomes node: the process is the same, and so signals reach it', async 
   assert.equal(stdout.split('|')[0], String(child.pid))
 })
 
-test('a build that fails, and dependencies that are missing, end it with an error', () => {
+test('fails if the build fails or dependencies are missing', () => {
   writeFileSync(file('scripts', 'build.mjs'), 'console.log("does not compile"); process.exit(2)')
   touch(file('src', 'deep', 'a.ts'), 100)
   const failed = run(file('skein'), 'x')

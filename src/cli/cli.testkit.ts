@@ -1,4 +1,4 @@
-/** Runs the real command for tests, as a child process or in this one, and makes sure that no process stays behind. */
+/** Test helpers that run the real CLI, in a child process or in-process, and leave no process behind. */
 import type { ChildProcess } from 'node:child_process'
 import { spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -15,10 +15,7 @@ export { freeRow } from '../platform/world/node/index.ts'
 export const MAIN: string = fileURLToPath(new URL('main.js', import.meta.url))
 /** A test fails after this time. On a very busy machine it takes a minute only to load the program. */
 const LIMIT_MS = 240_000
-/**
- * Servers of `skein up` end with it only if it is asked to end. A process that does not end by itself is killed after
- * this time.
- */
+/** Grace period between SIGTERM, which lets `skein up` stop its servers, and SIGKILL. */
 const GRACE_MS = 20_000
 
 export type Ran = { readonly code: number | null; readonly stdout: string; readonly stderr: string }
@@ -34,10 +31,10 @@ export type RunOptions = {
 process.env['SKEIN_COMMAND'] = 'skein'
 process.env['SKEIN_ENDPOINTS'] = ''
 
-/** The processes that have not ended, with their words, directories and variables. */
+/** Live child processes, each with its arguments, directory and environment as JSON. */
 const running = new Map<ChildProcess, string>()
 
-/** Ends these processes, and resolves when they are gone. */
+/** Terminates the processes and waits for them to exit. */
 async function endAll(children: readonly ChildProcess[]): Promise<void> {
   await Promise.all(
     children.map(async (child) => {
@@ -53,7 +50,7 @@ async function endAll(children: readonly ChildProcess[]): Promise<void> {
 // A failed test may leave processes behind, and they would keep this one alive.
 after(async () => endAll(Array.from(running.keys())))
 
-/** These commands can run in the process of the test, because they leave nothing behind in it. */
+/** Commands that can run in the test's own process, because they leave no state behind. */
 const ASKING: ReadonlySet<string> = new Set([
   'alarm',
   'backup',
@@ -115,10 +112,7 @@ export type Status = {
   }[]
 }
 
-/**
- * Asks for the status until its text matches. A server that stands still for a second is missing in it, and elections
- * may take longer than the command waits for them.
- */
+/** Polls `skein status` until its output matches, because one call may hit a stalled server or an election. */
 export async function statusWith(shown: RegExp, at: readonly string[]): Promise<Ran> {
   const end = Date.now() + LIMIT_MS
   for (;;) {
@@ -209,10 +203,7 @@ export async function untilTrue(what: string, condition: () => boolean | Promise
   }
 }
 
-/**
- * Returns whether a process runs that was started with this directory. The system gives the number of one that has
- * ended to another process, which may belong to another test.
- */
+/** Whether a process with this pid and this directory in its arguments is running, since pids are reused. */
 export function isAlive(pid: number, directory: string): boolean {
   try {
     process.kill(pid, 0)
@@ -235,7 +226,7 @@ export async function startCluster(
   options: Parameters<typeof startSkein>[1] = {},
 ): Promise<Running & { readonly ready: ReadyEvent }> {
   const running = startSkein(['up', '--json', ...args], options)
-  // A cluster that is not ready in time would go on without the test.
+  // Do not leak a cluster that never became ready.
   const line = await running.line(/"event":"ready"/).catch((error: unknown) => {
     running.child.kill('SIGTERM')
     throw error
@@ -244,10 +235,7 @@ export async function startCluster(
   return { ...running, ready }
 }
 
-/**
- * Creates a temporary directory. The caller must remove it at the end. That first ends the processes which use it,
- * because a directory cannot be removed while somebody writes into it.
- */
+/** Creates a temporary directory. The caller must call `remove`, which first terminates the processes that use it. */
 export function temporaryDirectory(): { readonly path: string; remove(): Promise<void> } {
   const path = mkdtempSync(join(tmpdir(), 'skein-cli-'))
   return {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { tlsHint } from './client-session.ts'
 
-test('where a connection was made and TLS may be what is wrong, the hint says so', () => {
+test('hints at TLS if the port is open and TLS may be the problem', () => {
   const cases: [reason: string, speaksTls: boolean, hint: RegExp | undefined][] = [
     ['nothing listens there', false, undefined],
     ['nothing listens there', true, undefined],

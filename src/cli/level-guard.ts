@@ -12,10 +12,10 @@ import { toJson } from './output.ts'
 
 const STATUS_MS = 3_000
 
-/** Resolves with whether the operator agrees. */
+/** Resolves with true if the operator confirms. */
 export type Confirm = () => Promise<boolean>
 
-/** Returns undefined if nobody could answer, or see the question. */
+/** Returns a y/N prompt, or undefined if the session is not interactive. */
 export function terminalConfirm({ json, terminal }: Output): Confirm | undefined {
   const { stdin, stderr } = process
   if (json || !terminal || !stdin.isTTY || !stderr.isTTY) return undefined
@@ -69,7 +69,7 @@ function report(from: number, to: number, output: Output): void {
   output.progress(output.json ? toJson({ event: 'level-raised', from, to, message }) : `skein: ${message}`)
 }
 
-/** Asks each endpoint for the level. A real etcd has none. */
+/** Fetches the feature level from each endpoint. A real etcd has none. */
 function levelsOf({ connect, endpoints: { addresses }, options }: CommandSession): readonly Promise<number>[] {
   const client = connect({ ...options, endpoints: addresses })
   const timeoutMs = Math.min(options.timeoutMs ?? STATUS_MS, STATUS_MS)

@@ -1,6 +1,6 @@
 /**
- * Which command lines make a server raise the cluster feature level (`Levels.need`). level-guard.test.ts holds this
- * table and the manual to the callers of `need`.
+ * The commands that raise the cluster feature level (`Levels.need`). `level-guard.test.ts` checks this table and the
+ * manual against the callers of `need`.
  */
 import type { LeveledFunction } from '../platform/base/index.ts'
 import { NEWEST_FUNCTION } from '../platform/base/index.ts'
@@ -10,7 +10,7 @@ import { flag } from './options.ts'
 
 export type LevelNeed = {
   readonly feature: LeveledFunction
-  /** True if it depends on the data whether the level rises, and `feature` is only the highest that it may need. */
+  /** True if the needed level depends on the data, so that `feature` is only an upper bound. */
   readonly isUncertain?: true
 }
 
@@ -42,7 +42,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   auth: changesAuth,
   user: changesAuth,
   role: changesAuth,
-  // `put` and `copy` need a bucket, which has ended the way back to all releases that lack their levels.
+  // `put` and `copy` are omitted: creating their bucket has already locked out every release that lacks them.
   bucket: (parsed) =>
     byForm({
       create: 'files',

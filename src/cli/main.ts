@@ -5,7 +5,7 @@ import { runCommandLine } from './dispatch.ts'
 import { flushed, ignoreClosedPipes } from './output.ts'
 
 ignoreClosedPipes()
-// Without a listener, the signal would end a command that was started by nohup.
+// Under nohup, SIGHUP must not terminate the command.
 if (OUTLIVES_TERMINAL) process.on('SIGHUP', () => undefined)
 const code = await runCommandLine(process.argv.slice(2))
 await flushed()

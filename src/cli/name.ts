@@ -1,7 +1,4 @@
-/**
- * How a person calls this command, for texts that show what to type: `skein` if it is installed, `./skein` in
- * a checkout.
- */
+/** The command's name for hints: `skein` if it is installed, `./skein` in a checkout. */
 import { existsSync } from 'node:fs'
 import { quote } from '../platform/base/index.ts'
 
@@ -20,7 +17,7 @@ export function commandLine(words: string, directory: string = DEFAULT_DATA): st
   return `${commandName()} ${words}${directory === DEFAULT_DATA ? '' : ` --data ${quote(directory)}`}`
 }
 
-/** Says how to start a cluster. If no directory is given, it also says how to name a cluster that already runs. */
+/** The hint for starting a cluster. Without a directory, it also explains how to select a running one. */
 export function howToStart(directory: string | undefined): string {
   const start = commandLine('up', directory)
   return directory === undefined ? `${start} ; or name a running one with --data DIR or --endpoints HOST:PORT,…` : start

@@ -1,6 +1,6 @@
 /**
- * Parses the options of a command, and helps with typing errors. This is not a library's parser, because a value may
- * begin with a minus sign: `skein put balance -5` means minus five.
+ * The option parser, with suggestions for typos. Hand-written because positionals may start with a dash, as in `skein
+ * put balance -5`.
  */
 import { nearest } from '../platform/base/index.ts'
 import { usage } from './exit.ts'
@@ -26,7 +26,7 @@ export const COMMON_OPTIONS: OptionSpecs = {
 
 export type Parsed = {
   readonly positionals: readonly string[]
-  /** The number of positionals after `--`. They are plain words there, even if they are the name of a subcommand. */
+  /** The number of positionals after `--`, which are never read as subcommand names. */
   readonly literals: number
   text(name: string): string | undefined
   /** All values of an option that may be given several times, in their order. */

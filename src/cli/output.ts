@@ -13,7 +13,7 @@ export type Output = {
   readonly terminal: boolean
   /** The width of the terminal. If it is undefined, lines may have any length. */
   readonly columns: number | undefined
-  /** Distinguishes the escape sequences of `paint` from those in texts of others; see `guarded`. */
+  /** A random marker that sets the escape sequences of `paint` apart from untrusted ones; see `guarded`. */
   readonly mark?: string
   /** Writes a line of a result. */
   print(line: string): void
@@ -40,10 +40,7 @@ export function createOutput(json: boolean): Output {
   }
 }
 
-/**
- * For commands that print texts from files. Such a text could contain escape sequences that change the terminal, so
- * only those of `paint` are let through.
- */
+/** Wraps an output to escape all terminal control sequences except those of `paint`, for printing untrusted text. */
 export function guarded(output: Output): Output {
   // The mark is random, so that no file can contain it.
   const mark = String(Math.random())
@@ -56,7 +53,7 @@ export function guarded(output: Output): Output {
   }
 }
 
-/** Ids of 64 bits become hex digits, as in the output of etcdctl, and keys become texts. */
+/** Serialises to JSON, with 64-bit ids in hex (as in etcdctl) and byte arrays as text. */
 export function toJson(value: unknown): string {
   return printable(
     JSON.stringify(value, (_, field: unknown) => {
@@ -78,7 +75,7 @@ export function ignoreClosedPipes(): void {
   }
 }
 
-/** Calls `then` if nobody reads stdout any more. Commands that run until Ctrl-C would otherwise go on without end. */
+/** Calls `then` when stdout's reader goes away, so that a long-running command can exit. */
 export function whenUnread(then: () => void): void {
   process.stdout.once('error', then)
 }

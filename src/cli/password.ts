@@ -32,7 +32,7 @@ export async function newPassword(user: string): Promise<string> {
   const password = isTyped
     ? await typed(`New password of ${user}: `)
     : ((await readInputText('the password')).split(/\r?\n|\r$/, 1)[0] ?? '')
-  // In a script an empty password is nearly always a secret that is missing, and then everybody could log in.
+  // In a script an empty password usually means an unset secret, and would let anyone log in.
   if (password === '')
     refuse(
       'invalid-request',
@@ -45,7 +45,7 @@ export async function newPassword(user: string): Promise<string> {
 
 const CONTROL = { end: '\r\n\u0004', erase: '\u007F\b', stop: '\u0003' } as const
 
-/** Reads a line that the terminal does not show. */
+/** Reads a line from the terminal without echo. */
 function typed(question: string): Promise<string> {
   const { stdin, stderr } = process
   stderr.write(question)

@@ -1,4 +1,4 @@
-/** Makes texts of others safe to print: control characters, which could change the terminal, are shown as text. */
+/** Escapes control characters in untrusted text, so that printing it cannot affect the terminal. */
 
 /** Writes a control character as JSON does. `JSON.stringify` leaves some of them unchanged. */
 function escaped(character: string): string {
@@ -6,15 +6,12 @@ function escaped(character: string): string {
   return short === character ? `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}` : short
 }
 
-/** For a text of one or more lines: line feeds and tabs stay. */
+/** Escapes control characters except newlines and tabs. */
 export function printable(text: string): string {
   return text.replaceAll(/(?![\n\t])\p{Cc}/gu, escaped)
 }
 
-/**
- * For a part of a line: line feeds are replaced too, so that the text cannot begin a new line, and so are characters
- * that change the direction of what follows.
- */
+/** Escapes control and bidi characters, including newlines, so that the text cannot forge or reorder a line. */
 export function inOneLine(text: string): string {
   return text.replaceAll(/[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu, escaped)
 }

@@ -1,2 +1,2 @@
-/** Says in words what somebody may do. */
+/** Formats a permission for a sentence: `readwrite` becomes `read and write`. */
 export const inWords = (right: string): string => (right === 'readwrite' ? 'read and write' : right)

@@ -1,9 +1,9 @@
-/** `users`, `allow` and `disallow` of `skein space` and `skein bucket`: who may use one besides root. */
+/** The `users`, `allow` and `disallow` subcommands, which manage the permissions of a space or a bucket. */
 import { usage } from './exit.ts'
 import type { Output } from './output.ts'
 import { inWords } from './right-text.ts'
 
-/** A space or a bucket, with the client's calls about it. */
+/** A space or a bucket, with the client methods that manage its permissions. */
 type SharedThing<Right extends string> = {
   readonly what: 'space' | 'bucket'
   readonly name: string

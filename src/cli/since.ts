@@ -1,18 +1,18 @@
-/** Reads from when on people want to know something: `30m`, `2d`, or a point in time. */
+/** Parses `--since`: a duration such as `30m` or `2d`, or a timestamp. */
 import { durationMs } from './duration.ts'
 import { usage } from './exit.ts'
 
 export const SINCE_HELP = 'of the last 30m, 1h or 2d, or after a time such as 2026-03-01T14:30'
 const DAY_MS = 86_400_000
 
-/** Without a zone a time is one of this machine, as people write it. */
+/** A timestamp without a zone is local time. */
 export function sinceOf(text: string): { readonly withinMs: number } | { readonly since: Date } {
   const days = /^(\d+)d$/.exec(text)
-  // etcd's options take a number without a unit for hours, and it could also be a year. So it is refused.
+  // Reject a bare number: it could mean hours, as in etcd's flags, or a year.
   const withinMs = days === null ? (/^\d+$/.test(text) ? undefined : durationMs(text)) : Number(days[1]) * DAY_MS
   if (withinMs !== undefined) return { withinMs }
   const isTime = /^\d{4}-\d\d-\d\d([T ]\d\d:\d\d.*)?$/.test(text)
-  // JavaScript would take a date without a time for one in UTC.
+  // JavaScript would parse a date without a time as UTC.
   const since = new Date(text.length === 10 ? `${text}T00:00` : text)
   if (isTime && since.getTime() >= 0) return { since }
   return usage(`--since needs a duration such as 30m, 1h or 2d, or a time such as 2026-03-01T14:30, not ${text}`)

@@ -65,7 +65,7 @@ function listen(): void {
       process.off(signal, onSignal)
       process.kill(process.pid, signal)
     }
-    // First in line, so that it still counts the listeners that were added with `once`.
+    // Prepended, so that it runs while listeners added with `once` are still counted.
     process.prependListener(signal, onSignal)
   }
 }

@@ -1,4 +1,4 @@
-/** The signals that end a command which stays in the foreground. */
+/** Handles the stop signals of long-running foreground commands. */
 import { OUTLIVES_TERMINAL } from './server/hangup.ts'
 
 const PARENT_CHECK_MS = 200
@@ -11,14 +11,14 @@ export interface StopSignals {
   release(): void
 }
 
-/** SIGHUP comes when the terminal is closed. A command that was started by nohup goes on then. */
+/** SIGHUP (terminal closed) stops the command too, except under nohup. */
 export const STOP_SIGNALS: readonly NodeJS.Signals[] = OUTLIVES_TERMINAL
   ? ['SIGTERM', 'SIGINT']
   : ['SIGTERM', 'SIGINT', 'SIGHUP']
 
 /**
- * Listens for the signals. Under npm, the command also stops if npm ends. npm and its shell do not pass on every
- * signal, and a cluster that stays behind would keep its ports.
+ * Listens for stop signals. Under npm it also stops when the parent exits, because npm and its shell do not forward
+ * every signal, and an orphaned cluster would keep its ports.
  */
 export function listenForStop(): StopSignals {
   let ask: (why: string) => void = () => undefined

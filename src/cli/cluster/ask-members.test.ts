@@ -14,7 +14,7 @@ import type { CommandSession } from '../client-session.ts'
 import { isWritable } from '../../ops/health/standing.ts'
 
 const CLUSTER = 7n
-/** The members know each other by these addresses. From here, nobody answers there. */
+/** The members' advertised addresses, which are unreachable from the test. */
 const MEMBERS = [1, 2, 3].map((i) => ({
   id: BigInt(i),
   name: `S${i}`,
@@ -68,7 +68,7 @@ async function withMetrics(peers: readonly bigint[], use: (address: string) => P
   }
 }
 
-test('behind a tunnel to one server the cluster is judged by what that server answers and whom it reaches', async () => {
+test('through a tunnel to one server, infers the cluster’s state from its status and peer connections', async () => {
   await withMetrics([2n, 3n], async (tunnel) => {
     const session = sessionWith(new Map([[tunnel, statusOf(1n, 2n)]]), [tunnel])
     const { standing, strangers } = await surveyCluster(session)
@@ -84,14 +84,14 @@ test('behind a tunnel to one server the cluster is judged by what that server an
   })
 })
 
-test('a member that nobody reaches is down, also behind a tunnel', async () => {
+test('a member that no peer reaches is down, also through a tunnel', async () => {
   await withMetrics([2n], async (tunnel) => {
     const { standing } = await surveyCluster(sessionWith(new Map([[tunnel, statusOf(1n, 1n)]]), [tunnel]))
     assert.deepEqual([standing.takesPart, standing.leader], [[true, true, false], 0])
   })
 })
 
-test("a server that answers at a member's own address is not taken for that member", async () => {
+test('another server at a member’s advertised address is not mistaken for that member', async () => {
   await withMetrics([], async (tunnel) => {
     const answers = new Map([
       [tunnel, statusOf(1n, 0n)],
@@ -109,7 +109,7 @@ test("a server that answers at a member's own address is not taken for that memb
   })
 })
 
-test('a server that refuses the client is reported with its reason, and not as silent', async () => {
+test('a server that rejects the client is reported with its reason, not as a timeout', async () => {
   const why = '127.0.0.1:7701: skein: refused: the client shows no certificate'
   const refuse = async (): Promise<never> => {
     throw new SkeinError(failure('certificate-refused', why))
@@ -123,7 +123,7 @@ test('a server that refuses the client is reported with its reason, and not as s
   )
 })
 
-test('while an election is under way, the servers are asked again until it is over', async () => {
+test('retries the survey until an election is over', async () => {
   const statuses = (leader: bigint): ReadonlyMap<string, StatusResponse> =>
     new Map(MEMBERS.map(({ id }) => [`10.9.9.${id}:7701`, statusOf(id, leader)]))
   const [before, after] = [statuses(0n), statuses(2n)]

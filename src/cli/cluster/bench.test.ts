@@ -6,7 +6,7 @@ import type { BenchSummary } from './bench.ts'
 import { summarise } from './bench.ts'
 import { skein, startSkein } from '../cli.testkit.ts'
 
-test('percentiles are those of the nearest rank', () => {
+test('percentiles use the nearest-rank method', () => {
   const hundred = Float64Array.from({ length: 100 }, (_, i) => 100 - i)
   assert.deepEqual(summarise(hundred, 1_000), {
     requests: 100,
@@ -47,7 +47,7 @@ async function checkOn(endpoints: readonly string[]): Promise<void> {
   assert.equal(left.stdout, '')
 }
 
-test('Ctrl-C ends it early: it tells what there is, and nothing stays behind', async () => {
+test('Ctrl-C prints partial results and deletes the benchmark’s keys', async () => {
   const cluster = await startCluster(1)
   const at = ['--endpoints', cluster.endpoints.join(',')]
   try {

@@ -9,13 +9,10 @@ import { openNodeWorld } from '../../platform/world/node/index.ts'
 import { freeRow, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 
 const SETTLED_BYTES = 4_000_000
-/**
- * The server is killed so long after the call. On any machine, some of these moments are before, during and after
- * the copy.
- */
+/** Delays from the call to the kill, spread so that some fall before, during and after the copy on any machine. */
 const MOMENTS_MS = [0, 4, 10, 20, 40, 80] as const
 
-test('killed while it defragments, a server loses nothing and comes back with one file', async (t) => {
+test('a server killed during defragmentation loses nothing and restarts with one database file', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
   const address = `127.0.0.1:${await freeRow(1)}`

@@ -12,7 +12,7 @@ import { freeRow, skein, startSkein, temporaryDirectory, untilTrue } from '../cl
 
 type Listed = { readonly id: string; readonly name: string; readonly isLearner: boolean; readonly joining: boolean }
 
-describe('members of real processes', () => {
+describe('membership changes with real processes', () => {
   const temporary = temporaryDirectory()
   const key = join(temporary.path, 'cluster-key')
   const processes = new Map<string, Running>()
@@ -77,7 +77,7 @@ describe('members of real processes', () => {
     }
   }
 
-  test('three servers, and a fourth that joins', async () => {
+  test('a fourth server joins a cluster of three', async () => {
     const port = await freeRow(6)
     addresses = Array.from({ length: 6 }, (_, i) => `127.0.0.1:${port + i}`)
     assert.equal((await skein(['keygen', key])).code, 0)
@@ -99,7 +99,7 @@ describe('members of real processes', () => {
     await untilTrue('S4 votes', async () => votes('S4'))
   })
 
-  test('a dead one is replaced, and says what it is when it comes back', async () => {
+  test('a dead member is replaced, and reports that if it comes back', async () => {
     await end('S3', 'SIGKILL')
     start('S5', printed(await member('replace', 'S3', 'S5', addresses[4] as string)))
     await untilTrue('S5 votes in its place', async () => votes('S5'))
@@ -114,7 +114,7 @@ describe('members of real processes', () => {
     }
   })
 
-  test('one that is removed stops by itself, and cannot be what it was', async () => {
+  test('a removed member exits by itself and cannot rejoin as the same member', async () => {
     await member('remove', 'S4')
     const gone = processes.get('S4') as Running
     assert.equal((await gone.ended()).code, 6)
@@ -123,7 +123,7 @@ describe('members of real processes', () => {
     assert.equal((await joinAgain.ended()).code, 6)
   })
 
-  test('one that lost its disk is refused, and what it is told helps', async () => {
+  test('a member that lost its disk is rejected with a hint that works', async () => {
     await end('S2', 'SIGKILL')
     rmSync(join(temporary.path, 'S2'), { recursive: true })
     const back = start('S2', commands.get('S2') as readonly string[])
@@ -138,7 +138,7 @@ describe('members of real processes', () => {
     assert.deepEqual((await members()).map(({ name }) => name).sort(), ['S1', 'S5', 'S6'])
   })
 
-  test('all that was acknowledged is there, whoever is asked', async () => {
+  test('every server returns all acknowledged writes', async () => {
     state.isWriting = false
     await writing
     assert.ok(acknowledged.size > 50)

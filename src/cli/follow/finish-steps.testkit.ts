@@ -1,4 +1,4 @@
-/** Kills `skein follow finish` and those that take part in it at one of its steps, and looks what has become of it. */
+/** Crashes `skein follow finish`, its watchdog or a server at a chosen step, and checks the resulting state. */
 import assert from 'node:assert/strict'
 import type { Simulation } from '../../lab/index.ts'
 import { codeOf, makePair } from './follow.testkit.ts'
@@ -14,7 +14,7 @@ import { whileStopped } from './while-stopped.ts'
 export type Victim = 'finish' | 'guard' | 'etcd' | 'skein'
 const DOWN_MS = 700
 const STANDS_MS = 5_000
-/** After this time a call has arrived, and its answer has not. */
+/** After this delay a request has arrived, but its response has not. */
 const ARRIVES_MS = 1.5
 
 let processes = 0
@@ -25,7 +25,7 @@ export const makeStoppable = async (simulation: Simulation): Promise<Pair> =>
     await etcd.put('with-lease', 'x', { lease: await etcd.grantLease(600, { keepAlive: false }) })
   })
 
-/** Waits for `before` before each call that somebody makes at one of the sides, and for `onStep` once it was sent. */
+/** Wraps both clients to await `before` ahead of each call, and `onStep` once it is sent. */
 function watched(sides: Sides, before: () => Promise<void>, onStep: () => Promise<void>): Sides {
   const around = <T extends object>(target: T): T =>
     new Proxy(target, {
@@ -45,23 +45,23 @@ function watched(sides: Sides, before: () => Promise<void>, onStep: () => Promis
 }
 
 export type Killing = {
-  /** So many calls come before the one at which the victims are killed. */
+  /** The index of the call at which the victims are killed. */
   readonly at: number
   readonly victims: readonly Victim[]
-  /** Whether this call still has its effect, and only its answer is lost. */
+  /** Whether that call takes effect, so that only its response is lost. */
   readonly arrives: boolean
-  /** Whether `finish` stands still before this call, for longer than its guard waits. */
+  /** Whether `finish` stalls before that call for longer than the watchdog's deadline. */
   readonly stands: boolean
 }
 
 export type Ended = {
-  /** The code with which `finish` has failed, `ended`, or `undisturbed` if it ended before it came to this call. */
+  /** The error code of `finish`, `ended`, or `undisturbed` if it completed before the chosen call. */
   readonly how: string
-  /** Whether the cluster answers clients. */
+  /** Whether the cluster serves clients. */
   readonly isOpen: boolean
 }
 
-/** Lets somebody write, finishes until the step `at`, kills the victims, and compares what is there afterwards. */
+/** Writes a key, runs the cutover with a crash at step `at`, and checks that exactly one side accepts writes. */
 export async function endAt(
   simulation: Simulation,
   pair: Pair,
@@ -100,7 +100,7 @@ export async function endAt(
     }
     if (steps <= at || !victims.includes('finish')) return undefined
     tellKilled()
-    // A process that was killed does nothing more.
+    // A killed process never continues.
     return new Promise<void>(() => undefined)
   })
   const startGuard = async (): Promise<Guard> => {
@@ -128,10 +128,10 @@ export async function endAt(
   await Promise.all(restarts)
   if (simulation.process(watcher).running) await Promise.all(guarding)
   const healer = pair.sides(`healer${number}`)
-  // The follower that somebody starts again looks after what both have left.
+  // A restarted follower cleans up after a dead `finish` and watchdog.
   const state = await insist(healer, async () => healer.skein.maintenance.follow({ type: 'look' }))
   if (state.phase !== 'open') await insist(healer, async () => beginToFollow(healer))
-  // An etcd that is still starting takes no writes either.
+  // Wait until the etcd is up again, or it would seem to reject writes.
   const there = await insist(healer, async () => client.get('last'))
 
   const isOpen = (await codeOf(healer.skein.put('mine', 'x', { timeoutMs: 5_000 }))) === 'done'

@@ -1,7 +1,4 @@
-/**
- * A simulated etcd and a cluster that was made to follow it. Skein's own server stands for the etcd here, because only
- * that runs in the simulator.
- */
+/** A simulated etcd and a cluster that follows it. A Skein server plays the etcd, which cannot run in the simulator. */
 import assert from 'node:assert/strict'
 import { concatBytes } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -19,7 +16,7 @@ export type Pair = {
   /** Crashes a server of the new cluster, and starts it again after this time. */
   crash(at: number, downMs: number): Promise<void>
   connect(process: string, endpoints: readonly string[]): Client
-  /** What a process has that follows or finishes. */
+  /** The migration dependencies of a simulated follower or `finish` process. */
   sides(process: string): Sides
 }
 

@@ -1,4 +1,4 @@
-/** Programs that write to an etcd, and know what it must have afterwards. */
+/** A write load for an etcd, with a model of the expected contents. */
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 import { SkeinError } from '../../platform/base/index.ts'
@@ -6,21 +6,21 @@ import { codecs } from '../../client/index.ts'
 import type { Client } from '../../index.ts'
 
 export type Load = {
-  /** The number up to which each writer has written everything. */
+  /** Each writer's last acknowledged sequence number. */
   readonly written: readonly number[]
-  /** Returns the longest time in which nobody could write, since the last call. */
+  /** The longest gap between acknowledged writes since the previous call. */
   takePauseMs(): number
-  /** Ends with the write that is under way, if `client` answers at all. */
+  /** Stops after the in-flight writes, provided that `client` responds. */
   end(): Promise<void>
 }
 
 const WRITERS = 8
 const KEYS = 50
 const RETRY_MS = 10
-/** So many of a writer's keys are there, and the next one is deleted. */
+/** The number of puts between two deletes. */
 const PUTS = 4
 
-/** The first writer has one key, so somebody who watches it sees every number. */
+/** The first writer's only key, so a watch on it sees every sequence number. */
 export const WATCHED = 'load/0/0'
 
 const keysOf = (writer: number): number => (writer === 0 ? 1 : KEYS)
@@ -28,7 +28,7 @@ const keyOf = (writer: number, number: number): string => `load/${writer}/${numb
 const valueOf = (writer: number, number: number): string | undefined =>
   writer > 0 && number % (PUTS + 1) === 0 ? undefined : `${number}`
 
-/** Each writer writes the numbers from 1 on one after the other, and repeats one until it succeeds. */
+/** Each writer writes the sequence 1, 2, 3, …, and retries each write until it succeeds. */
 export function startLoad(client: Client, perSecond: number): Load {
   const texts = client.with({ codec: codecs.text })
   const written = Array.from({ length: WRITERS }, () => 0)
@@ -53,7 +53,7 @@ export function startLoad(client: Client, perSecond: number): Load {
         if (!(error instanceof SkeinError)) throw error
         await pause(RETRY_MS)
       }
-      // Whoever was late does not make up for it.
+      // A delayed writer does not burst to catch up.
       dueMs = Math.max(dueMs + everyMs, performance.now() - everyMs)
       await pause(Math.max(0, dueMs - performance.now()))
     }
@@ -73,7 +73,7 @@ export function startLoad(client: Client, perSecond: number): Load {
   }
 }
 
-/** Compares a store with what the writers know. The write after the last one may have come through as well. */
+/** Checks a store against the writers' model. Each writer's unacknowledged next write may also have been applied. */
 export async function checkLoad(client: Client, written: readonly number[]): Promise<void> {
   const texts = client.with({ codec: codecs.text })
   const found = new Map<string, string>()

@@ -40,14 +40,14 @@ export const LAB_RUN_OPTIONS: OptionSpecs = {
 
 const LEAST_DEFAULT_RUNS = 20
 const MAX_NUMBER = Number.MAX_SAFE_INTEGER
-/** The seeds after the first one must be exact numbers as well. */
+/** Keeps all later seeds within the safe integer range. */
 const MAX_FIRST_SEED = 2 ** 52
 const MAX_WORKERS = 256
-/** How often progress is printed if it goes to a file, and if it goes to a terminal. */
+/** Progress intervals when stderr is a file, and when it is a terminal. */
 const TELL_EVERY_S = 30
 const TELL_WATCHED_EVERY_S = 0.2
 const SHOWN_PROBLEMS = 5
-/** Shells add this to the number of the signal that has ended a process. */
+/** Shells report death by a signal as 128 plus the signal number. */
 const SIGNALLED = 128
 
 /**
@@ -117,10 +117,10 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
     process.off('SIGINT', end)
     process.off('SIGTERM', end)
     tell(campaign, true)
-    // The summary is printed even if the campaign could not go on, because this much was found.
+    // Print the results so far even if the campaign failed.
     const summary = summaryOf(campaign, keep)
     const asked = shard.to - shard.from
-    // If only time bounds the campaign, `asked` is infinite, and every signal cuts it short.
+    // With only a time limit, `asked` is infinite, so any signal counts as an interruption.
     isCutShort = signal !== undefined && summary.runs < asked
     if (output.json) output.object({ ...summary, ...(isCutShort && { interrupted: true }) })
     else printSummary(summary, output, isCutShort ? asked : undefined)
@@ -135,7 +135,7 @@ function defaultRuns(scenarios: number): number {
   return Math.ceil(LEAST_DEFAULT_RUNS / scenarios) * scenarios
 }
 
-/** Returns the runs that this machine does. Throws a usage error if the option is wrong. */
+/** Parses `--shard I/N` into this machine's range of runs. */
 function shardOf(text: string | undefined, runs: number): { readonly from: number; readonly to: number } {
   if (text === undefined) return { from: 0, to: runs }
   const [, part, parts] = (/^(\d+)\/(\d+)$/.exec(text) ?? []).map(Number)
@@ -157,7 +157,7 @@ function failureLines(failed: FailedSeed, again: string): string[] {
   ]
 }
 
-/** Returns a function that tells of progress: on a terminal in one line that changes, else in a line now and then. */
+/** Returns a progress reporter: one updating line on a terminal, otherwise a periodic log line. */
 function teller(output: Output): (campaign: Campaign, isEnd: boolean) => void {
   const isWatched = process.stderr.isTTY as boolean | undefined
   let toldAt = 0

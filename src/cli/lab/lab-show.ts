@@ -1,4 +1,4 @@
-/** `skein lab show` writes a recorded run as a page to step through. */
+/** `skein lab show`: renders a recorded run as an HTML trace viewer. */
 import { writeFileSync } from 'node:fs'
 import type { Span } from '../../lab/index.ts'
 import { buildOf } from './build.ts'
@@ -43,7 +43,7 @@ export async function labShow(parsed: Parsed, output: Output): Promise<number> {
   return EXIT.ok
 }
 
-/** Throws a usage error if the options do not belong to a log for ShiViz. */
+/** Parses `--from` and `--to`, which require `--shiviz`. */
 function spanOf(parsed: Parsed): Span {
   const [fromMs, toMs] = ['from', 'to'].map((name) => parsed.number(name, 0, Number.MAX_SAFE_INTEGER))
   if ((fromMs ?? toMs) !== undefined && !parsed.flag('shiviz')) usage('--from and --to can only be used with --shiviz')
@@ -59,7 +59,7 @@ function tellLength(log: string, output: Output): void {
   output.progress(`${events} events are too many for ShiViz: choose a part of the run with --from MS and --to MS`)
 }
 
-/** Returns a path beside the recorded run. */
+/** The path of a reproducer's HTML page. */
 export function pagePath(path: string): string {
   return path.replace(/(?:\.json)?$/, '.html')
 }

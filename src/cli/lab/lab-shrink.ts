@@ -1,4 +1,4 @@
-/** `skein lab shrink` makes a recorded run smaller, as long as it fails by the same check. */
+/** `skein lab shrink`: minimises a failing run while it still violates the same invariant. */
 import { existsSync } from 'node:fs'
 import {
   type Case,
@@ -30,10 +30,10 @@ export const LAB_SHRINK_OPTIONS: OptionSpecs = {
 }
 
 const DEFAULT_MS = 300_000
-/** If a smaller run takes this many times as long as the first one, it hangs. */
+/** A candidate that takes this many times as long as the original run counts as hanging. */
 const SLOWER = 5
 const LEAST_LIMIT_MS = 10_000
-/** If the run is meant to hang, each attempt gets this share of the whole time. */
+/** When shrinking a hang, each attempt gets this fraction of the time budget. */
 const SHARE_TO_HANG = 1 / 10
 const BAR_WIDTH = 24
 
@@ -98,7 +98,7 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
     try {
       writeRun(smallest, out)
     } catch (error) {
-      // The search took a while, so its result is printed if it cannot be written.
+      // Do not lose a long search: print the result if it cannot be written.
       output.print(formatReproducer(smallest))
       throw error
     }
@@ -114,7 +114,7 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
   }
 }
 
-/** Says that there is nothing to shrink, and why. Returns the exit code. */
+/** Reports why there is nothing to shrink, and returns the exit code. */
 function tellNothing(output: Output, about: { readonly file: string; readonly check?: string }, why: string): number {
   if (output.json) output.object({ ...about, failed: false, why })
   else output.print(`nothing to shrink: ${why}`)
@@ -145,14 +145,14 @@ function report(shrunk: Shrunk, output: Output): void {
   output.print(`  ${page ?? 'no page, because the run does not finish'}`)
 }
 
-/** Returns what an earlier search for the same recorded run has found, unless its file was edited since. */
+/** Loads the result of an earlier shrink of the same run, to resume it, unless the file was edited. */
 function searchedBefore(path: string, from: string): Reproducer | undefined {
   if (!existsSync(path)) return undefined
   const before = parseReproducer(textOf(path))
   return before.ok && before.value.search?.from === from && before.value.isEdited !== true ? before.value : undefined
 }
 
-/** Returns undefined if the run does not finish. */
+/** Renders the run's trace page. Undefined if the run does not finish. */
 async function pageOf(
   thread: LabThread,
   { scenario, given, problem }: Pick<Reproducer, 'scenario' | 'given' | 'problem'>,
@@ -186,7 +186,7 @@ function barOf(step: ShrinkStep, share: number, { plan, workload }: Case, runs: 
   return `${step.padEnd(10)} ${bar} ${servers} servers, ${durationMs} ms, ${plan.length} faults${operations}; ${runs} runs`
 }
 
-/** Returns a function that tells of progress in one line that changes, if a person is looking at a terminal. */
+/** Returns a progress reporter that updates one line on a terminal, and is silent otherwise. */
 function teller(): (line: string) => void {
   if ((process.stderr.isTTY as boolean | undefined) !== true) return () => {}
   return (line) => process.stderr.write(`\r\u001B[K${line.slice(0, process.stderr.columns - 1)}`)

@@ -1,13 +1,10 @@
-/**
- * Tells how long a thread wanted a processor and got none, because other programs had them all. Only Linux knows it.
- * Elsewhere it is 0.
- */
+/** Measures a thread's run-queue wait (CPU starvation) from Linux's schedstat. It is 0 on other systems. */
 import { readFileSync, readlinkSync } from 'node:fs'
 
-/** What a thread says as soon as it has started. */
+/** A worker thread's first message. */
 export type Started = { readonly schedule: string | undefined }
 
-/** Called in the thread itself. Returns where the system counts its time, or undefined if it does not. */
+/** Returns the path of the calling thread's schedstat file, if there is one. */
 export function ownSchedule(): string | undefined {
   try {
     return `/proc/${readlinkSync('/proc/thread-self')}/schedstat`
@@ -16,11 +13,11 @@ export function ownSchedule(): string | undefined {
   }
 }
 
-/** Can be called in any thread of the process. */
+/** The thread's total run-queue wait. Callable from any thread of the process. */
 export function starvedMs(schedule: string | undefined): number {
   if (schedule === undefined) return 0
   try {
-    // The fields are the time on a processor, the time of waiting for one, both in nanoseconds, and a count.
+    // The schedstat fields are CPU time (ns), run-queue wait (ns) and the number of time slices.
     return Number(readFileSync(schedule, 'latin1').split(' ')[1]) / 1e6 || 0
   } catch {
     return 0

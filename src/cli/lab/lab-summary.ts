@@ -1,4 +1,4 @@
-/** Describes a campaign in numbers: while it runs, at its end for people, and for programs. */
+/** Campaign statistics: the progress line, and the final summary as text or JSON. */
 import { checkOf } from '../../lab/index.ts'
 import { type Campaign, type FailedSeed, traceHashOf } from './lab-campaign.ts'
 import type { Outcome } from './lab-worker.ts'
@@ -8,7 +8,7 @@ import { paint } from '../output.ts'
 
 export type Summary = {
   readonly runs: number
-  /** How many of them each scenario got. */
+  /** The number of runs per scenario. */
   readonly scenarios: Readonly<Record<string, number>>
   readonly failures: readonly {
     readonly scenario: string
@@ -25,11 +25,11 @@ export type Summary = {
   readonly elections: number
   readonly answered: number
   readonly verified: number
-  /** How many runs reached each probe in the code. */
+  /** The number of runs that reached each coverage probe. */
   readonly probes: Readonly<Record<ProbeName, number>>
 }
 
-/** Returns one line that says how fast the campaign is, and how many faults of each kind have come. */
+/** Formats one progress line: throughput and fault counts by kind. */
 export function progressOf({ outcomes, failures, wallSeconds }: Campaign): string {
   const [simulatedMs, events] = [totalOf(outcomes, 'simulatedMs'), totalOf(outcomes, 'events')]
   const perSecond = (amount: number): string => (amount / wallSeconds).toFixed(amount < 10 * wallSeconds ? 1 : 0)
@@ -60,7 +60,7 @@ function probesOf(outcomes: readonly Outcome[]): Readonly<Record<ProbeName, numb
   return Object.fromEntries(PROBES.map((name) => [name, reached(name)])) as Record<ProbeName, number>
 }
 
-/** Lists the most frequent first. */
+/** Formats counts, highest first. */
 function wordsOf(counts: Readonly<Record<string, number>>): string {
   const sorted = Object.entries(counts).sort(([, a], [, b]) => b - a)
   return sorted.map(([name, count]) => `${name} ${count}`).join(', ')
@@ -101,7 +101,7 @@ function seedsOf(scenarios: Summary['scenarios']): string {
   return counts.map(([name, count]) => `${name} ${count}`).join(', ')
 }
 
-/** `asked` is given if somebody has ended the campaign early. It is the number of runs that there should have been. */
+/** `asked` is the planned number of runs, given only if the campaign was interrupted. */
 export function printSummary(summary: Summary, output: Output, asked?: number): void {
   const { runs, scenarios, failures, simulatedSeconds, wallSeconds, events, faults } = summary
   const ended =

@@ -1,12 +1,12 @@
-/** A thread that runs one case after another. A run that hangs can be ended with it. */
+/** A worker thread that runs simulations one at a time, and can be terminated if one hangs. */
 import { Worker } from 'node:worker_threads'
 import { type Started, starvedMs } from './lab-starving.ts'
 import { THREAD_LIMITS, tuneForSimulations } from './lab-tuning.ts'
 import type { AskedRun, Outcome } from './lab-worker.ts'
 
 /**
- * The real time that one run may take, without the time in which other programs had all processors. The limits on
- * simulated time and on events do not end a run that computes for ever between two events.
+ * Wall-clock limit for one run, excluding CPU starvation. It catches infinite loops between two events, which the
+ * limits on simulated time and event count cannot.
  */
 export const RUN_LIMIT_MS = 900_000
 
@@ -15,11 +15,11 @@ export type Result = Pick<Outcome, 'problems'> & Partial<Outcome>
 
 export interface LabThread {
   /**
-   * Runs one job at a time. If the run takes longer than `limitMs`, or ends its thread, that is its problem: `hangs` or
-   * `thread`. The next run begins in a new thread then.
+   * Runs one job at a time. A timeout is reported as the problem `hangs`, and a thread crash as `thread`. The next job
+   * then gets a new thread.
    */
   run(job: AskedRun, limitMs: number): Promise<Result>
-  /** Gives up the run that is under way, which then ends without a problem. */
+  /** Aborts the current run, which resolves with no problems. */
   close(): void
 }
 
@@ -40,7 +40,7 @@ export function openLabThread(build: string = new URL('./lab-worker.js', import.
     let died = 'it ended by itself'
     schedule = undefined
     started.on('message', (told: Outcome | Started) => {
-      // A run that was given up may still send its result.
+      // An aborted run may still send its result.
       if (worker !== started) return
       if ('schedule' in told) schedule = told.schedule
       else end(told)

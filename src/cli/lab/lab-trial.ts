@@ -1,4 +1,4 @@
-/** Runs cases one after the other, to see which of them still fail by one check. */
+/** Runs the shrinker's candidates and checks whether each still violates the same invariant. */
 import { type Case, checkOf, type Reproducer } from '../../lab/index.ts'
 import type { LabThread } from './lab-thread.ts'
 
@@ -9,20 +9,17 @@ type FailedRun = {
 }
 
 export type Trial = {
-  /** How many runs there were, also in earlier searches. */
+  /** The number of runs so far, including earlier searches. */
   runs: number
   /** How long the last run took. */
   readonly lastMs: number
   readonly best: FailedRun
   readonly isOver: () => boolean
-  /**
-   * Returns the operations of a run that failed by the check, else undefined. If the whole time is over before the run
-   * ends, the run has shown nothing.
-   */
+  /** Returns the run's operations if it violates the invariant. A run cut short by the time budget does not count. */
   run(smaller: Case, limitMs: number): Promise<readonly string[] | undefined>
 }
 
-/** Runs cases for `totalMs` at most. It remembers the last one that failed by the check, which is the smallest. */
+/** Runs candidates for at most `totalMs`, and keeps the last failing one, which is the smallest. */
 export function createTrial(
   thread: LabThread,
   { scenario, given, problem }: Reproducer,

@@ -1,32 +1,31 @@
 /**
- * Sets V8 up for simulations. Its defaults suit a program that has a few hot functions and a small heap. A simulation
- * runs through all the code of servers and clients, and drops everything that it has made after a few seconds.
- * `npm run bench -- lab scenarios` measures the effect.
+ * Tunes V8 for simulations, which have many lukewarm functions and discard their heap every few seconds. V8's defaults
+ * suit a few hot functions and a small heap. `npm run bench -- lab scenarios` measures the effect.
  */
 import { setFlagsFromString } from 'node:v8'
 import type { ResourceLimits } from 'node:worker_threads'
 
 /**
- * Most objects live as long as a call between simulated processes. With a smaller young generation they are still alive
- * at the next collection, which has to copy them. V8 takes a third of this size for new objects.
+ * A large young generation lets the objects of a simulated RPC die before a scavenge has to copy them. V8 uses a third
+ * of this size for new objects.
  */
 export const THREAD_LIMITS: ResourceLimits = { maxYoungGenerationSizeMb: 192 }
 
 const FLAGS: readonly string[] = [
-  // The heap is nearly empty after each run, so V8 would go through all of it several times during the next one.
+  // The heap is nearly empty after each run, so with the defaults V8 would do several full GCs in the next.
   '--initial-old-space-size=256',
   '--min-semi-space-size=64',
-  // The functions of one scenario rest while the others have their turn, and V8 would throw their code away.
+  // Otherwise V8 discards one scenario's bytecode while the other scenarios run.
   '--no-flush-bytecode',
-  // Optimizing thousands of functions that are only lukewarm costs more than it saves. They get quick, simple code.
+  // Prefer baseline code: optimising thousands of lukewarm functions costs more than it saves.
   '--always-sparkplug',
   '--interrupt-budget=400000',
 ]
 
-/** The flags are those of V8 in Node.js 20. Other versions have other ones, and complain of those that they lack. */
+/** The flags are for the V8 of Node.js 20. Other versions complain about flags that they lack. */
 const TUNED_V8 = '11.3.'
 
-/** This holds for all threads that the process starts afterwards. It changes nothing of what a run does. */
+/** Applies to all threads started afterwards. It does not affect the outcome of a run. */
 export function tuneForSimulations(): void {
   if (process.versions.v8.startsWith(TUNED_V8)) setFlagsFromString(FLAGS.join(' '))
 }

@@ -1,4 +1,4 @@
-/** A thread of a campaign. It runs the jobs that it is given, one after another. */
+/** The entry point of a lab worker thread: runs simulation jobs one at a time. */
 import { parentPort } from 'node:worker_threads'
 import {
   type Case,
@@ -22,7 +22,7 @@ export type AskedRun = {
   readonly verify: boolean
   /** The case to run instead of the seed's own. The outcome then has the whole run. */
   readonly given?: Case
-  /** If given, the outcome has a picture of the run in this shape. */
+  /** If set, the outcome includes the run's trace in this format. */
   readonly shown?: Shape
   readonly about?: string
 }
@@ -30,22 +30,22 @@ export type AskedRun = {
 export type Outcome = AskedRun & {
   readonly traceHash: string
   readonly problems: readonly string[]
-  /** How many faults of each kind came. */
+  /** Fault counts by kind. */
   readonly faults: Readonly<Record<string, number>>
   readonly answered: number
   readonly elections: number
   readonly events: number
   readonly simulatedMs: number
-  /** The real time that the run took, with the second run if it was verified. */
+  /** Wall-clock duration, including the determinism rerun. */
   readonly wallMs: number
-  /** The probes in the code that the run reached. */
+  /** The coverage probes that the run reached. */
   readonly probes: readonly ProbeName[]
   readonly run?: ScenarioRun
 } & Partial<Developed>
 
 /**
- * Runs a case, and checks that its code uses only its doors. The second run, which verifies the trace, goes without
- * that check, and must leave the same trace.
+ * Runs a case and checks that it does I/O only through its World. The determinism rerun skips that check, and must
+ * produce the same trace.
  */
 async function run(job: AskedRun): Promise<Outcome> {
   const { scenario: name, seed } = job
@@ -58,7 +58,7 @@ async function run(job: AskedRun): Promise<Outcome> {
   const onProbe = (name: ProbeName): void => void reached.add(name)
   const simulate = async (): Promise<ScenarioRun> =>
     runScenario(scenario, given, { yieldMacrotask, onProbe, ...(film && { onlooker: film.onlooker }) })
-  // The thread does nothing else meanwhile, so all code in it belongs to the run.
+  // The thread runs nothing else meanwhile, so the guard can attribute every call to this run.
   const { result: done, problems: touched } = await guarded(simulate, true)
   const problems = [...touched, ...done.problems]
   if (job.verify) {

@@ -1,4 +1,4 @@
-/** `skein lab` runs campaigns in the simulator and chaos on real processes, and judges recorded histories. */
+/** `skein lab`: simulation campaigns, chaos tests on real processes, and consistency checkers for histories. */
 import { SCENARIOS } from '../../lab/index.ts'
 import type { Subcommand } from '../command.ts'
 import { EXIT } from '../exit.ts'
@@ -176,10 +176,7 @@ const COMMANDS: readonly Subcommand[] = [
 
 export const LAB_COMMANDS: readonly Subcommand[] = COMMANDS.map(withGuard)
 
-/**
- * Every subcommand gets a guarded output, because all of them print what files say: histories, recorded runs, and
- * results of other machines.
- */
+/** Escapes terminal control sequences in all output, because the subcommands print untrusted file contents. */
 function withGuard(subcommand: Subcommand): Subcommand {
   return { ...subcommand, run: (parsed, output) => subcommand.run(parsed, guarded(output)) }
 }

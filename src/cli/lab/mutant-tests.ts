@@ -1,16 +1,15 @@
 /**
- * Runs the test that must find a mutant. Some mistakes show in a campaign only after hundreds of seeds, if at all, so a
- * test looks for them instead. It must pass without the mistake, and fail with it.
+ * Runs the test that must kill a mutant, for bugs that a campaign would find only after hundreds of seeds, if at all.
  */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 
-/** The path of `file` begins at the root of the checkout. `name` is the name of the test in that file. */
+/** `file` is relative to the repository root, and `name` is the test's title. */
 export type NamedTest = { readonly file: string; readonly name: string }
 
 const LONGEST_TEST_MS = 120_000
 
-/** `late` means that the file of the test was ended because it took too long, before the test had a result. */
+/** `late` means that the test file timed out before this test had a result. */
 export type Verdict = 'passed' | 'failed' | 'late' | 'missing'
 
 export function runNamedTest(build: URL, { file, name }: NamedTest): Verdict {

@@ -1,10 +1,9 @@
 /**
- * Mutants are known mistakes that are put into a copy of this checkout's source, to see whether the lab finds them. The
- * mistakes are listed in `test/mutation/mutants.ts`. The copy and its build are in a temporary directory, and never become part
- * of the product.
+ * Builds mutants (known bugs, listed in `test/mutants.ts`) in a temporary copy of the checkout, to test whether the lab
+ * finds them.
  *
- * One run of the compiler builds all mutants, because each changed file has a name of its own beside the unchanged one.
- * Everything else comes from the checkout's own build, with the tests.
+ * One compiler run builds all mutants, because each mutated file gets its own name next to the original. Everything
+ * else comes from the checkout's build.
  */
 import { spawnSync } from 'node:child_process'
 import { copyFileSync, cpSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -13,30 +12,30 @@ import { pathToFileURL } from 'node:url'
 import { temporaryDirectory } from '../temporary.ts'
 import type { NamedTest } from './mutant-tests.ts'
 
-/** `text` must occur exactly once in `file`, whose path begins at the root of the checkout. */
+/** `text` must occur exactly once in `file`, which is relative to the repository root. */
 export type Edit = { readonly file: string; readonly text: string; readonly replacement: string }
 
-/** A name for a few edits that belong together. */
+/** A named set of edits. */
 export type Changed = { readonly name: string; readonly edits: readonly Edit[] }
 
 export type Mutant = Changed & {
-  /** A description of the mistake. */
+  /** A description of the bug. */
   readonly mistake: string
 } & (SoughtBySeeds | SoughtByTest)
 
 export type SoughtBySeeds = {
   readonly scenario: string
-  /** The check that must find the mistake. */
+  /** The invariant that must catch the bug. */
   readonly check: string
-  /** The check must find it with one of the seeds from 1 to this number. */
+  /** The bug must be caught by one of the seeds from 1 to this number. */
   readonly seeds: number
   readonly test?: undefined
 }
 
-/** For mistakes that a campaign would find too rarely. */
+/** A mutant that a test must catch, because a campaign would find it too rarely. */
 export type SoughtByTest = { readonly test: NamedTest }
 
-/** Returns the source with the mistake. Throws if a text does not occur exactly once. */
+/** Applies the edits. Throws if an edit's text does not occur exactly once. */
 export function mutated(source: string, edits: readonly Edit[]): string {
   let text = source
   for (const edit of edits) {
@@ -48,7 +47,6 @@ export function mutated(source: string, edits: readonly Edit[]): string {
   return text
 }
 
-/** Groups the edits by file. */
 export function byFile(edits: readonly Edit[]): ReadonlyMap<string, readonly Edit[]> {
   const files = new Map<string, Edit[]>()
   for (const edit of edits) files.set(edit.file, [...(files.get(edit.file) ?? []), edit])
@@ -56,20 +54,20 @@ export function byFile(edits: readonly Edit[]): ReadonlyMap<string, readonly Edi
 }
 
 export type Workshop = {
-  /** The errors of the compiler. The list is empty if all mutants compile. */
+  /** Compiler errors. Empty if all mutants compile. */
   readonly complaints: readonly string[]
-  /** Makes a build with only this mutant, or without any, and returns the address of its folder. */
+  /** Activates one mutant, or none, in the build, and returns the build directory's URL. */
   install(mutant: Changed | undefined): URL
   remove(): void
 }
 
-/** The file that a thread of the lab runs, as seen from the folder of a build. */
+/** The lab worker's entry point, relative to a build directory. */
 export const WORKER = 'src/cli/lab/lab-worker.js'
 
 const besides = (file: string, name: string): string => file.replace(/\.ts$/, `.mutant-${name}.ts`)
 const compiled = (file: string): string => file.replace(/\.ts$/, '.js')
 
-/** A copy of the checkout, in a temporary folder. Whatever happens there, the checkout stays as it is. */
+/** A temporary copy of the checkout, which is safe to modify. */
 export type Copy = { readonly folder: string; readonly remove: () => void }
 
 /** Copies the source, and the build with its tests if that is wanted. */
@@ -79,7 +77,7 @@ export function openCopy(root: string, withBuild: boolean): Copy {
     const isProduct = (path: string): boolean => !/\.(test|testkit)\.ts$/.test(path)
     cpSync(join(root, 'src'), join(folder, 'src'), { recursive: true, filter: isProduct })
     for (const name of ['node_modules', 'package.json']) symlinkSync(join(root, name), join(folder, name))
-    // Builds and tests that run now have a lock and lists of files there.
+    // Skip the lock and file lists of builds and tests that are running now.
     const isRun = (path: string): boolean => !/\.(?:map|d\.ts|lock)$|\/groups-[^/]*$/.test(path)
     if (withBuild) cpSync(join(root, 'dist'), join(folder, 'dist'), { recursive: true, filter: isRun })
     return { folder, remove }
@@ -105,7 +103,7 @@ export function openWorkshop(root: string, mutants: readonly Changed[], emits: b
 }
 
 function compile(root: string, folder: string, emits: boolean): string[] {
-  // A mistake may leave code unused or unreachable, which must not stop the compiler.
+  // A mutant may leave code unused or unreachable, which must not fail the build.
   const lenient = { noUnusedLocals: false, noUnusedParameters: false, allowUnreachableCode: true }
   const output = { rootDir: '.', outDir: 'dist', declaration: false, sourceMap: false, noEmit: !emits }
   const config = {
@@ -126,7 +124,7 @@ function compile(root: string, folder: string, emits: boolean): string[] {
 function install(folder: string, mutant: Changed | undefined): URL {
   const build = join(folder, 'dist')
   const saved = join(folder, 'saved')
-  // These are the files that the mutant before this one has replaced.
+  // Restore the files that the previous mutant replaced.
   if (existsSync(saved)) {
     cpSync(saved, build, { recursive: true })
     rmSync(saved, { recursive: true })

@@ -1,4 +1,4 @@
-/** Writes recorded runs to files, and reads them. */
+/** Reads and writes reproducer files (recorded runs). */
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { failure, SkeinError } from '../../platform/base/index.ts'
@@ -8,7 +8,7 @@ import { refuse } from '../exit.ts'
 import { inOneLine } from '../printable.ts'
 import { unwritable } from '../unwritable.ts'
 
-/** Larger files are refused. Even a run with thousands of faults is smaller. */
+/** Size limit for a reproducer file. Even a run with thousands of faults is smaller. */
 const MAX_FILE_BYTES = 64 * 1024 * 1024
 
 /** Writes the run to a file in `directory`, which is created if it does not exist, and returns the path. */

@@ -1,13 +1,13 @@
 /**
- * What a notary answers by HTTP. Everything it says is signed or follows from something signed, and holds nothing but
- * hashes. So anybody may ask, also a page of another website.
+ * The notary's HTTP API. Responses are signed or verifiable and contain only hashes, so they need no authentication and
+ * allow any origin.
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
 import { toHex } from '../../platform/base/index.ts'
 import type { Journal } from '../../ops/notary/index.ts'
 
-/** A proof is asked for right after a write, so its change may still be on its way. */
+/** How long a proof request waits for its revision to be signed, since it often follows right after the write. */
 const WAIT_MS = 10_000
 const MOST_WAITING = 1_000
 
@@ -15,14 +15,14 @@ type Answer = readonly [status: number, text: string]
 
 export interface Answers {
   readonly server: Server
-  /** Answers the clients that wait for changes which have been signed now. */
+  /** Wakes the requests that wait for newly signed revisions. */
   onSigned(): void
 }
 
 export function createAnswers(journal: Journal, key: string): Answers {
   const waiting = new Set<() => void>()
 
-  /** Resolves once the changes of this revision are signed, or can no longer be waited for. */
+  /** Resolves once the revision is signed, the tree is closed, or the wait times out. */
   const untilSigned = async (revision: number): Promise<void> => {
     if (journal.revision >= revision || journal.note.ended !== undefined || waiting.size >= MOST_WAITING) return
     await new Promise<void>((resolve) => {
@@ -94,7 +94,7 @@ export function createAnswers(journal: Journal, key: string): Answers {
   }
   const server = createServer((request, response) => {
     serve(request, response).catch((error: unknown) => {
-      // The disk may have failed. Nothing is said about the change then.
+      // For example a disk error. A 500 makes no claim about the change.
       response.writeHead(500).end(`${error instanceof Error ? error.message : String(error)}\n`)
     })
   })

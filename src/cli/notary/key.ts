@@ -1,4 +1,4 @@
-/** The notary's own key pair, for Ed25519, in the file `key.pem` of its directory. */
+/** The notary's Ed25519 signing key, stored in `key.pem` in its directory. */
 import type { KeyObject } from 'node:crypto'
 import { createPrivateKey, createPublicKey, generateKeyPairSync, sign } from 'node:crypto'
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
@@ -9,10 +9,10 @@ import type { Disk } from '../../platform/world/index.ts'
 import { refuse } from '../exit.ts'
 
 const MOST_BYTES = 10_000
-/** The public key stands at the end of its usual form (RFC 8410). */
+/** The raw public key is the last 32 bytes of its SPKI encoding (RFC 8410). */
 const KEY_BYTES = 32
 
-/** Makes a new pair. It replaces an earlier one, so call it only before a tree begins. */
+/** Generates a key pair and overwrites any existing one, so call it only for a new tree. */
 export async function makeKey(disk: Disk, directory: string): Promise<void> {
   const { privateKey } = generateKeyPairSync('ed25519')
   const pem = utf8(String(privateKey.export({ type: 'pkcs8', format: 'pem' })))

@@ -1,4 +1,4 @@
-/** The options of `skein notary`, apart from its code, which other commands need not load. */
+/** The options of `skein notary`, in their own file so that other commands do not load its code. */
 import type { OptionSpecs } from '../options.ts'
 import { flag, option } from '../options.ts'
 

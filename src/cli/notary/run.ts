@@ -1,6 +1,6 @@
 /**
- * `skein notary --dir DIR` runs a notary in the foreground. It answers for what it has signed, whether or not the
- * cluster can be reached, and also after its tree has ended.
+ * `skein notary --dir DIR` runs a notary in the foreground. It keeps serving proofs while the cluster is unreachable,
+ * and after its tree is closed.
  */
 import { randomBytes } from 'node:crypto'
 import type { AddressInfo } from 'node:net'
@@ -23,10 +23,7 @@ import { createAnswers } from './answers.ts'
 import { makeKey, readSignature } from './key.ts'
 
 const LISTEN = '127.0.0.1:7790'
-/**
- * If the cluster cannot be followed, it is tried again after this time, or after the longer one if that can
- * hardly help.
- */
+/** Retry delays for watching the cluster: short for transient errors, long for the others. */
 const RETRY_MS = 1_000
 const LONG_RETRY_MS = 10_000
 
@@ -69,7 +66,7 @@ export async function runNotary(parsed: Parsed, output: Output): Promise<number>
 
 const OTHER_SPACE = 'Give --space its name, or choose another directory.'
 
-/** Begins a tree with the oldest change that is left, or with the one that the command line names. */
+/** Starts a new tree at `--rev`, or at the oldest uncompacted revision. */
 async function begin({ disk }: World, directory: string, parsed: Parsed): Promise<TreeNote> {
   const name = parsed.text('name') ?? hostname()
   if (!/^[^\s+\p{Cc}]{1,200}$/u.test(name)) usage('--name must have 1 to 200 characters, without spaces and plus signs')
@@ -133,7 +130,7 @@ type Running = {
   readonly answers: Answers
 }
 
-/** Follows the space until a signal comes. Exits with 1 if the tree has ended. */
+/** Follows the space until a stop signal. Exits with 1 if the tree was closed. */
 async function untilStopped(running: Running): Promise<number> {
   const { journal, answers } = running
   const stop = new AbortController()
@@ -151,7 +148,7 @@ async function untilStopped(running: Running): Promise<number> {
   }
 }
 
-/** Resolves at the signal, or once the tree has ended. */
+/** Signs the space's changes, with retries, until `signal` aborts or the tree is closed. */
 async function followOn({ parsed, output, world, journal, answers }: Running, signal: AbortSignal): Promise<void> {
   let told = ''
   const tell = (why: string): void => {

@@ -1,7 +1,4 @@
-/**
- * Reads the option `--auth-token`, which has etcd's syntax: the kind of tokens that logins get, and the keys that
- * sign them.
- */
+/** Parses `--auth-token` in etcd's syntax: simple tokens, or JWT and its signing keys. */
 import type { JwtOptions, ServerOptions } from '../../cluster/member/index.ts'
 import { readOptionBytes } from '../client-session.ts'
 import { durationMs } from '../duration.ts'
@@ -27,7 +24,7 @@ export function jwtOf(text: string): Pick<ServerOptions, 'jwt'> {
 function optionsOf(given: ReadonlyMap<string, string>): JwtOptions {
   const signMethod = given.get('sign-method') ?? usage(`--auth-token jwt needs a sign-method: ${EXAMPLE}`)
   const ttl = given.get('ttl')
-  // Other options read a number without a unit as hours. Here that would be a dangerous surprise, so it is refused.
+  // Reject a `ttl` without a unit: other options would read it as hours, which is dangerous for a token.
   const ttlMs = ttl === undefined || /^\d+$/.test(ttl) ? undefined : durationMs(ttl)
   if (ttl !== undefined && !ttlMs) usage(`--auth-token: ttl must be a time like 10m or 30s, not ${JSON.stringify(ttl)}`)
   const read = (name: string): Uint8Array | undefined => {

@@ -12,11 +12,11 @@ import { goDurationMs, goInt } from './go-syntax.ts'
 export type Translated = {
   readonly name: string
   readonly dataDirectory: string
-  /** The address that the server tells its clients. */
+  /** The advertised client address. */
   readonly address: string
-  /** The words after `skein server`. */
+  /** The arguments for `skein server`. */
   readonly words: readonly string[]
-  /** What `skein server` has no options for. */
+  /** Access settings that `skein server` has no flags for. */
   readonly access: AccessRules
   readonly settings: EtcdSettings
   readonly warnings: readonly string[]
@@ -194,7 +194,7 @@ function addressesOf(values: Values, hasTls: boolean): { readonly listen: string
   return { listen, address: reachable(address ?? listen) }
 }
 
-/** Nobody has the address 0.0.0.0. Programs that connect to it reach their own machine. */
+/** Replaces a wildcard address, which cannot be advertised, with loopback. */
 function reachable(address: string): string {
   return address.replace(/^(?:0\.0\.0\.0|\[::\]):/, '127.0.0.1:')
 }

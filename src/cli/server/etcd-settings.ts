@@ -43,8 +43,8 @@ export const ETCD_OPTIONS: OptionSpecs = {
 const setOf = (names: string): ReadonlySet<string> => new Set(names.split(/\s+/))
 
 /**
- * Flags that tune parts which only etcd has, or that are about peers. A single server has none, and nobody can become
- * one without the cluster key in its data directory.
+ * Ignored flags: they tune etcd's internals or concern peers. A single server has no peers, and none can join without
+ * the cluster key in its data directory.
  */
 const IGNORED = setOf(
   `listen-peer-urls initial-advertise-peer-urls initial-election-tick-advance heartbeat-interval election-timeout
@@ -104,7 +104,7 @@ const isKnown = (name: string): boolean =>
   Object.hasOwn(ETCD_OPTIONS, name) || Object.hasOwn(REFUSED, name) || isIgnored(name)
 const variableOf = (name: string): string => `ETCD_${name.toUpperCase().replaceAll('-', '_')}`
 
-/** Throws usage errors. */
+/** Merges etcd's flags and `ETCD_*` variables. Throws usage errors. */
 export function readSettings(words: readonly string[], variables: EtcdVariables): EtcdSettings {
   const { known, unknown } = readVariables(variables)
   const flags = readFlags(words)

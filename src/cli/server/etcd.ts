@@ -27,14 +27,14 @@ export async function runEtcd(parsed: Parsed, output: Output): Promise<number> {
   return runServer(parseOptions('server', [...words, ...token], SERVER_OPTIONS), output, { isAlone: true, access })
 }
 
-/** The data of an etcd is never converted in its place, because then there would be no way back. */
+/** Rejects an etcd data directory, with a migration hint. Converting it in place would prevent a rollback. */
 async function refuseEtcdsData({ name, dataDirectory, address, settings }: Translated): Promise<never> {
   const { values, fromVariables } = settings
   // A path that begins with a dash would be taken for an option.
   const source = dataDirectory.startsWith('-') ? resolve(dataDirectory) : dataDirectory
-  // It is inside, because in a container only this directory may outlive a restart.
+  // Restore inside the data directory, which in a container may be the only persistent volume.
   const target = join(source, 'skein')
-  // A flag that differs from its variable is refused.
+  // Suggest the variable if it was used, because a flag that conflicts with its variable is rejected.
   const restart = `start this again with ${fromVariables.has('data-dir') ? 'ETCD_DATA_DIR=' : '--data-dir '}${quote(target)}`
   const message = `${dataDirectory} has the data of an etcd, which stays as it is`
   if ((await storedIdentity(target)) !== undefined)
@@ -52,7 +52,7 @@ async function refuseEtcdsData({ name, dataDirectory, address, settings }: Trans
   return refuse('data-mismatch', message, hint)
 }
 
-/** With these flags etcd does not begin an empty cluster. A volume that is not mounted would look like lost data. */
+/** Refuses to bootstrap where etcd would refuse too. Otherwise an unmounted volume would look like data loss. */
 function refuseNewCluster({ dataDirectory, settings: { values } }: Translated): void {
   const empty = `${dataDirectory} has no data`
   if (values.get('initial-cluster-state') === 'existing')

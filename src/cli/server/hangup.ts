@@ -17,10 +17,7 @@ function hasUnreadableInput(): boolean {
   return (Number.parseInt(flags, 8) & ACCESS_MODE) === WRITE_ONLY
 }
 
-/**
- * Returns whether the parent process ignores SIGHUP. A command inherits this from its shell, for example after `trap ''
- * HUP` or in a script that was started by nohup.
- */
+/** True if the parent ignores SIGHUP, which a child would inherit, for example after `trap '' HUP` or under nohup. */
 function parentIgnoresHangup(): boolean {
   const [, ignored = ''] = /^SigIgn:\s+([0-9a-f]+)$/m.exec(readProc(`${process.ppid}/status`)) ?? []
   // The lowest bit stands for signal 1, which is SIGHUP.
@@ -39,10 +36,10 @@ function readProc(file: string): string {
 // A shell sets `_` to the program that it starts. If that is nohup, this command inherits the variable from it.
 const isNamed = basename(process.env['_'] ?? '') === 'nohup'
 
-/** This is found out once, at the start, because the parent may end later. */
+/** True under nohup. Computed at startup, because the parent may exit later. */
 export const OUTLIVES_TERMINAL: boolean = isNamed || hasUnreadableInput() || parentIgnoresHangup()
 
-/** The variables that tell the same to a child process, in the way of nohup. */
+/** Environment variables that pass the nohup state on to a child process. */
 export function hangupEnvironment(): Readonly<Record<string, string>> {
   return OUTLIVES_TERMINAL ? { _: 'nohup' } : {}
 }

@@ -1,4 +1,4 @@
-/** The option for the names by which a local server may be asked, which `skein up` hands on to its servers. */
+/** The `--http-host` option (allowed `Host` names), which `skein up` passes on to its servers. */
 import type { ServerOptions } from '../../cluster/member/index.ts'
 import { isHostName } from '../../platform/world/index.ts'
 import { usage } from '../exit.ts'

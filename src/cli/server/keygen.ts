@@ -1,4 +1,4 @@
-/** `skein keygen FILE` creates the secret with which the members of a cluster recognise each other. */
+/** `skein keygen FILE` creates the cluster key: the shared secret with which members authenticate each other. */
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { EXIT, refuse, usage } from '../exit.ts'
@@ -12,7 +12,7 @@ export function keygen(parsed: Parsed, output: Output): number {
   const [path, ...rest] = parsed.positionals
   if (path === undefined || rest.length > 0) usage(`usage: ${commandName()} keygen FILE`)
   try {
-    // A key is never overwritten, because members with different keys refuse each other.
+    // Never overwrite a key: members with different keys reject each other.
     writeFileSync(path, `${randomBytes(KEY_BYTES).toString('hex')}\n`, { mode: 0o600, flag: 'wx' })
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException

@@ -1,4 +1,4 @@
-/** The commands that run one server in the foreground, and the one that takes the place of an etcd. */
+/** The command table entries for `skein server`, `skein etcd` and `skein follow`. */
 import type { Command } from '../command.ts'
 import { FOLLOW_OPTIONS } from '../follow/options.ts'
 import { ETCD_OPTIONS } from './etcd-settings.ts'

@@ -1,7 +1,4 @@
-/**
- * The options for what a server does by itself: limits, compaction, checks and logins. Most have the names of
- * etcd's options.
- */
+/** Server options for quota, auto-compaction, corruption checks and auth tokens. Most use etcd's flag names. */
 import type { ServerOptions } from '../../cluster/member/index.ts'
 import { jwtOf } from './auth-token.ts'
 import { durationMs } from '../duration.ts'

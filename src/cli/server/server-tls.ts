@@ -1,4 +1,4 @@
-/** The options of `skein server` about TLS: which certificate the server shows, and which ones it accepts. */
+/** The TLS and mTLS options of `skein server`. */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { resolve } from 'node:path'
 import type { ServerOptions } from '../../cluster/member/index.ts'
@@ -32,7 +32,7 @@ export const TLS_OPTIONS: OptionSpecs = {
 /** OID of extendedKeyUsage's clientAuth (RFC 5280 section 4.2.1.12). */
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 
-/** `hasOthers` is true if the cluster has, or may get, other members, to which this server shows its certificate. */
+/** `hasOthers` is true if the server has or may get peers, to which it presents its certificate as a client. */
 export function tlsOf(
   parsed: Parsed,
   { hasOthers }: { readonly hasOthers: boolean },
@@ -111,7 +111,7 @@ function allowed(
   return { ...(hosts && { allowedHostNames: hosts }), ...(common && { allowedCommonNames: common }) }
 }
 
-/** Refuses a certificate and key that do not work together. Later errors of TLS would not name the file. */
+/** Validates the certificate and key early, because later TLS errors would not name the file. */
 function checkPair(parsed: Parsed, isShownToOthers: boolean): void {
   const read = <T>(part: 'cert' | 'key', what: string, make: (text: string) => T): T => {
     const name = `tls-${part}`

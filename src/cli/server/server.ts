@@ -77,9 +77,9 @@ export const SERVER_OPTIONS: OptionSpecs = {
   },
 }
 
-/** What `skein etcd` sets besides options. */
+/** Settings that `skein etcd` passes besides flags. */
 type Company = {
-  /** A server that is known to stay alone keeps its own cluster key, also if other machines reach it. */
+  /** A server that never gets peers generates its own cluster key, even on a public address. */
   readonly isAlone?: boolean
   readonly access?: AccessRules
 }
@@ -152,7 +152,7 @@ async function withStoredCluster(parsed: Parsed): Promise<Parsed> {
 function restartOptions(identity: Identity, name: string, listen?: string): Record<string, string | undefined> {
   const { bootstrap, joined, peers, token } = identity
   const address = identity.address || bootstrap.find(({ id }) => id === identity.member)?.address
-  // A server that has never had a peer may still have to draw its cluster key, which only --cluster allows.
+  // A server that never had a peer may still need to generate its cluster key, which only `--cluster` allows.
   if (!joined && bootstrap.length === 1 && peers.size === 0)
     return { cluster: `${name}=${address}`, 'cluster-token': token }
   // The addresses of --join are not contacted once the directory has an identity. As at its first start, a server that
@@ -191,7 +191,7 @@ function serverOptions(parsed: Parsed, { isAlone = false, access }: Company): Se
   const cors = parsed.text('cors')
   const listen = parsed.text('listen') ?? own?.address ?? advertise ?? need('listen', '10.0.0.4:7701')
   const data = dataDirectory(parsed, `./skein-data/${name}`)
-  // Other machines reach a server because others are to join it, and those need its key.
+  // A server on a public address is expected to get peers, so it needs an explicit shared key.
   const keepsKey = isAlone || (cluster.length === 1 && isLoopback(listen)) || existsSync(joinPath(data, 'cluster-key'))
   const keyFile = keepsKey ? parsed.text('cluster-key-file') : need('cluster-key-file', './cluster-key')
   return {

@@ -1,4 +1,4 @@
-/** Runs the server of `skein server` until a signal or its supervisor ends it. */
+/** Runs the server of `skein server` until a signal or its supervisor stops it. */
 import type { Failure } from '../../platform/base/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import { startServer } from '../../server/index.ts'
@@ -12,9 +12,7 @@ import type { Output } from '../output.ts'
 import { STOP_SIGNALS } from '../until-stopped.ts'
 import { collectLessOften } from './garbage.ts'
 
-/**
- * The process ends after this time even if the server has not stopped yet, because the supervisor promises two seconds.
- */
+/** Exit after this long even if shutdown is unfinished, to meet the supervisor's two-second guarantee. */
 const STOP_LIMIT_MS = 1_600
 
 export function serve(
@@ -84,10 +82,9 @@ function notStarted(why: Failure, { join, tls }: ServerOptions): SkeinError {
   return hint === undefined ? error : new SkeinError({ ...why, hint })
 }
 
-/** Returns what a person should read about an event while the server runs. */
+/** Returns the stderr message for a server event, if it needs one. */
 function tellable(event: ServerEvent, options: ServerOptions, supervised: boolean): string | undefined {
-  // A supervisor passes the first list of members at every start, so a warning that the list is old would only confuse
-  // people.
+  // The supervisor always passes the initial member list, so a warning that it is outdated would only confuse.
   if (event.type === 'warning') return supervised ? undefined : event.message
   if (event.type !== 'peer-refused') return undefined
   const lost = afterLostDisk(event.reason, options.name, options.advertise ?? options.listen)

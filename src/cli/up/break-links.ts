@@ -1,4 +1,4 @@
-/** A proxy on each connection between two servers of `skein up --breakable`, so that links can be cut and slowed. */
+/** Proxies the peer connections of `skein up --breakable`, so that links can be partitioned or delayed. */
 import type { Effect, Proxy } from '../../lab/real/index.ts'
 import { openProxy } from '../../lab/real/index.ts'
 import { refuse } from '../exit.ts'
@@ -10,7 +10,7 @@ type LinkedServer = { readonly name: string; readonly address: string }
 
 export interface Links {
   readonly all: BreakState['links']
-  /** The option of this server that leads its connections through the proxies. */
+  /** The `--dial` flag that routes this server's peer connections through the proxies. */
   optionOf(name: string): string
   /** Throws `invalid-request` if there is no such link. */
   set(link: BreakLink, state: LinkState): void

@@ -1,6 +1,6 @@
 /**
- * Serves the page of `skein up --breakable` and takes its commands. It listens on loopback only, answers only under its
- * own address, so that no foreign name can point to it, and obeys only those who know the secret.
+ * Serves the fault injection page of `skein up --breakable` and its commands. Binds to loopback, checks `Host` against
+ * DNS rebinding, and requires a secret for commands.
  */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
@@ -16,7 +16,7 @@ const MOST_BYTES = 65_536
 const TEXT = 'text/plain; charset=utf-8'
 
 export interface BreakPage {
-  /** The address for people, with the secret. */
+  /** The page's URL, with the secret in its fragment. */
   readonly url: string
   readonly origins: readonly string[]
   close(): void
@@ -26,7 +26,7 @@ export type BreakPageOptions = {
   readonly files: PageFiles
   /** The addresses of the servers, to which the page connects. */
   readonly servers: readonly string[]
-  /** Rejects with the reason if the command cannot be obeyed. */
+  /** Executes a command, or rejects with the reason. */
   readonly obey: (command: BreakCommand) => Promise<BreakState>
 }
 
@@ -52,7 +52,7 @@ export async function openBreakPage({ files, servers, obey }: BreakPageOptions):
   }
 
   const server: Server = createServer((request, response) => {
-    // The connection ends if the body is too long or the client is gone.
+    // Drop the connection if the body is too long or the client has disconnected.
     answer(request, response).catch(() => request.destroy())
   })
   await new Promise<void>((listening, failed) => {
@@ -100,7 +100,7 @@ async function carryOut(
   }
 }
 
-/** Throws if the request has no command, or lacks what belongs to it. */
+/** Validates a request and returns its command. Throws `invalid-request` otherwise. */
 function commandIn({ do: what, server, servers, link }: Readonly<Record<string, unknown>>): BreakCommand {
   const isNames = (value: unknown): value is string[] =>
     Array.isArray(value) && value.every((one) => typeof one === 'string')
@@ -115,7 +115,7 @@ function commandIn({ do: what, server, servers, link }: Readonly<Record<string, 
   return refuse('invalid-request', 'the page and this command do not understand each other: load the page again')
 }
 
-/** Takes the same time for every wrong text. */
+/** Constant-time comparison. */
 function isSame(given: unknown, secret: string): boolean {
   const hash = (text: string): Buffer => createHash('sha256').update(text).digest()
   return typeof given === 'string' && timingSafeEqual(hash(given), hash(secret))

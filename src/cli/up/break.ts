@@ -1,10 +1,9 @@
 /**
- * `skein up --breakable`: a page on which people cut links and stop servers, and see what a strong and an available
- * space do then. The supervisor serves the page, because the page of a server would end with it.
+ * `skein up --breakable`: a web page for injecting partitions and crashes into a local cluster. The supervisor serves
+ * it, so that it outlives the servers.
  *
- * Promises: (1) it touches only the servers and links that this command has started; (2) a fault ends when it is
- * mended, or `BREAK_FAULT_MS` after the last request of an open page. Only a killed server stays down until somebody
- * starts it.
+ * Guarantees: (1) it affects only the servers and links that this command started; (2) faults heal on request, or
+ * `BREAK_FAULT_MS` after the page's last request. Only a killed server stays down until it is restarted.
  */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -22,13 +21,13 @@ import { asOwner } from './owner.ts'
 import type { Supervisor } from './supervisor.ts'
 
 export interface Breakable {
-  /** The address for people, with the secret. */
+  /** The page's URL, with the secret in its fragment. */
   readonly url: string
-  /** Further options of this server. */
+  /** Extra command-line flags for this server. */
   optionsOf(name: string): readonly string[]
-  /** Lets the page command these servers. */
+  /** Attaches the supervisor whose servers the page controls. */
   readonly control: (supervisor: Supervisor) => void
-  /** Makes the two spaces, unless they exist already, and tells the address of the page. */
+  /** Creates the two demo spaces if needed, and prints the page's URL. */
   announce(directory: string, output: Output): Promise<void>
   readonly close: () => Promise<void>
 }
@@ -48,7 +47,7 @@ export async function openBreakable(
     links: links.all,
     isReady,
   })
-  /** Each request renews the faults. */
+  /** Restarts the timer that heals all faults. Called on every request. */
   const renew = (running: Supervisor): void => {
     clearTimeout(timer)
     timer = setTimeout(() => {
@@ -135,7 +134,7 @@ async function wake(running: Supervisor): Promise<void> {
   await Promise.all(paused.map(async ({ name }) => running.resume(name)))
 }
 
-/** Brings a server back, whatever was done to it. */
+/** Resumes a paused server, or restarts one that is down. */
 async function start(running: Supervisor, name: string): Promise<void> {
   const server = running.servers.find((one) => one.name === name)
   if (server?.state === 'paused') await running.resume(name)

@@ -1,4 +1,4 @@
-/** Says how to bring servers back if none of them answers, although the `skein up` that started them still runs. */
+/** The hint for when no server responds but their `skein up` supervisor is still running. */
 import { commandLine } from '../name.ts'
 import type { ServerState } from '../../ops/health/index.ts'
 
@@ -10,7 +10,7 @@ export function howToBringBack(servers: readonly Process[], directory: string | 
     servers.flatMap(({ name, state }) => (state === wanted ? [name] : [])).join(' ')
   const [paused, down] = [namesOf('paused'), namesOf('down')]
   if (paused !== '') return `Let them go on with: ${commandLine(`resume ${paused}`, directory)}`
-  // A second `skein up` would be refused, because the first one has locked the directory.
+  // Suggest `restart`: a second `skein up` would fail on the directory lock.
   if (down !== '') return `Bring them back with: ${commandLine(`restart ${down}`, directory)}`
   return undefined
 }

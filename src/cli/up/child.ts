@@ -1,7 +1,6 @@
 /**
- * One server as a child process: `skein server … --supervised`. Its standard input is a pipe to which nobody writes. If
- * this process dies for any reason, the pipe closes, and the server ends as well. The server reports on standard output
- * when it is ready, and when it was asked to stop.
+ * Runs one server as a child process (`skein server … --supervised`). Its stdin is an idle pipe, whose closing stops
+ * the server if the supervisor dies. The server reports readiness and stop requests on stdout.
  */
 import type { ChildProcess } from 'node:child_process'
 import { spawn } from 'node:child_process'
@@ -14,9 +13,9 @@ export type ChildEvents = {
   onServing(): void
   /** Called when the server was asked to stop. `why` is the name of the signal, or says that the pipe has closed. */
   onStopping(why: unknown): void
-  /** Called when the server has written a line for a person on standard error. */
+  /** Called with each human-readable line of the server's stderr. */
   onLine(line: string): void
-  /** Called when the server has ended. `end.error` is the last error that it reported, if any. */
+  /** Called when the server exits. `end.error` is the last error that it reported, if any. */
   onExit(end: ChildEnd): void
 }
 
@@ -48,7 +47,7 @@ export function startChild(script: string, args: readonly string[], events: Chil
     events.onExit({ code, signal, error })
   }
   let guard: ChildProcess | undefined
-  /** Ends the guard. If it lived on, it could later wake another process that has been given the same id. */
+  /** Kills the guard shell, which could otherwise send SIGCONT to a reused pid. */
   const dismiss = (): void => {
     guard?.kill('SIGKILL')
     guard = undefined
@@ -63,7 +62,7 @@ export function startChild(script: string, args: readonly string[], events: Chil
     if (told === undefined) events.onLine(line)
     else error = told
   })
-  // The pipe breaks if the child ends first. `close` reports that end.
+  // Ignore EPIPE if the child exits first: `close` reports the exit.
   child.stdin.on('error', () => undefined)
   child.on('error', (cause) => {
     error = new SkeinError(failure('internal', `a server could not be started: ${cause.message}`))
@@ -86,7 +85,7 @@ export function startChild(script: string, args: readonly string[], events: Chil
   }
 }
 
-/** Starts a shell that wakes the paused process when the pipe closes. The process itself cannot notice that. */
+/** Spawns a shell that sends SIGCONT to the paused server if the supervisor dies, so that the server can exit. */
 function guardPaused(pid: number): ChildProcess {
   const script = 'trap "" INT TERM HUP; read -r nothing; kill -CONT "$1"'
   const guard = spawn('/bin/sh', ['-c', script, 'skein-guard', String(pid)], { stdio: ['pipe', 'ignore', 'ignore'] })

@@ -22,7 +22,7 @@ export type ClusterFile = {
   readonly servers: number
   /** Server i listens on port + i - 1. */
   readonly port: number
-  /** Tells this cluster from others whose servers have the same names. */
+  /** The cluster token, which distinguishes clusters with the same server names. */
   readonly token: string
 }
 
@@ -31,13 +31,11 @@ export type ClusterDirectory = ClusterFile & {
   /** Whether the servers have been started before. */
   readonly found: boolean
   /**
-   * Writes the key and `cluster.json` durably. This must end before a server starts, because its data is useless
-   * without them. `lostKey` is whether the servers have been started before, and the key of that time is gone.
+   * Durably writes the cluster key and `cluster.json`, which must precede any server start. `lostKey` is true if an
+   * existing cluster's key was missing and has been regenerated.
    */
   save(): Promise<{ readonly lostKey: boolean }>
-  /**
-   * Deletes a new cluster. Call this only if no majority of its servers has ever run, so that nothing was acknowledged.
-   */
+  /** Deletes a newly created cluster. Safe only if no quorum ever ran, so that no write was acknowledged. */
   undo(): void
   release(): void
 }
@@ -45,7 +43,7 @@ export type ClusterDirectory = ClusterFile & {
 const FILE = 'cluster.json'
 const KEY_FILE = 'cluster-key'
 const FORMAT = 1
-/** What an interrupted first start or the file system may have left. A new cluster can begin in a directory that has only these. */
+/** Leftovers of an interrupted first start or of the file system, which do not prevent creating a cluster. */
 const OWN_NAMES: readonly string[] = [KEY_FILE, 'control.sock', LOST_AND_FOUND]
 
 export function serverName(index: number): string {
@@ -111,7 +109,7 @@ export async function openClusterDirectory(
   wanted: {
     readonly servers: number | undefined
     readonly port: number | undefined
-    /** The cluster key of a new cluster. If it is left out, one is drawn. */
+    /** The cluster key for a new cluster. Random if omitted. */
     readonly key?: Uint8Array | undefined
   },
 ): Promise<ClusterDirectory> {
@@ -208,7 +206,7 @@ function refuseStrangers(directory: string): void {
   )
 }
 
-/** Calls an operation that ends with a callback, and returns a promise of its result. */
+/** Promisifies a callback-style operation. */
 export function completed<T>(operation: (done: Done<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => {
     operation((result: Result<T>) => {

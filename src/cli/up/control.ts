@@ -54,7 +54,7 @@ export async function openControl(
     try {
       return new Promise<void>((opened, failed) => {
         server.once('error', failed)
-        // `listen` creates the socket's file before it returns, so the mask applies to it.
+        // `listen` creates the socket file synchronously, so the umask applies to it.
         server.listen(short, opened)
       })
     } finally {
@@ -138,8 +138,8 @@ function eachLine(socket: NodeJS.ReadableStream & { destroy(): void }, take: (li
 }
 
 /**
- * Calls `use` with a path of the socket that is short enough. If the real path is too long, the other one leads through
- * a symbolic link to the directory. The link is deleted afterwards, because only binding and connecting need a path.
+ * Calls `use` with a socket path within the length limit, through a temporary symlink if needed. Only bind and connect
+ * need the path, so the link is deleted afterwards.
  */
 async function withShortPath<T>(directory: string, use: (path: string) => Promise<T>): Promise<T> {
   const path = join(directory, SOCKET)

@@ -1,6 +1,5 @@
 /**
- * If the cluster of a directory does not run, another cluster may use its ports. This check keeps commands from reading
- * or changing the data of that other cluster by mistake.
+ * Keeps commands from reaching the wrong cluster: while a directory's cluster is stopped, another may use its ports.
  */
 import type { Client } from '../../client/index.ts'
 import type { Endpoints } from '../endpoints.ts'

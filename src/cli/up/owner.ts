@@ -1,7 +1,4 @@
-/**
- * Lets commands that start and stop the servers of a directory use the cluster without a user, even if authentication
- * is enabled. The cluster key in the directory proves that they may.
- */
+/** Authenticates local control commands as root with the directory's cluster key, so they need no user. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fromHex } from '../../platform/base/index.ts'

@@ -1,4 +1,4 @@
-/** One server of `skein up`, whose process may be started and ended many times. */
+/** The process lifecycle of one server under `skein up`. */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { ServerState } from '../../ops/health/index.ts'
 import type { Child, ChildEnd } from './child.ts'
@@ -9,26 +9,26 @@ const START_MS = 60_000
 export type Supervised = {
   readonly name: string
   readonly address: string
-  /** The words behind `skein` that start it. */
+  /** The arguments of the `skein` command that starts the server. */
   readonly args: readonly string[]
   state: ServerState
   child: Child | undefined
-  /** Whether the present process was asked to end, so that its end is no surprise. */
+  /** True if the current process was asked to stop, so that its exit is expected. */
   ordered: boolean
-  /** These callbacks wait until the present process is ready, or has ended before that. */
+  /** Callbacks for when the current process is ready, or exits before that. */
   serving: ((error: SkeinError | undefined) => void)[]
-  /** These callbacks wait until the present process has ended. */
+  /** Callbacks for when the current process exits. */
   gone: (() => void)[]
-  /** Resolves when the commands for this server are done. The next command waits for it. */
+  /** The tail of this server's command queue, which serialises its commands. */
   queue: Promise<unknown>
 }
 
 export type SupervisedEvents = {
-  /** The server has written a line for a person. */
+  /** The server wrote a human-readable line to stderr. */
   onLine(line: string): void
-  /** A signal that nobody here has sent has asked the server to stop. */
+  /** The server received a stop signal that the supervisor did not send. */
   onStopAsked(why: unknown): void
-  /** The server has ended without being asked to, after it was ready. */
+  /** The server exited unexpectedly after it was ready. */
   onDown(how: string, end: ChildEnd): void
 }
 
@@ -92,7 +92,7 @@ function ended(slot: Supervised, end: ChildEnd, events: SupervisedEvents): void 
   if (!isExpected) events.onDown(how, end)
 }
 
-/** Sends a signal that ends the process, and waits until it has ended. After `limitMs` it is killed. */
+/** Signals the process and waits for it to exit. Sends SIGKILL after `limitMs`. */
 export async function endServer(slot: Supervised, signal: NodeJS.Signals, limitMs: number): Promise<void> {
   const { child } = slot
   if (child === undefined) return
@@ -101,7 +101,7 @@ export async function endServer(slot: Supervised, signal: NodeJS.Signals, limitM
   slot.ordered = true
   slot.state = 'stopping'
   child.signal(signal)
-  // A paused process only receives the signal once it goes on.
+  // A stopped process handles the signal only after SIGCONT.
   if (isPaused) child.resume()
   const timer = setTimeout(() => child.signal('SIGKILL'), limitMs)
   await gone

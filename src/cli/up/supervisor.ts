@@ -1,9 +1,9 @@
 /**
- * Runs the servers of `skein up` as real processes.
+ * Supervises the server processes of `skein up`.
  *
- * Promises: (1) A server that ends by itself stays down until somebody restarts it. (2) `stop` ends every process
- * within two seconds, also paused ones. (3) If a signal asks one server to stop, the whole cluster stops
- * (`onStopAsked`). If a server is killed, the others go on. (4) Commands for one server run one after another.
+ * Guarantees: (1) A server that exits is not restarted automatically. (2) `stop` terminates every process, even a
+ * paused one, within two seconds. (3) A stop signal to one server stops the whole cluster (`onStopAsked`), but a crash
+ * or SIGKILL does not. (4) Commands for one server are serialised.
  */
 import { join } from 'node:path'
 import type { SkeinError } from '../../platform/base/index.ts'
@@ -34,7 +34,7 @@ export type SupervisorOptions = {
   /** The script of the `skein` command. */
   readonly script: string
   readonly servers: readonly ServerOptions[]
-  /** Addresses of a running cluster that these servers join. If it is missing, they begin a new cluster. */
+  /** Addresses of a running cluster to join. If omitted, the servers bootstrap a new cluster. */
   readonly join?: readonly string[]
   readonly directory: string
   readonly keyFile: string
@@ -42,22 +42,17 @@ export type SupervisorOptions = {
   readonly logLevel: string
   /** Further options of each server, as `--name=value`. */
   readonly more: readonly string[]
-  /**
-   * Called when a server has ended without being asked to. If `isRemoved` is true, it is no longer a member, and cannot
-   * be started again.
-   */
+  /** Called when a server exits unexpectedly. `isRemoved` means that it is no longer a member, and cannot restart. */
   onDown(name: string, how: string, isRemoved: boolean): void
-  /** Called when a signal has asked one server to stop. Somebody who sends it wants the whole cluster to stop. */
+  /** Called when one server receives a stop signal, which is taken as a request to stop the whole cluster. */
   onStopAsked(name: string, why: unknown): void
-  /** Called when a server has written a line for a person. */
+  /** Called with each human-readable line of a server's stderr. */
   onLine(line: string): void
 }
 
 export interface Supervisor {
   readonly servers: readonly ServerView[]
-  /**
-   * Starts all servers. Once each is ready or has ended, it resolves with those that did not start, and their errors.
-   */
+  /** Starts all servers, waits until each is ready or has exited, and resolves with the failures. */
   startAll(): Promise<readonly NotStarted[]>
   /** Sends SIGKILL. */
   kill(name: string): Promise<void>
@@ -66,13 +61,13 @@ export interface Supervisor {
   resume(name: string): Promise<void>
   /** Starts a server again. If it runs, it is stopped gracefully first. Resolves when it is ready. */
   restart(name: string): Promise<void>
-  /** Resolves when every process has ended. It can be called more than once. */
+  /** Resolves when every process has exited. Idempotent. */
   stop(): Promise<void>
 }
 
-/** Servers on one machine hear each other at once, so elections can begin earlier than by default. */
+/** Shorter than the default, because loopback latency is negligible. */
 const ELECTION_TIMEOUT_MS = 500
-/** A server that has not stopped after this time is killed, because all must end within two seconds. */
+/** A server is killed after this long, to meet the two-second stop guarantee. */
 const STOP_MS = 1_800
 
 export function createSupervisor(options: SupervisorOptions): Supervisor {
@@ -87,7 +82,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       onStopAsked: (why) => options.onStopAsked(slot.name, why),
       onDown(how, { code, signal }) {
         if (stopping !== undefined) return
-        // The server was asked to stop, but could not report it any more. Like any such signal, this stops the cluster.
+        // A stop signal that the server had no time to report still stops the cluster.
         if (code === 0 || signal === 'SIGTERM' || signal === 'SIGINT') options.onStopAsked(slot.name, signal)
         else options.onDown(slot.name, how, code === EXIT.removed)
       },

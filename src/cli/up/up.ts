@@ -40,10 +40,7 @@ import { asOwner } from './owner.ts'
 import { prove, welcome } from './welcome.ts'
 import { openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts'
 
-/**
- * A cluster with --breakable has a default directory of its own, because it has two spaces that other clusters should
- * not get.
- */
+/** `--breakable` has its own default directory, because it creates two demo spaces. */
 const BREAKABLE_DATA = './skein-breakable'
 
 export const UP_OPTIONS: OptionSpecs = {
@@ -146,7 +143,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
     })
     const why = await Promise.race([whyStop, isReady.then(() => whyStop)])
     output.progress(`skein: stopping (${why})`)
-    // A start or an announcement that the stop has cut off is not an error.
+    // Ignore startup errors caused by the shutdown.
     isReady.catch(() => undefined)
     return EXIT.ok
   } finally {
@@ -184,7 +181,7 @@ function settingsOf(parsed: Parsed): Settings {
   if (!LOG_LEVELS.includes(logLevel))
     usage(`--log-level must be one of ${LOG_LEVELS.join(', ')}, not ${JSON.stringify(logLevel)}`)
 
-  // Each server would refuse wrong ones of these as well.
+  // Validate the flags that are passed on, before every server fails on them.
   maintenanceOf(parsed)
   httpHostsOf(parsed)
   return { directory, servers, port, logLevel, isBreakable }
@@ -197,7 +194,7 @@ function serversIn(cluster: ClusterDirectory): readonly { readonly name: string;
   }))
 }
 
-/** Throws the error, or one that says more, if the directory is in use because its cluster runs already. */
+/** Rethrows the error, with a better message if the directory's cluster is already running. */
 async function refuseToStartTwice(directory: string, error: unknown): Promise<never> {
   if (!(error instanceof SkeinError) || error.code !== 'data-in-use') throw error
   const { servers } = await askControl(directory, { command: 'list' }).catch(() => {
@@ -211,7 +208,7 @@ async function refuseToStartTwice(directory: string, error: unknown): Promise<ne
   )
 }
 
-/** Warns of each server that did not start. Throws if the others are no majority. */
+/** Warns about each server that did not start. Throws if the rest are not a quorum. */
 function tellMissing(supervisor: Supervisor, missing: readonly NotStarted[], directory: string, output: Output): void {
   const servers = supervisor.servers.length
   const majority = majorityOf(servers)

@@ -1,4 +1,4 @@
-/** `skein upgrade finish` lets a cluster use what only the newest version knows, once it runs on all servers. */
+/** `skein upgrade finish` raises the cluster feature level once all servers run the new version. */
 import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
 import { EXIT, usage } from '../exit.ts'
 import { commandName } from '../name.ts'

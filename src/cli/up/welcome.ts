@@ -11,7 +11,7 @@ import type { ServerView } from './supervisor.ts'
 
 const KEY = 'User_Balance'
 const VALUE = '100'
-/** How long to wait until all servers have the value. The last one may stand still for a moment. */
+/** How long to wait for the value to reach every server, since one may lag briefly. */
 const AGREE_MS = 5_000
 const WARM_UP_READS = 20
 

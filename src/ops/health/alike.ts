@@ -1,14 +1,13 @@
 /**
- * Finds spaces to which the same has happened. A cluster may have a thousand spaces, and most of their events are about many at once, so
- * their past is worked out once for all that are alike.
+ * Groups spaces with identical event histories, so that a cluster with a thousand spaces is analysed once per group.
  */
 import type { PastEvent, SpaceOfPast, SpaceRanges } from '../../protocol/wire/index.ts'
 import { numbersIn } from '../../protocol/wire/index.ts'
 
-/** At least one space, in order. */
+/** A non-empty, sorted group of space numbers. */
 export type Alike = readonly [number, ...number[]]
 
-/** Returns for each list of spaces in the events which groups it has. A group is in a list as a whole, or not at all. */
+/** Maps each event's list of spaces to the groups in it. A group is either wholly in a list or not at all. */
 export function spacesAlike(
   events: readonly PastEvent[],
   spaces: ReadonlyMap<number, SpaceOfPast>,
@@ -24,7 +23,7 @@ export function spacesAlike(
   const groups = new Map<string, { readonly places: readonly number[]; readonly numbers: [number, ...number[]] }>()
   for (const number of [...placesOf.keys()].toSorted((one, other) => one - other)) {
     const places = placesOf.get(number) ?? []
-    // Why nothing could be written also depends on where the copies are.
+    // The cause of an outage also depends on replica placement, so that is part of the key.
     const key = `${places.join()} ${spaces.get(number)?.servers.join()}`
     const group = groups.get(key)
     if (group === undefined) groups.set(key, { places, numbers: [number] })

@@ -1,6 +1,4 @@
-/**
- * Judges a cluster by what a client of it can ask, as the console in a browser does. `skein doctor` also reads files.
- */
+/** Runs the health checks on API responses alone, as the console does. `skein doctor` also reads local files. */
 import type { SpaceInfo } from '../../client/index.ts'
 import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
 import { addressOfUrl } from '../../platform/world/index.ts'
@@ -19,39 +17,36 @@ import { standingOf } from './standing.ts'
 import { unreadMetrics } from './unknown.ts'
 import { withWitnesses } from './witnesses.ts'
 
-/** The answer of one member, or the reason why there is none, in a few words. */
+/** One member's status, or a short reason why the request failed. */
 export type MemberAnswer = {
   readonly status?: StatusResponse | undefined
   readonly problem?: string | undefined
-  /** True if no answer came in time, and nothing else was wrong. */
+  /** True if the request failed only by timing out. */
   readonly isSilent?: boolean | undefined
   readonly latencyMs?: number
-  /** The name of a member that is connected with this one, although this one did not answer here. So it runs. */
+  /** For a member unreachable from here, a peer that is connected to it, which shows that it is running. */
   readonly seenBy?: string | undefined
 }
 
 export type Answers = {
   readonly members: readonly Member[]
-  /** The answers by the ids of the members. If a member is missing, it has not answered. */
+  /** Responses by member id. A missing member did not respond. */
   readonly answers: ReadonlyMap<bigint, MemberAnswer>
   readonly spaces: readonly SpaceInfo[]
-  /**
-   * The metrics of members by id, as far as they are known. If a server's metrics show a connection to another one,
-   * that other one is not reported as dead. Leave it out as long as nobody has asked for them.
-   */
+  /** Metrics by member id, which also show whether peers are connected to an unreachable member. Omit until scraped. */
   readonly figures?: ReadonlyMap<bigint, Scrape>
   readonly commands: Commands
 }
 
 export type Health = {
-  /** Says which member leads, and which ones follow. */
+  /** The leader, and which members follow it. */
   readonly standing: Standing
-  /** Errors first. The list is empty if all is well. */
+  /** Errors first. Empty if the cluster is healthy. */
   readonly findings: readonly Finding[]
   readonly margin: Margin
 }
 
-/** `nowMs` is the time since 1970-01-01 UTC. */
+/** `nowMs` is Unix time in milliseconds. */
 export function examineAnswers({ members, answers, spaces, figures, commands }: Answers, nowMs: number): Health {
   const asked = members.map((member): Asked => {
     const { status, problem = 'no answer', isSilent, latencyMs = 0, seenBy } = answers.get(member.id) ?? {}
@@ -78,7 +73,7 @@ export function examineAnswers({ members, answers, spaces, figures, commands }: 
   return { standing, findings: together(ordered(causesOf(findings))), margin: marginOf({ standing, spaces, scrapes }) }
 }
 
-/** Describes one member by its entry in the list of members. */
+/** Extracts a member's identity and role from its entry in the member list. */
 export function aboutMember({
   id,
   name,

@@ -1,11 +1,8 @@
-/**
- * Tells servers that are slow from servers that are gone. On a busy machine an answer takes seconds, and whoever took
- * that for a dead server would restart it just then.
- */
+/** Distinguishes slow servers from dead ones, so that operators do not restart a server that is merely overloaded. */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Asked, Standing } from './standing.ts'
 
-/** Returns whether an error says only that no answer came in time, and not that nobody is there. */
+/** True for a timeout, as opposed to a refused or lost connection. */
 export function isSlowness(error: unknown): boolean {
   if (!(error instanceof SkeinError)) return false
   const { code, message } = error
@@ -13,8 +10,8 @@ export function isSlowness(error: unknown): boolean {
 }
 
 /**
- * The servers that run as far as is known, and have not answered in time. If others answer, one of them must be
- * connected with the silent one, or a supervisor must know that it runs: otherwise it is cut off from them as well.
+ * Returns the servers that timed out but seem to be running. If others respond, that takes confirmation from a
+ * connected peer or the supervisor.
  */
 export function busyIn({ asked }: Pick<Standing, 'asked'>): readonly Asked[] {
   const doesAnyAnswer = asked.some(({ status }) => status !== undefined)
@@ -26,6 +23,6 @@ export function busyIn({ asked }: Pick<Standing, 'asked'>): readonly Asked[] {
   )
 }
 
-/** What to do about servers that are busy. */
+/** The advice for overloaded servers. */
 export const LET_THEM_WORK =
   'Do not restart them: writes may still go through. Ask again, and check their CPU, their disks and the network.'

@@ -1,12 +1,9 @@
-/** Leaves one finding for each cause, and removes those that only follow from another one. These are pure functions. */
+/** Reduces findings to their root causes, and drops those that are only consequences. */
 import type { FailureCode } from '../../platform/base/index.ts'
 import { FAILURE_KINDS, tlsHintFor } from '../../platform/base/index.ts'
 import type { Finding } from './findings.ts'
 
-/**
- * For each reason why two servers may refuse each other: how to say it, and how to describe a server that all others
- * refuse.
- */
+/** Wording per peer rejection code: `one` if a single server is at fault, `all` otherwise. */
 const REFUSALS: Readonly<Record<string, { readonly one: string; readonly all: string }>> = {
   'authentication-failed': { one: 'has another cluster key than', all: 'do not have the same cluster key' },
   'wrong-cluster': { one: 'belongs to another cluster than', all: 'belong to different clusters' },
@@ -22,7 +19,7 @@ export const isRefusal = (code: string): boolean => Object.hasOwn(REFUSALS, code
 
 const refusalText = (code: string): string => REFUSALS[code]?.all ?? 'refuse each other'
 
-/** Makes the finding that a server and a peer refuse each other. `code` is that of the failure. */
+/** Builds the finding that a server and a peer reject each other. `code` is the error code. */
 export function refusal(told: Pick<Finding, 'code' | 'peer' | 'evidence'> & { readonly server: string }): Finding {
   const { code, server, peer, evidence } = told
   const name = code === 'wrong-instance' ? 'lost-disk' : code === '' ? 'peer-refused' : code
@@ -49,7 +46,7 @@ export function causesOf(findings: readonly Finding[]): readonly Finding[] {
   return withReasons([...refused.filter(({ code }) => !isMismatch(code, rest)), ...rest])
 }
 
-/** Joins the findings about refusals for one reason. If all of them name one server, that server is the cause. */
+/** Merges peer rejections with the same code. If one server is in all of them, it is named as the cause. */
 function together(refusals: readonly Finding[]): Finding {
   const named = refusals.filter(({ peer }) => peer !== undefined)
   const [first] = named.length > 0 ? named : refusals
@@ -70,10 +67,7 @@ function list(names: readonly string[]): string {
   return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
 }
 
-/**
- * Returns whether the finding follows from a refusal. Servers that refuse each other have no connection, and a server
- * that all others refuse follows no leader.
- */
+/** True if the finding is a consequence of a peer rejection, such as a missing link or a server without a leader. */
 function followsFrom(finding: Finding, refusals: readonly Finding[], causes: readonly Finding[]): boolean {
   const { code, server, peer } = finding
   if (code === 'mixed-versions') return causes.some((cause) => cause.code === 'version-mismatch')
@@ -88,10 +82,7 @@ function isMismatch(code: string, findings: readonly Finding[]): boolean {
   return code === 'wrong-cluster' && findings.some((one) => one.code === 'cluster-mismatch')
 }
 
-/**
- * If the log of a server that is down says why, that reason is added to the finding that it is down, and is not a
- * finding of its own.
- */
+/** Folds the cause found in a down server's log into its `server-down` finding. */
 function withReasons(findings: readonly Finding[]): readonly Finding[] {
   const reasons = new Map(findings.flatMap((one) => (one.endsServer === true ? [[one.server, one] as const] : [])))
   const down = new Set(findings.flatMap(({ code, server }) => (code === 'server-down' ? [server] : [])))

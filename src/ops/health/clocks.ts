@@ -1,28 +1,28 @@
-/** Compares the clocks of the servers and of this machine, as pure functions. */
+/** Detects clock skew among the servers and this machine. */
 import type { Finding } from './findings.ts'
 import { seconds } from './findings.ts'
 import type { Scrape } from './figures.ts'
 import { single } from './figures.ts'
 
-/** How far a clock is ahead of this machine's. `aheadMs` may be wrong by the time that the answer took. */
+/** A clock's offset from this machine's, with an uncertainty of half the round trip. */
 export type ClockReading = { readonly aheadMs: number; readonly errorMs: number }
 
-/** As in etcd, clocks that differ by less than this count as equal. */
+/** Tolerated clock skew, as in etcd. */
 const ALIKE_MS = 1_000
-/** With a larger difference than this, logins and certificates fail. */
+/** Beyond this skew, auth tokens and certificates fail. */
 const WRONG_MS = 300_000
-/** The metric with a server's clock. */
+/** The metric that reports a server's wall clock. */
 export const CLOCK = 'skein_wall_clock_seconds'
 const HERE = 'this machine'
 
-/** Reads the clock of a server from its metrics. They arrived between the two given moments of this machine's clock. */
+/** Estimates a server's clock offset from a scrape made between the local times `beganMs` and `endedMs`. */
 export function readClock(figures: Scrape | undefined, beganMs: number, endedMs: number): ClockReading | undefined {
   const clock = single(figures, CLOCK)
   if (clock === undefined) return undefined
   return { aheadMs: clock * 1000 - (beganMs + endedMs) / 2, errorMs: (endedMs - beganMs) / 2 }
 }
 
-/** `readings` are in the order of `servers`, without those that could not be asked. */
+/** `readings` parallels `servers`, with undefined for an unknown clock. */
 export function examineClocks(
   servers: readonly string[],
   readings: readonly (ClockReading | undefined)[],

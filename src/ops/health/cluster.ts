@@ -1,7 +1,4 @@
-/**
- * Finds problems in the answers of the servers: which ones answer, which leader they follow, and their metrics. These
- * are pure functions.
- */
+/** Cluster-level health checks, as pure functions of the servers' status and metrics. */
 import { majorityOf } from './standing.ts'
 import { CLOCK, type ClockReading, examineClocks } from './clocks.ts'
 import { busyIn, LET_THEM_WORK } from './busy.ts'
@@ -25,17 +22,14 @@ export type Live = {
   readonly standing: Standing
   /** The metrics of the servers, in the order of `standing.asked`. */
   readonly scrapes: readonly (Scrape | undefined)[]
-  /** The given endpoints at which no member of the cluster answers. */
+  /** Endpoints that are unreachable or belong to another cluster. */
   readonly strangers: readonly Asked[]
-  /**
-   * The clocks of the servers, in the order of `standing.asked`. Servers before 0.3.0 do not tell theirs, so it is
-   * undefined.
-   */
+  /** Clock offsets in the order of `standing.asked`. Undefined for servers before 0.3.0. */
   readonly clocks?: readonly (ClockReading | undefined)[]
   readonly commands: Commands
 }
 
-/** From these values on, something counts as a problem. They follow etcd's documentation and its alerting rules. */
+/** Thresholds for findings, from etcd's documentation and alerting rules. */
 const BEHIND_ENTRIES = 10_000
 const DISK_LOW = 0.1
 const DISK_VERY_LOW = 0.02
@@ -85,10 +79,7 @@ export function examineCluster(live: Live, nowMs: number): readonly Finding[] {
   return findings
 }
 
-/**
- * Returns whether no server answers, and no supervisor on this machine knows one. There is nothing more to find
- * out then.
- */
+/** True if no server responds and no local supervisor knows of one. */
 export function isNobodyThere({ asked }: Standing): boolean {
   return asked.every(({ status, process }) => status === undefined && process === undefined)
 }
@@ -161,7 +152,7 @@ function newServers({ standing, commands }: Live): Finding[] {
 
 function absentServers({ standing, commands }: Live): Finding[] {
   const busy = busyIn(standing)
-  // Nothing counts on a member that was replaced. What it waits for is a finding of its own (leaving.ts).
+  // A replaced member may be down without harm. `leaving.ts` reports what blocks its removal.
   const counted = standing.asked.filter(({ leaves }) => leaves !== true)
   return counted
     .filter(
@@ -183,7 +174,7 @@ function absentServers({ standing, commands }: Live): Finding[] {
     }))
 }
 
-/** Reports servers that others are connected with, and that have not answered here in time. */
+/** Reports servers that timed out but are known to be running. */
 function busyServers(standing: Standing): Finding[] {
   return busyIn(standing).map(({ name, problem, seenBy }) => ({
     code: 'server-busy',
@@ -245,7 +236,7 @@ function missingLeader({ asked, leader }: Standing): Finding[] {
   ]
 }
 
-/** Reports full disks if no further server may fail because of them, or if too few servers can store anything. */
+/** Reports full disks that leave no failure margin, or no quorum that can write. */
 function spareless(standing: Standing): Finding[] {
   const { leader } = standing
   const full = fullVoters(standing).map(({ name }) => name)
@@ -354,7 +345,7 @@ function unfinishedUpgrade(live: Live): Finding[] {
   ]
 }
 
-/** Returns the pairs of servers that both answer here, but have no connection to each other. */
+/** Reports pairs of servers that are both reachable from here but not connected to each other. */
 function brokenLinks({ standing, scrapes }: Live): Finding[] {
   const up = new Set(standing.asked.filter(({ status }) => status !== undefined).map(({ name }) => name))
   return standing.asked.flatMap(({ name }, i) =>
@@ -372,7 +363,7 @@ function brokenLinks({ standing, scrapes }: Live): Finding[] {
   )
 }
 
-/** Reports servers that refuse each other now. Servers before 0.3.0 only write this into their logs. */
+/** Reports current peer rejections. Servers before 0.3.0 only log them. */
 function refusals({ standing, scrapes }: Live): Finding[] {
   return standing.asked.flatMap(({ name }, i) =>
     (scrapes[i]?.get('skein_peer_refused') ?? []).map(({ labels: { peer = '', code = '' } }) =>
@@ -391,7 +382,7 @@ function examineFigures(server: string, figures: Scrape, nowMs: number): Finding
   ]
 }
 
-/** For each thing that ends: how to say it, and what to do before. */
+/** The name and the renewal advice for each kind of expiring TLS material. */
 const ENDING: Readonly<Record<string, readonly [what: string, fix: string]>> = {
   certificate: ['TLS certificate', 'Issue a new one and replace its files: no server has to be started again.'],
   authority: [
@@ -401,7 +392,7 @@ const ENDING: Readonly<Record<string, readonly [what: string, fix: string]>> = {
   revocations: ['list of revoked certificates', 'Make a new list and replace the file of --tls-crl.'],
 }
 
-/** Reports certificates that will end soon, by the same rule as the alert for Prometheus. */
+/** Reports certificates that expire soon, by the same rule as the Prometheus alert. */
 function endingCertificates(server: string, figures: Scrape): Finding[] {
   return (figures.get('skein_tls_left_seconds') ?? []).flatMap(({ labels: { of = '' }, value: leftS }) => {
     const lifetimeS = figures.get('skein_tls_lifetime_seconds')?.find(({ labels }) => labels['of'] === of)?.value
@@ -491,7 +482,7 @@ function unrest(server: string, figures: Scrape, nowMs: number): Finding[] {
     })
   }
   const jumps = single(figures, 'skein_clock_jumps_total') ?? 0
-  // If a server tells its clock, that is judged instead, because the jump may have corrected the clock.
+  // If the server exports its clock, check skew instead: the jump may have been a correction.
   if (jumps > 0 && !figures.has(CLOCK)) {
     findings.push({
       code: 'clock-jumps',

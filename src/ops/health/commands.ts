@@ -1,16 +1,13 @@
 /** The commands that findings recommend. */
 
-/**
- * What only the caller knows: how people call the command in the place where they read the findings, and which servers
- * were asked.
- */
+/** Caller-specific wording for fixes: how the CLI is invoked, and which endpoints were probed. */
 export type Commands = {
   /** The command's name, such as `skein` or `./skein`. */
   readonly name: string
-  /** Returns a whole command that works on this cluster. `words` are what follows the command's name. */
+  /** Builds a full command line for this cluster from the arguments `words`. */
   readonly line: (words: string) => string
-  /** Which servers were asked, as the end of a sentence, such as `at 127.0.0.1:7701`. */
+  /** The probed endpoints as a phrase, such as `at 127.0.0.1:7701`. */
   readonly place: string
-  /** What to do if no server answers. `problems` says why there was no answer, each in a few words. */
+  /** The advice if no server responds. `problems` are the short connection errors. */
   readonly howToReach: (problems: readonly string[]) => string
 }

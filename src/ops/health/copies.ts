@@ -1,12 +1,9 @@
-/**
- * Finds out when nobody could write to an available space. Each of its copies takes writes alone, so that is only while none of them runs
- * on a disk that takes writes.
- */
+/** Finds the write outages of available spaces: times when no replica was running with a writable disk. */
 import type { SpaceRanges } from '../../protocol/wire/index.ts'
 import { type Alike, spacesAlike } from './alike.ts'
 import type { Gap, Past, Run } from './past.ts'
 
-/** A time in which a copy took writes. From `toMs` to `ranMs` it still ran, but its disk took none. */
+/** An interval in which a replica accepted writes. From `toMs` to `ranMs` it was still up, but could not write. */
 type Service = { readonly run: string; readonly fromMs: number; toMs: number; ranMs: number }
 
 export function gapsOfCopies(past: Past, runs: ReadonlyMap<string, Run>): readonly Gap[] {
@@ -18,13 +15,13 @@ export function gapsOfCopies(past: Past, runs: ReadonlyMap<string, Run>): readon
       served.set(group, services)
       return services
     })
-  // A run's own count says what came after what, because its clock may have been set back.
+  // Sort by sequence number, because the server's clock may have been set back.
   for (const event of past.events.toSorted((one, other) => one.number - other.number)) {
     if (event.type !== 'serves' && event.type !== 'leaves' && event.type !== 'stuck') continue
     const { run, atMs } = event
     const endMs = runs.get(run)?.toMs ?? Infinity
     for (const services of servicesOf(event.spaces)) {
-      // Only a copy that serves tells that it is stuck. It has done so for as long as is remembered of its run.
+      // Only a serving replica reports `stuck`, so assume that it served since its incarnation's first known event.
       if (event.type === 'stuck' && !services.some((one) => one.run === run))
         services.push({
           run,
@@ -49,14 +46,11 @@ export function gapsOfCopies(past: Past, runs: ReadonlyMap<string, Run>): readon
   })
 }
 
-/**
- * Returns since when it is known whether a server took writes. Before that it may have had a version that does not tell, or its events are
- * forgotten.
- */
+/** Returns since when a server's serving state is known. Earlier events were dropped, or predate their recording. */
 function knownSinceMs(server: string, services: readonly Service[], runs: ReadonlyMap<string, Run>): number {
   const own = [...runs].filter(([, run]) => run.server === server)
   const first = own.findIndex(([name]) => services.some(({ run }) => run === name))
-  // It took no writes while it was down.
+  // The downtime before its first serving incarnation is known too: it accepted no writes.
   return own[first - 1]?.[1].toMs ?? own[first]?.[1].fromMs ?? Infinity
 }
 

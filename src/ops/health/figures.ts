@@ -1,4 +1,4 @@
-/** Reads metrics in the text format of Prometheus. */
+/** Parses the Prometheus text exposition format. */
 
 export type Sample = { readonly labels: Readonly<Record<string, string>>; readonly value: number }
 
@@ -33,8 +33,7 @@ export function single(samples: Scrape | undefined, name: string): number | unde
 }
 
 /**
- * Returns the smallest bound of a bucket below which this part of all observations is, and the number of observations.
- * Samples with different labels are added up.
+ * Returns the upper bound of the histogram bucket that holds quantile `part`, and the count, summed over all labels.
  */
 export function quantileOf(
   samples: Scrape | undefined,

@@ -1,7 +1,4 @@
-/**
- * Finds problems of large files in the servers' metrics: lost content, missing copies, and disks that take no more
- * of them.
- */
+/** Object storage health checks: lost data, under-replication, and disks too full for more objects. */
 import type { Scrape } from './figures.ts'
 import { single } from './figures.ts'
 import type { Finding } from './findings.ts'
@@ -10,12 +7,12 @@ import { isUp } from './standing.ts'
 
 type Read = { readonly standing: Standing; readonly scrapes: readonly (Scrape | undefined)[]; readonly name: string }
 
-/** `name` is that of the command. */
+/** `read.name` is the CLI's command name. */
 export function examineFiles(read: Read): readonly Finding[] {
   return [...lost(read), ...thin(read), ...withoutRoom(read)]
 }
 
-/** Returns `METRIC VALUE` for each server that tells more than 0, with its name in front. */
+/** Returns an evidence line `SERVER: METRIC VALUE` for each value above 0. */
 function told({ standing, scrapes }: Read, metrics: readonly string[]): readonly string[] {
   return standing.asked.flatMap(({ name }, i) =>
     metrics.flatMap((metric) => {
@@ -33,7 +30,7 @@ function lost(read: Read): readonly Finding[] {
   return [{ code: 'files-lost', severity: 'error', what, evidence, fix }]
 }
 
-/** Reports missing copies, unless a server is away: then they follow from that. */
+/** Reports under-replication, unless a down server already explains it. */
 function thin(read: Read): readonly Finding[] {
   if (!read.standing.asked.every(isUp)) return []
   const evidence = told(read, ['skein_files_thin_parts', 'skein_files_late_parts', 'skein_files_unchecked_shards'])
@@ -43,7 +40,7 @@ function thin(read: Read): readonly Finding[] {
   return [{ code: 'files-thin', severity: 'warning', what, evidence, fix }]
 }
 
-/** Reports disks that take no more files, if there are any. Everything else can still be written there. */
+/** Reports disks too full for more objects, if the cluster has any objects. Key-value writes still work there. */
 function withoutRoom({ standing, scrapes }: Read): readonly Finding[] {
   if (scrapes.every((figures) => (single(figures, 'skein_files_parts') ?? 0) === 0)) return []
   return standing.asked.flatMap(({ name: server }, i) => {

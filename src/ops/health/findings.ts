@@ -1,19 +1,18 @@
-/** A finding of `skein doctor`: one problem, what shows it, and what to do about it. */
+/** A health finding: one problem, its evidence and a fix. */
 export type Finding = {
   /** A stable name for programs. */
   readonly code: string
-  /** An error is something that does not work, or will stop working soon. A warning is something that could work better. */
+  /** An error is something that is failing or is about to. Anything less is a warning. */
   readonly severity: 'error' | 'warning'
   readonly server?: string
-  /** The other server, if the problem is between two. */
+  /** The other server, if the problem is between two servers. */
   readonly peer?: string | undefined
-  /** The server does not run because of this. */
+  /** True if this problem stopped the server or kept it from starting. */
   readonly endsServer?: boolean
   readonly what: string
   readonly evidence: readonly string[]
-  /** One fix. */
   readonly fix: string
-  /** Since when it is true, in milliseconds since 1970, if the servers remember it. */
+  /** When the problem began, in Unix milliseconds, if the event history shows it. */
   readonly sinceMs?: number
 }
 
@@ -36,7 +35,7 @@ function isError({ severity }: Finding): boolean {
   return severity === 'error'
 }
 
-/** Joins the same problem of several servers into one finding that names them all. People read this more easily. */
+/** Merges identical findings about several servers into one that names them all. */
 export function together(findings: readonly Finding[]): readonly Finding[] {
   const alike = new Map<string, Finding[]>()
   for (const finding of findings) {
@@ -63,7 +62,7 @@ export function together(findings: readonly Finding[]): readonly Finding[] {
   })
 }
 
-/** Returns the text of a finding with other names in the place of its server. */
+/** Returns a finding's text with its server's name replaced by `others`. */
 function sentence({ what, server }: Finding, others: string): string {
   return server === undefined ? what : what.split(server).join(others)
 }

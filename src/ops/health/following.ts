@@ -1,17 +1,17 @@
-/** Says how far a cluster is that follows an etcd to take its place, and whether its follower is still there. */
+/** Health checks for a migration from etcd: replication progress, and whether the follower process is alive. */
 import type { Following } from '../../protocol/etcd/index.ts'
 import type { Commands } from './commands.ts'
 import type { Finding } from './findings.ts'
 import { spanOf } from './spans.ts'
 import type { Standing } from './standing.ts'
 
-/** A follower is heard every few seconds. On a busy machine it may stand still for some. */
+/** The follower counts as dead after this long without a heartbeat, which it sends every few seconds. */
 const SILENT_MS = 30_000
 const DISARM = 'etcdctl --endpoints=ADDRESS alarm disarm'
 
 type Follows = Following & { readonly revision: number }
 
-/** What the server says that has the newest of it. Undefined if the cluster follows no etcd. */
+/** The migration state from the most up-to-date server. Undefined if the cluster follows no etcd. */
 export function followingIn({ asked }: Standing): Follows | undefined {
   const told = asked.flatMap(({ status }) =>
     status?.following === undefined
@@ -26,7 +26,7 @@ const isSilent = ({ silentMs }: Follows): boolean => silentMs > SILENT_MS
 const distance = ({ seen, revision }: Follows): string =>
   `at revision ${revision}, ${seen > revision ? `${seen - revision} behind` : 'nothing behind'}`
 
-/** Returns sentences for people, or none if the cluster answers clients. `line` makes a command for this cluster. */
+/** Describes the migration for `skein status`. Empty if there is none. `line` builds a command for this cluster. */
 export function aboutFollowing(standing: Standing, line: Commands['line']): readonly string[] {
   const told = followingIn(standing)
   if (told === undefined) return []
@@ -44,7 +44,7 @@ export function aboutFollowing(standing: Standing, line: Commands['line']): read
   ]
 }
 
-/** Reports an etcd that was left without writes, and a follower that has ended. */
+/** Reports an etcd whose writes were left blocked, and a missing follower. */
 export function examineFollowing(standing: Standing, line: Commands['line']): readonly Finding[] {
   const told = followingIn(standing)
   if (told === undefined) return []

@@ -1,18 +1,18 @@
-/** Says when a disk will be full if everything goes on as in the last week. */
+/** Forecasts when each disk will be full, from the last week's trend. */
 import type { HistoryAnswer } from '../../protocol/wire/index.ts'
 import type { Finding } from './findings.ts'
 import { gibibytes } from './findings.ts'
 
 const HOUR_MS = 3_600_000
-/** One day says nothing about the next month. */
+/** Minimum history for a forecast: one day is too little. */
 const LEAST_HOURS = 48
 const WEEK_HOURS = 168
-/** A disk that is full later than this is not worth a warning yet, because buying a new one takes less time. */
+/** Warn only within this horizon, which leaves enough time to get a larger disk. */
 const SOON_DAYS = 45
 
 export type Growth = { readonly server: string; readonly bytesPerDay: number; readonly fullInDays: number }
 
-/** Returns the servers whose free space falls. They must have been asked for `freeBytes` with steps of an hour. */
+/** Returns the servers whose free space is shrinking. The responses must have `freeBytes` in hourly steps. */
 export function growthOf(answers: readonly HistoryAnswer[]): readonly Growth[] {
   return answers.flatMap(({ name, columns, stepMs }): readonly Growth[] => {
     const points = (stepMs === HOUR_MS ? (columns?.freeBytes ?? []) : [])
@@ -20,7 +20,7 @@ export function growthOf(answers: readonly HistoryAnswer[]): readonly Growth[] {
       .flatMap((free, hour) => (free === null ? [] : [{ hour, free }]))
     const [first, last] = [points[0], points.at(-1)]
     if (first === undefined || last === undefined || last.hour - first.hour < LEAST_HOURS) return []
-    // The line that is nearest to all points, so that one large file that came and went changes little.
+    // A least-squares fit, so that a short spike changes little.
     const mean = (of: (point: (typeof points)[number]) => number): number =>
       points.reduce((sum, point) => sum + of(point), 0) / points.length
     const [hour, free] = [mean((point) => point.hour), mean((point) => point.free)]

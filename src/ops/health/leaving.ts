@@ -1,4 +1,4 @@
-/** What servers wait for that are to leave the cluster, and the command that ends it. These are pure functions. */
+/** Diagnoses members whose removal from the cluster is blocked. */
 import type { SpaceInfo } from '../../client/index.ts'
 import type { Commands } from './commands.ts'
 import type { Finding } from './findings.ts'
@@ -8,11 +8,11 @@ import { isUp } from './standing.ts'
 const isOn = (id: bigint, { name, copies }: SpaceInfo): boolean =>
   name !== 'default' && copies.some(({ memberId }) => memberId === id)
 
-/** How many copies are still on the member. `spaces` may have the space for files, which counts as one. */
+/** The number of replicas still on the member. The object metadata space, if listed, counts as one. */
 export const copiesOn = (id: bigint, spaces: readonly SpaceInfo[]): number =>
   spaces.filter((space) => isOn(id, space)).length
 
-/** Says what holds up a member that cannot leave by itself. All others are gone once their copies have moved. */
+/** Reports leaving members that need the operator. The others are removed once their replicas have moved. */
 export function examineLeaving(
   asked: readonly Asked[],
   spaces: readonly SpaceInfo[],
@@ -57,7 +57,7 @@ export function examineLeaving(
   })
 }
 
-/** A copy of an available space takes writes alone, so it stays in the list until it is back. */
+/** A leaving replica of an available space may have unreplicated writes, so it is kept until its server returns. */
 const isWaitedFor = (id: bigint, { kind, copies }: SpaceInfo): boolean =>
   kind === 'available' && copies.some(({ memberId, state }) => memberId === id && state === 'leaving')
 

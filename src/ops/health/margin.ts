@@ -25,7 +25,7 @@ export type MarginSources = {
   readonly standing: Standing
   /** Undefined if they could not be listed. */
   readonly spaces: readonly SpaceInfo[] | undefined
-  /** In the order of `standing.asked`. Only metrics tell of object metadata and placement groups. */
+  /** In the order of `standing.asked`. Only metrics cover object metadata and placement groups. */
   readonly scrapes: readonly (Scrape | undefined)[]
 }
 

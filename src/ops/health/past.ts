@@ -1,6 +1,6 @@
 /**
- * Joins what servers remember of their past, and finds out from it who led when, who was away, and when nobody could write. Each event is
- * told once by the server that knows it. Who led after whom follows from the terms, whatever the clocks say.
+ * Merges the servers' event histories, and derives leadership, server downtime and write gaps. Each event is recorded
+ * once, by the server that observed it. Leaders are ordered by term, not by clock.
  */
 import type { HistoryAnswer, PastEvent, SpaceOfPast } from '../../protocol/wire/index.ts'
 import type { Alike } from './alike.ts'
@@ -12,49 +12,49 @@ export type Past = {
   readonly toMs: number
   /** The names of all servers of the cluster. */
   readonly servers: readonly string[]
-  /** The servers that did not answer when they were asked for their past. */
+  /** The servers that did not return their event history. */
   readonly silent: readonly string[]
   readonly spaces: ReadonlyMap<number, SpaceOfPast>
-  /** The oldest first. */
+  /** Oldest first. */
   readonly events: readonly PastEvent[]
 }
 
-/** A time in which a server did not run. */
+/** An interval in which a server was down. */
 export type Away = {
   readonly server: string
   readonly fromMs: number
-  /** Undefined while it lasts. */
+  /** Undefined while ongoing. */
   readonly toMs: number | undefined
   readonly how: 'was killed' | 'was stopped' | 'stopped answering'
 }
 
-/** A time in which no write to a space could be acknowledged, however short. */
+/** An interval, however short, in which a space could not acknowledge writes. */
 export type Gap = {
-  /** These spaces had the same outage, so one sentence names them all. */
+  /** The group of spaces that share this gap. */
   readonly spaces: Alike
   readonly fromMs: number
-  /** Undefined while it lasts. */
+  /** Undefined while ongoing. */
   readonly toMs: number | undefined
-  /**
-   * The leaders before and after the gap. It is the same server if it stayed in office. Available spaces have none.
-   */
+  /** The leaders before and after the gap: the same server if it only stalled. Absent for available spaces. */
   readonly before?: string
   readonly after?: string | undefined
-  /** An alarm refused writes, or the disks of the copies of an available space took none. */
+  /**
+   * The cause, if a quota or corruption alarm blocked writes, or no replica of an available space could write to disk.
+   */
   readonly why?: 'quota' | 'damage' | 'disks' | undefined
 }
 
 export type Reign = {
   /** The first of `spaces`. */
   readonly space: number
-  /** All of them had the same leaders at the same times. */
+  /** The group of spaces that share this leadership history. */
   readonly spaces: Alike
   readonly leader: string
   readonly fromMs: number
   readonly toMs: number
 }
 
-/** `told` has what each server has answered, by its name, or undefined if it has answered nothing. */
+/** `told` has each server's response by name, or undefined if it did not respond. */
 export function joinPast(told: ReadonlyMap<string, HistoryAnswer | undefined>, lengthMs: number): Past {
   const answers = [...told.values()].filter((answer) => answer !== undefined)
   const events = new Map<string, PastEvent>()
@@ -74,7 +74,7 @@ export function joinPast(told: ReadonlyMap<string, HistoryAnswer | undefined>, l
   }
 }
 
-/** One run of a server, from its start to its end. */
+/** One incarnation of a server: its process, from start to exit. */
 export type Run = {
   readonly server: string
   readonly fromMs: number
@@ -96,7 +96,7 @@ export function groupBy<Key, Value>(
   return groups
 }
 
-/** Returns the newest last, by the server's own count, because its clock may have been set between two runs. */
+/** Sorts incarnations oldest first by the server's own counter, because its clock may have changed between them. */
 function inOrder(
   runs: Iterable<readonly [string, readonly [PastEvent, ...PastEvent[]]]>,
 ): readonly [string, readonly [PastEvent, ...PastEvent[]]][] {
@@ -110,15 +110,15 @@ function inOrder(
 }
 
 /**
- * Tells whether a server that does not answer is gone. It may only be out of reach from here, so the others must have lost it as well: the
- * last that each of them has told of it is the end of a connection.
+ * Whether an unresponsive server is really down, not just unreachable from here: every peer's last event about it must
+ * be a disconnect.
  */
 function isGone({ events, servers, silent }: Past, server: string): boolean {
   const witnesses = Array.from(groupBy(events, ({ by }) => by)).filter(
     ([by]) => servers.includes(by) && !silent.includes(by),
   )
   const last = witnesses.flatMap(([, told]) => {
-    // What a witness told before it was down itself says nothing about the present.
+    // Only the peer's current incarnation says anything about the present.
     const [, present] = inOrder(groupBy(told, ({ run }) => run)).at(-1) ?? ['', []]
     return (
       present.findLast(({ type, ...event }) => isOfConnection(type) && 'server' in event && event.server === server) ??
@@ -130,7 +130,7 @@ function isGone({ events, servers, silent }: Past, server: string): boolean {
 
 const isOfConnection = (type: PastEvent['type']): boolean => type === 'away' || type === 'back'
 
-/** The end of a connection to a server: when another one has heard from it last, and since when they had been connected. */
+/** A disconnect seen by a peer: when it last heard from `server`, and when the connection had been established. */
 type Lost = { readonly server: string; readonly heardMs: number; readonly connectedMs: number }
 
 function lostIn(events: readonly PastEvent[]): readonly Lost[] {
@@ -146,22 +146,22 @@ function lostIn(events: readonly PastEvent[]): readonly Lost[] {
   })
 }
 
-/** Returns the runs of all servers by their names. */
+/** Returns all server incarnations, by incarnation id. */
 export function runsOf(past: Past): ReadonlyMap<string, Run> {
   const { events, servers, silent } = past
   const runs = new Map<string, Run>()
   const lost = groupBy(lostIn(events), ({ server }) => server)
   for (const [server, own] of groupBy(events, ({ by }) => by)) {
     const told = inOrder(groupBy(own, ({ run }) => run))
-    // A server that was removed from the cluster is not even asked.
+    // A removed server is not in `servers`, because it is no longer queried.
     const isOver = (silent.includes(server) || !servers.includes(server)) && isGone(past, server)
     for (const [i, [run, [first, ...more]]] of told.entries()) {
       const next = told[i + 1]?.[1]
       const all = [first, ...more]
       const started = next?.find((event) => event.type === 'started')
       const nextMs = started?.atMs ?? next?.[0].atMs ?? Infinity
-      // Others have heard from it until their connections ended, and some may have been cut off before. If nobody was left, its own last
-      // sign tells it. Whoever was connected only after that sign has heard from a start that failed.
+      // An incarnation ends at its last sign of life: its own, or the latest that any peer saw. Connections made after
+      // its own last sign belong to a failed start, and are ignored.
       const aliveMs = started?.aliveMs ?? Infinity
       const heard = (lost.get(server) ?? []).flatMap(({ heardMs, connectedMs }) =>
         heardMs < nextMs && heardMs > first.atMs && connectedMs <= aliveMs ? [heardMs] : [],
@@ -191,16 +191,16 @@ export function awayOf({ silent }: Past, runs: ReadonlyMap<string, Run>): readon
   return away.toSorted((one, other) => one.fromMs - other.fromMs)
 }
 
-/** One leadership of a space. */
+/** One leader's term in a space. */
 type Lead = {
   readonly leader: string
   readonly term: number
   readonly fromMs: number
-  /** Until when it could commit. Undefined if it never said that it has ended. */
+  /** Until when the leader could commit. Undefined if no end was recorded. */
   endMs: number | undefined
-  /** Times in which no write went through, although it stayed in office. */
+  /** Intervals in which the leader kept its term but could not commit writes. */
   readonly stalls: { readonly fromMs: number; toMs?: number; readonly why: Gap['why'] }[]
-  /** Its followers tell of it, because its version tells nothing. */
+  /** True if the leader's version records no events, so that its followers reported this term. */
   readonly isOlder: boolean
 }
 
@@ -231,7 +231,7 @@ function leadsOf(
   return new Map(Array.from(spaces, ([space, leads]) => [space, inOrder(leads.values())]))
 }
 
-/** Returns when all others lost a server that tells nothing itself, or undefined if it stayed until the next one led. */
+/** For a server without event history: when the last peer lost it. Undefined if it stayed up until `nextMs`. */
 function lostMs({ events }: Past, server: string, fromMs: number, nextMs = Infinity): number | undefined {
   const about = events.flatMap((event) =>
     (event.type === 'away' || event.type === 'back') &&
@@ -246,7 +246,7 @@ function lostMs({ events }: Past, server: string, fromMs: number, nextMs = Infin
   return lost.length > 0 && lost.length === last.length ? Math.max(fromMs, ...lost) : undefined
 }
 
-/** Returns who led which space when, and when nobody could write to it. */
+/** Returns each space's leadership intervals and write gaps. */
 export function reignsOf(
   past: Past,
   runs: ReadonlyMap<string, Run>,
@@ -261,7 +261,7 @@ export function reignsOf(
       reigns.push({ space: spaces[0], spaces, leader, fromMs, toMs })
       let outMs = endMs === undefined ? undefined : toMs
       for (const stall of stalls)
-        // A leader that stood still may find out only afterwards that there has long been another one.
+        // A stalled leader may learn only later that it was deposed, so the gap starts at the stall.
         if (stall.toMs === undefined || stall.toMs > (next?.fromMs ?? Infinity)) outMs = Math.min(stall.fromMs, toMs)
         else gaps.push({ spaces, ...stall, toMs: stall.toMs, before: leader, after: leader })
       const why = stalls.at(-1)?.fromMs === outMs ? stalls.at(-1)?.why : undefined

@@ -1,11 +1,11 @@
-/** Finds the times of which no server has a record. They count neither as good nor as bad. */
+/** Finds the intervals that no server recorded. They count as neither uptime nor downtime. */
 import type { Past } from './past.ts'
 import type { Story } from './story.ts'
 
 export type Stretch = { readonly fromMs: number; readonly toMs: number }
 
 export function unrecordedIn({ fromMs, toMs }: Past, { runs, outages }: Story): readonly Stretch[] {
-  // While a server runs it remembers what happens. An outage is known although all servers may have been dead.
+  // An interval is known if a server was running, or if it is part of an outage, even with all servers down.
   const known = [...runs, ...outages].toSorted((one, other) => one.fromMs - other.fromMs)
   const found: Stretch[] = []
   let knownMs = fromMs

@@ -1,17 +1,14 @@
-/** Joins the figures that several servers keep of their past. Steps have the same numbers on all of them. */
+/** Merges the servers' metric time series. Step indexes are the same on all servers. */
 import type { HistoryAnswer, PastFigure } from '../../protocol/wire/index.ts'
 import { foldFigures, PAST_FIGURES } from '../../protocol/wire/index.ts'
 
-/** From when until when, in steps of which length. The times are rounded down to whole steps. */
+/** A time range and its resolution. Both ends are rounded down to whole steps. */
 export type StepRange = { readonly fromMs: number; readonly toMs: number; readonly stepMs: number }
 
-/** No screen shows more points. */
+/** Series are downsampled to this many points for display. */
 const MOST_POINTS = 360
 
-/**
- * Returns a figure of these servers over the whole range, and null where none of them has recorded it. If there are
- * more steps than `mostPoints`, several of them become one point.
- */
+/** Merges one metric across servers, downsampled to `mostPoints`. Null where no server recorded it. */
 export function series(
   answers: readonly HistoryAnswer[],
   range: StepRange,
@@ -36,8 +33,7 @@ export function series(
 }
 
 /**
- * Returns how much of a figure there was in a second, for figures that are sums. A step that a server has not seen
- * whole counts for what it has seen, so the answers must have `ranMs` as well.
+ * The per-second rate of a counter, summed over servers. Divides by recorded time, so responses must include `ranMs`.
  */
 export function rate(
   answers: readonly HistoryAnswer[],

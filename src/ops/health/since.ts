@@ -1,4 +1,4 @@
-/** Says since when findings are true, from what the servers remember of their past. */
+/** Finds when each finding began, from the servers' event history and metrics. */
 import type { HistoryAnswer, PastFigure } from '../../protocol/wire/index.ts'
 import type { Finding } from './findings.ts'
 import type { Past } from './past.ts'
@@ -7,7 +7,7 @@ import type { Story } from './story.ts'
 export type KnownPast = {
   readonly past: Past
   readonly story: Story
-  /** What each server has answered, with its figures by the minute. */
+  /** Each server's response, with per-minute metrics. */
   readonly answers: readonly HistoryAnswer[]
   /** Returns the size of a server's disk in bytes. */
   readonly diskBytesOf: (server: string) => number | undefined
@@ -15,23 +15,23 @@ export type KnownPast = {
 
 type SinceOf = (finding: Finding, known: KnownPast) => number | undefined
 
-/** Something that comes again and again has lasted as long as its pauses are shorter. */
+/** A recurring problem counts as continuous while its gaps are shorter than this. */
 const PAUSE_MS = 3_600_000
 const SLOW_MS = 100
 const LOW_DISK = 0.1
 
-/** Returns since when a server is away. */
+/** When the server went down. */
 const absence: SinceOf = ({ server }, { story }) =>
   story.away.findLast((one) => one.server === server && one.toMs === undefined)?.fromMs
 
-/** Returns since when nothing can be written, to the named space or to any. */
+/** When the ongoing write outage began: of the space that the finding names, or else of any space. */
 const outage: SinceOf = ({ what }, { story }) =>
   story.outages.find(
     ({ spaces, toMs }) =>
       toMs === undefined && (!/\bspace\b/i.test(what) || spaces.some((name) => what.split(/[^\w-]+/).includes(name))),
   )?.fromMs
 
-/** Returns since when one server has lost another one, or all others. */
+/** When the server lost its connection to `peer`, or to all peers. */
 const disconnection: SinceOf = ({ server, peer }, { past }) => {
   const about = past.events.filter((event) => event.by === server && (event.type === 'away' || event.type === 'back'))
   const last = new Map(about.flatMap((event) => ('server' in event ? [[event.server, event] as const] : [])))
@@ -41,7 +41,7 @@ const disconnection: SinceOf = ({ server, peer }, { past }) => {
   return lost.length === 0 ? undefined : Math.max(...lost)
 }
 
-/** Returns since when a figure of the server has been bad. */
+/** Returns a `SinceOf` that finds when a server's metric turned bad. */
 function figure(name: PastFigure, isBad: (value: number, diskBytes: number) => boolean): SinceOf {
   return ({ server }, { answers, diskBytesOf }) => {
     const answer = answers.find((one) => one.name === server)
@@ -77,7 +77,7 @@ const SINCE: Readonly<Record<string, SinceOf>> = {
   'disk-nearly-full': figure('freeBytes', (value, diskBytes) => value < diskBytes * LOW_DISK),
 }
 
-/** Adds to each finding since when it is true, if the servers remember it. */
+/** Sets `sinceMs` on each finding whose start the history shows. */
 export function withSince(findings: readonly Finding[], known: KnownPast): readonly Finding[] {
   return findings.map((finding) => {
     const sinceMs = finding.sinceMs ?? SINCE[finding.code]?.(finding, known)

@@ -1,7 +1,4 @@
-/**
- * Finds out why writes were slow although they worked. Each figure of a server is a greatest value, so a step in which clients waited is
- * explained by what was slow in the same step.
- */
+/** Explains slow writes by correlating them with disk, event loop and CPU metrics of the same time steps. */
 import type { HistoryAnswer, PastFigure } from '../../protocol/wire/index.ts'
 import type { Finding } from './findings.ts'
 import type { StepRange } from './series.ts'
@@ -10,7 +7,7 @@ import { listOf, spanOf } from './spans.ts'
 import type { Past } from './past.ts'
 import type { Outage, Story, Told } from './story.ts'
 
-/** These figures explain slow writes, so servers must be asked for them. */
+/** The metrics that must be fetched to explain slow writes. */
 export const FIGURES_OF_SLOWNESS: readonly PastFigure[] = [
   ...(['ranMs', 'writes', 'slowWrites', 'writeLongestMs', 'syncMs', 'lateMs', 'cpuMs', 'inBytes'] as const),
 ]
@@ -20,12 +17,12 @@ export type SlowWrites = {
   readonly toMs: number
   readonly longestMs: number
   readonly slow: number
-  /** Whole sentences. Empty if nothing on the servers explains it. */
+  /** One sentence per cause. Empty if no server metric explains the slowness. */
   readonly causes: readonly string[]
   readonly fix: string
 }
 
-/** Fewer slow writes are no trouble, nor is a smaller part of all writes. */
+/** Minimum count and fraction of slow writes for a finding. */
 const LEAST_SLOW = 20
 const LEAST_PART = 0.01
 const SLOW_MS = 100
@@ -40,7 +37,7 @@ type Cause = {
 
 type Span = Pick<Outage, 'fromMs' | 'toMs'>
 
-/** Returns undefined if hardly any write was slow. Writes that waited for the end of an outage have a better reason, so they are left out. */
+/** Returns undefined if too few writes were slow. Ignores steps during an outage, which explains them already. */
 export function slowWritesIn(
   answers: readonly HistoryAnswer[],
   range: StepRange,
@@ -87,7 +84,7 @@ export function slowWritesIn(
     say: () => 'The writes were large.',
     fix: 'Put large values into buckets, and only their names into keys.',
   })
-  // What was there in few of the slow steps only happened to be.
+  // A cause must appear in at least a third of the slow steps, or it is a coincidence.
   const found = causes
     .map((cause) => ({ cause, at: steps.filter(cause.of) }))
     .filter(({ at }) => at.length * 3 >= steps.length)
@@ -102,7 +99,7 @@ export function slowWritesIn(
   }
 }
 
-/** Returns what the story tells, and that writes were slow although they worked. */
+/** Returns the incidents, plus an entry for slow writes if there were any. */
 export function toldWithSlowness(
   story: Story,
   { fromMs, toMs }: Past,
@@ -115,12 +112,12 @@ export function toldWithSlowness(
   return [...story.told, told].toSorted((one, other) => other.atMs - one.atMs)
 }
 
-/** Says it in one line, as the story does. */
+/** Describes slow writes in one line of the incident list. */
 export function aboutSlowWrites({ longestMs, causes }: SlowWrites): string {
   return [`Writes took up to ${spanOf(longestMs)}.`, ...causes.slice(0, 2)].join(' ')
 }
 
-/** The finding that writes are slow, with more than one cause if there are several. */
+/** Reports slow writes, with all likely causes as evidence. */
 export function examineSlowWrites(
   answers: readonly HistoryAnswer[],
   range: StepRange,

@@ -1,10 +1,10 @@
-/** Finds problems of spaces: no leader, missing copies, and copies that are moving. These are pure functions. */
+/** Health checks for spaces: no leader, missing replicas and moving replicas. */
 import type { SpaceInfo } from '../../client/index.ts'
 import type { Finding } from './findings.ts'
 import { majorityOf } from './standing.ts'
 import type { Commands } from './commands.ts'
 
-/** The most spaces that a warning names. An error names all. */
+/** Maximum number of spaces named in a warning. An error names all. */
 const MAX_EVIDENCE = 5
 
 export function examineSpaces(all: readonly SpaceInfo[], commands: Pick<Commands, 'name'>): readonly Finding[] {
@@ -69,10 +69,10 @@ function finding(
   return [{ ...found, evidence: [...named.map(describe), ...more] }]
 }
 
-/** Returns whether enough copies can store a write: a majority in a strong space, and one in an available space. */
+/** Whether enough replicas can store a write: a quorum in a strong space, one in an available space. */
 export function canStore({ kind, copies }: SpaceInfo): boolean {
   const complete = copies.filter(({ state }) => state !== 'joining')
-  // A strong space that has a leader has a majority of its copies. Nothing says that of an available space.
+  // A strong space with a leader has a reachable quorum, so reachability is checked only for available spaces.
   const isThere = (copy: (typeof copies)[number]): boolean => kind !== 'available' || copy.isAway !== true
   const storing = complete.filter((copy) => copy.isFull !== true && isThere(copy)).length
   return complete.length === 0 || storing >= (kind !== 'available' ? majorityOf(complete.length) : 1)
@@ -88,7 +88,7 @@ const REASONS: Readonly<Record<string, string>> = {
   apart: 'two copies were in one zone or on one machine',
 }
 
-/** Returns a text such as `S3 to S5: a server is away for too long`. It is empty if no copy is moving. */
+/** Describes replica moves, as in `S3 to S5: a server is away for too long`. Empty if there are none. */
 export function movesOf({ copies }: SpaceInfo): string {
   const moving = copies.filter(({ state }) => state !== undefined)
   const namesOf = (state: string): string =>

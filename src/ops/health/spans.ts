@@ -1,6 +1,6 @@
-/** Writes times and lists for people, in sentences that stay short. */
+/** Formats durations and lists of names. */
 
-/** A space that no line breaks at, so that a number stays with its unit. */
+/** A no-break space, which keeps a number with its unit. */
 const JOINED = '\u00a0'
 
 /** Says how long something took, in one unit: `485 ms`, `2.1 s`, `54 s`, `27 min`. */

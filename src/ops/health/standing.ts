@@ -1,16 +1,16 @@
-/** Concludes from all members' answers who leads, which members take part, and whether the cluster takes writes. */
+/** Derives the leader, the participating members and write availability from all members' status. */
 import type { StatusResponse } from '../../protocol/etcd/index.ts'
 import { DISK_FULL_TEXT } from '../../protocol/etcd/index.ts'
 
 /** The state of a server's process, as its supervisor reports it. */
 export type ServerState = 'down' | 'starting' | 'up' | 'paused' | 'stopping'
 
-/** The term of a cluster that nobody has led yet. */
+/** The Raft term before the first election. */
 const FIRST_TERM = 1
 
 export type Asked = {
   readonly name: string
-  /** The member's id. Undefined if nobody could tell the list of members. */
+  /** Undefined if the member list could not be fetched. */
   readonly id?: bigint | undefined
   /** The address that answered, or the member's own address if none did. */
   readonly address: string
@@ -18,30 +18,27 @@ export type Asked = {
   readonly latencyMs: number
   /** Why there is no status, in a few words. */
   readonly problem: string | undefined
-  /** True if there is no status only because none came in time. Then the server may be busy. */
+  /** True if the status request only timed out, so the server may just be overloaded. */
   readonly isSilent?: boolean | undefined
   /** The state of the server's process, if a supervisor on this machine runs it. */
   readonly process: ServerState | undefined
-  /** False for a member that only gets the data, for good or until it has caught up. */
+  /** False for a learner, or a joining member that has not caught up yet. */
   readonly votes?: boolean | undefined
-  /** True for a member that was replaced, and is listed until its copies have moved. */
+  /** True for a replaced member, which stays listed until its replicas have moved. */
   readonly leaves?: boolean | undefined
   /** True for a member that was added and has never started. */
   readonly isNew?: boolean | undefined
-  /**
-   * The name of a server that answered here and has a connection with this one, which did not answer. So this one runs,
-   * but its address cannot be reached from here, for example because of a firewall, a tunnel or a mapped port.
-   */
+  /** For a server unreachable from here (firewall, tunnel, port mapping), a peer that is connected to it. */
   readonly seenBy?: string | undefined
   /** The version of this server, as the server in `seenBy` reports it. */
   readonly versionSeen?: string | undefined
 }
 
-/** What follows from all answers together. */
+/** The cluster's state, derived from all status responses. */
 export type Standing = {
   readonly asked: readonly Asked[]
   readonly leader: number | undefined
-  /** For each server, whether it follows the leader. If nobody leads, whether it may take part in an election. */
+  /** Per server: whether it follows the leader or, without a leader, whether it can vote. */
   readonly takesPart: readonly boolean[]
 }
 
@@ -55,14 +52,14 @@ export function standingOf(asked: readonly Asked[]): Standing {
     leader,
     takesPart: asked.map(({ status, seenBy }) => {
       if (status === undefined) return seenBy !== undefined
-      // If a server is in the first term and the others are further, it has lost its disk. The others refuse it, so it
-      // cannot vote.
+      // A server still in the first term while others are ahead has lost its disk. Its peers reject it, so it cannot
+      // vote.
       return id === undefined ? status.raftTerm > FIRST_TERM || highest <= FIRST_TERM : status.leader === id
     }),
   }
 }
 
-/** Returns the leader that the answers of the highest term name, if it runs but cannot be reached from here. */
+/** Returns the leader named in the highest term, if it is running but unreachable from here. */
 function unreachedLeader(asked: readonly Asked[]): number | undefined {
   const highest = Math.max(0, ...asked.map(({ status }) => status?.raftTerm ?? 0))
   const named = new Set(asked.flatMap(({ status }) => (status?.raftTerm === highest ? [status.leader] : [])))
@@ -70,7 +67,7 @@ function unreachedLeader(asked: readonly Asked[]): number | undefined {
   return at === -1 ? undefined : at
 }
 
-/** The number of voters. A majority of them is needed. */
+/** The number of voting members. */
 export function votersIn({ asked }: Standing): number {
   return asked.filter(isVoter).length
 }
@@ -79,27 +76,27 @@ function isVoter({ votes }: Asked): boolean {
   return votes !== false
 }
 
-/** The number of voters that take part. */
+/** The number of voters that follow the leader, or can vote if there is none. */
 export function takingPart({ asked, takesPart }: Standing): number {
   return asked.filter((server, i) => isVoter(server) && takesPart[i] === true).length
 }
 
-/** Whether a server is known to run. */
+/** Whether a server is known to be running. */
 export function isUp({ status, seenBy }: Asked): boolean {
   return status !== undefined || seenBy !== undefined
 }
 
-/** The number of voters that run. */
+/** The number of running voters. */
 export function votersUp({ asked }: Standing): number {
   return asked.filter((server) => isVoter(server) && isUp(server)).length
 }
 
-/** Whether a server says that its disk is full. It goes on to vote and to answer, but stores nothing. */
+/** Whether a server reports a full disk. It still votes and responds, but stores nothing. */
 export function isFull({ status }: Asked): boolean {
   return status?.errors.includes(DISK_FULL_TEXT) === true
 }
 
-/** The voters that take part although their disks are full. */
+/** The participating voters whose disks are full. */
 export function fullVoters({ asked, takesPart }: Standing): readonly Asked[] {
   return asked.filter((server, i) => isVoter(server) && takesPart[i] === true && isFull(server))
 }
@@ -113,10 +110,7 @@ export function isWritable(standing: Standing): boolean {
   return standing.leader !== undefined && storing(standing) >= majorityOf(votersIn(standing))
 }
 
-/**
- * Whether the answers will not change by themselves: either too few voters run to elect a leader, or all that run
- * follow one. If not, an election is under way, and it is worth asking again.
- */
+/** False during an election. True if there is no quorum, or if all running voters follow one leader. */
 export function isSettled(standing: Standing): boolean {
   const there = votersUp(standing)
   if (there < majorityOf(votersIn(standing))) return standing.leader === undefined

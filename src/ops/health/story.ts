@@ -1,28 +1,28 @@
-/** Says in sentences what has happened to a cluster. The page, the command and the lab all tell what this file says. */
+/** Turns the event history into a list of incidents in plain sentences, for the console, the CLI and the lab. */
 import type { Away, Gap, Past, Reign, Run } from './past.ts'
 import { awayOf, groupBy, reignsOf, runsOf } from './past.ts'
 import { gapsOfCopies } from './copies.ts'
 import { listOf, spanOf } from './spans.ts'
 
-/** A time in which nothing could be written to these spaces. */
+/** An interval in which these spaces accepted no writes. */
 export type Outage = {
   readonly spaces: readonly string[]
   readonly fromMs: number
-  /** Undefined while it lasts. */
+  /** Undefined while ongoing. */
   readonly toMs: number | undefined
-  /** The same for each space by its number, because an outage may begin and end at slightly different times. */
+  /** The outage's gaps per group of spaces, whose start and end may differ slightly. */
   readonly gaps: readonly Gap[]
 }
 export type Told = {
   readonly atMs: number
-  /** Undefined while it lasts. */
+  /** Undefined while ongoing. */
   readonly toMs: number | undefined
   readonly text: string
-  /** Whether people could not write meanwhile. */
+  /** Whether writes were unavailable during the incident. */
   readonly isOutage: boolean
 }
 export type Story = {
-  /** The newest first. */
+  /** The incidents, newest first. */
   readonly told: readonly Told[]
   readonly outages: readonly Outage[]
   readonly reigns: readonly Reign[]
@@ -30,19 +30,19 @@ export type Story = {
   readonly runs: readonly Run[]
 }
 
-/** If nobody leads for less time than this, leaders have only changed, which clients hardly notice. */
+/** A write gap shorter than this is a failover, not an outage. */
 const OUTAGE_MS = 1_000
-/** What begins and ends within this time of each other is told in one sentence. */
+/** Gaps that start and end within this time of each other are merged into one incident. */
 const TOGETHER_MS = 1_000
-/** If all servers were stopped together, the rest of the time without writes may be so long: they have to start, and to elect a leader. */
+/** After a planned stop of all servers, this much extra downtime is allowed for startup and election. */
 const STARTING_MS = 5_000
-/** Servers that are stopped one after another within this time are restarted on purpose. */
+/** Servers stopped one after another within this interval count as a rolling restart. */
 const NEXT_RESTART_MS = 120_000
 
 type Known = {
   readonly past: Past
   readonly away: readonly Away[]
-  /** Servers that are away, and that a sentence has named. */
+  /** The server downtimes that an incident already mentions. */
   readonly explained: Set<Away>
 }
 
@@ -78,23 +78,23 @@ export function storyOf(past: Past): Story {
 
 const isLong = ({ fromMs, toMs }: Gap, nowMs: number): boolean => (toMs ?? nowMs) - fromMs >= OUTAGE_MS
 
-/** Returns whether the space is an available one, of which every copy takes writes. */
+/** True for a gap of an available space, which has no leader. */
 const isOfCopies = ({ before }: Gap): boolean => before === undefined
 
-/** Puts together what happened to several spaces at the same time. */
+/** Groups simultaneous gaps of different spaces. */
 function joined(gaps: readonly Gap[], nowMs: number): readonly (readonly [Gap, ...Gap[]])[] {
   const groups: { readonly gaps: [Gap, ...Gap[]]; readonly spaces: Set<number> }[] = []
   const isNear = (one = Infinity, other = Infinity): boolean => one === other || Math.abs(one - other) < TOGETHER_MS
   for (const gap of gaps) {
     let at = groups.length - 1
-    // Gaps come in order, so older groups need no look. With a thousand spaces there are many.
+    // Gaps are sorted, so the search stops at the first older group. That matters with a thousand spaces.
     for (; at >= 0; at--) {
       const {
         gaps: [first],
         spaces,
       } = groups[at] as (typeof groups)[number]
       if (!isNear(first.fromMs, gap.fromMs)) at = 0
-      // Two times of one space are two events, however soon one follows the other.
+      // Two gaps of one space are never merged, however close they are.
       else if (
         isNear(first.toMs, gap.toMs) &&
         isLong(first, nowMs) === isLong(gap, nowMs) &&
@@ -137,7 +137,7 @@ function aboutGap(known: Known, gaps: readonly [Gap, ...Gap[]], planned: Readonl
   const before = [...new Set(gaps.flatMap((gap) => gap.before ?? []))]
   const after = [...new Set(gaps.flatMap((gap) => gap.after ?? []))]
   const isOutage = isLong(gaps[0], past.toMs)
-  // Leaders also change to spread the load, and when servers are restarted one after another. Nobody needs to know.
+  // Do not report quick leader transfers for rebalancing or a rolling restart.
   if (!isOutage && !gone.some((one) => before.includes(one.server) && !planned.has(one))) return undefined
   for (const one of gone) explained.add(one)
   const names = listOf(namesOf(known, gaps))
@@ -150,7 +150,7 @@ function aboutGap(known: Known, gaps: readonly [Gap, ...Gap[]], planned: Readonl
   return { atMs: fromMs, toMs, text: `${what}${then}${gone.map(backAfter).join('')}`, isOutage }
 }
 
-/** Returns those that were away at the same moment, if nothing could be written while they were. */
+/** Returns the largest set of servers that were down at the same time during the gap. */
 function awayTogether(gone: readonly Away[], fromMs: number): readonly Away[] {
   const groups = gone.map((one) => {
     const atMs = Math.max(one.fromMs, fromMs)
@@ -159,7 +159,7 @@ function awayTogether(gone: readonly Away[], fromMs: number): readonly Away[] {
   return groups.reduce((most, group) => (group.length > most.length ? group : most), [])
 }
 
-/** Says which servers were missing for a majority, or returns undefined if that was not the reason. */
+/** Names the down servers that cost the quorum, or returns undefined if that was not the cause. */
 function missingOf({ past }: Known, gaps: readonly Gap[], gone: readonly Away[]): string | undefined {
   const copies = gaps.map(({ spaces: [first] }) => past.spaces.get(first)?.servers ?? past.servers)
   const absent = awayTogether(gone, Math.min(...gaps.map(({ fromMs }) => fromMs))).filter(({ server }) =>
@@ -175,14 +175,14 @@ function missingOf({ past }: Known, gaps: readonly Gap[], gone: readonly Away[])
   const [size = 0, ...otherSizes] = new Set(copies.map(({ length }) => length))
   if (past.servers.length === 1) return `${listOf(names)} ${verb}`
   if (gaps.every(isOfCopies)) return `${listOf(names)} ${verb}, and there is no other copy`
-  // Spaces with different numbers of copies need different numbers of them.
+  // Spaces with different replication factors have different quorums, so omit the numbers.
   if (otherSizes.length > 0) return `${listOf(names)} ${verb}`
   if (size === 1) return `${listOf(names)} ${verb}, and there is no other copy`
   const what = size === past.servers.length ? 'servers' : 'copies'
   return `${listOf(names)} ${verb}, and ${Math.floor(size / 2) + 1} of ${size} ${what} are needed`
 }
 
-/** Why writes were refused although servers were there to take them. */
+/** Wording for the causes of write outages with servers running. */
 const REFUSALS: Readonly<Record<NonNullable<Gap['why']>, string>> = {
   quota: 'the quota was reached',
   damage: 'a copy was damaged',
@@ -203,7 +203,7 @@ function whyOf(
   if (why !== undefined && gaps.every((gap) => gap.why === why)) return REFUSALS[why]
   const missing = missingOf(known, gaps, gone)
   if (missing !== undefined) return missing
-  // The copies have moved since, so those that were missing are on other servers now.
+  // The replicas have moved since, so the servers that were down cannot be named.
   if (gaps.every(isOfCopies)) return 'no copy ran'
   const leaders = gone.filter(({ server }) => before.includes(server))
   if (leaders.length > 0) return leaders.map(({ server, how }) => `${server} led and ${how}`).join(', and ')
@@ -213,7 +213,7 @@ function whyOf(
       : [],
   )
   const led = `${listOf(before)} led and`
-  // Nobody knows what happened to a server that remembers nothing.
+  // A leader that recorded no events gives no more specific cause.
   if (before.every((name) => past.events.every(({ by }) => by !== name))) return `${led} stopped answering`
   if (before.some((name) => cut.includes(name)))
     return `${led} ${before.length > 1 ? 'were' : 'was'} cut off from others`
@@ -231,7 +231,7 @@ function aboutAway(one: Away): Told {
   return { atMs: fromMs, toMs, text: `${server} ${how}. Everything went on.${backAfter(one)}`, isOutage: false }
 }
 
-/** Finds servers that were stopped and started one after another, as in an upgrade. One sentence is enough for all of them. */
+/** Finds rolling restarts, as in an upgrade, so that each is reported as one incident. */
 function restartsIn(away: readonly Away[]): readonly (readonly [Away, ...Away[]])[] {
   const chains: [Away, ...Away[]][] = []
   for (const one of away) {

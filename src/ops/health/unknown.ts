@@ -1,4 +1,4 @@
-/** Reports what could not be examined. Silence is no sign that all is well. */
+/** Findings for what could not be examined, so that missing data does not look healthy. */
 import type { Scrape } from './figures.ts'
 import type { Finding } from './findings.ts'
 import type { Standing } from './standing.ts'
@@ -16,7 +16,7 @@ export function unreadMetrics({ asked }: Standing, scrapes: readonly (Scrape | u
   }))
 }
 
-/** Reports that nobody has listed the spaces, for this reason. */
+/** Reports that the spaces could not be listed. */
 export function unreadSpaces(problem: string): Finding {
   return {
     code: 'spaces-unread',

@@ -1,4 +1,4 @@
-/** Joins what servers have counted for each space into days, and into a percentage that promises no more than was seen. */
+/** Computes each space's daily downtime and availability from the servers' counters. */
 import type { HistoryAnswer } from '../../protocol/wire/index.ts'
 import { series } from './series.ts'
 
@@ -7,18 +7,18 @@ const DAY_MS = 24 * HOUR_MS
 const DAYS = 90
 
 export type Uptime = {
-  /** For each of the last 90 days how long nothing could be written, today last. Undefined if the day was not recorded. */
+  /** Downtime in milliseconds for each of the last 90 days, today last. Undefined if not recorded. */
   readonly days: readonly (number | undefined)[]
   readonly downMs: number
   /** How much time was recorded. */
   readonly watchedMs: number
-  /** The part of it in which writes worked. It is rounded down, and has no more digits than the seconds allow that were recorded. */
+  /** Write availability over the recorded time, rounded down to the precision that the recorded seconds support. */
   readonly percent: number
 }
 
 /**
- * Returns the uptimes by the names of the spaces. The servers must have been asked with `also=days&step=3600000&figures=ranMs`. If keys of a wide
- * space could not be written, it counts as out, whichever of its parts has them.
+ * Returns uptime by space name. The responses must be fetched with `also=days&step=3600000&figures=ranMs`. A sharded
+ * space counts as down while any of its shards is.
  */
 export function uptimes(answers: readonly HistoryAnswer[]): ReadonlyMap<string, Uptime> {
   const nowMs = Math.max(0, ...answers.map((answer) => answer.nowMs))
@@ -26,7 +26,7 @@ export function uptimes(answers: readonly HistoryAnswer[]): ReadonlyMap<string, 
   const firstDay = today - DAYS + 1
   const range = { fromMs: firstDay * DAY_MS, toMs: (today + 1) * DAY_MS, stepMs: HOUR_MS }
   const each = answers.map((answer) => series([answer], range, 'ranMs', Infinity))
-  /** How much of each day some server ran. */
+  /** For each day, how long at least one server was running. */
   const ranMs = Array.from({ length: DAYS }, (_, day) =>
     Array.from({ length: 24 }, (__, hour) => Math.max(0, ...each.map((one) => one[day * 24 + hour] ?? 0))).reduce(
       (sum, one) => sum + Math.min(one, HOUR_MS),
@@ -54,7 +54,7 @@ function uptimeOf(
   firstDay: number,
   ranMs: readonly number[],
 ): Uptime {
-  // If all servers were dead, nobody recorded that time, but it is known.
+  // Downtime counts as observed time, even if all servers were down.
   const watched = downMs.map((ms, day) => (firstDay + day < since ? 0 : Math.min(DAY_MS, (ranMs[day] ?? 0) + ms)))
   const days = downMs.map((ms, day) => (watched[day] === 0 ? undefined : ms))
   const all = days.reduce<number>((sum, ms = 0) => sum + ms, 0)

@@ -1,11 +1,10 @@
-/** Finds out which version of Skein each server runs, and which level the cluster uses. */
+/** Determines each server's Skein version and the cluster feature level. */
 import { LEVELS, versionKnowing } from '../../platform/base/index.ts'
 import type { Asked, Standing } from './standing.ts'
 
 /**
- * Returns the version of each server, in the order of `asked`. It is undefined for etcd, and if the server did not
- * answer and no other one knows its version. Servers of 0.1.0 do not tell their version, and only other servers can
- * tell them from etcd.
+ * Each server's version, in the order of `asked`. Undefined for etcd or if unknown. Servers of 0.1.0 report no version,
+ * and differ from etcd only by having Skein peers.
  */
 export function versionsIn({ asked }: Standing): readonly (string | undefined)[] {
   const isSkein = asked.some(({ status }) => status?.knownLevel !== undefined)
@@ -15,23 +14,20 @@ export function versionsIn({ asked }: Standing): readonly (string | undefined)[]
   })
 }
 
-/** Returns the highest level that a server says the cluster uses. */
+/** The cluster feature level: the highest that any server reports. */
 export function levelIn({ asked }: Standing): number {
   return Math.max(0, ...asked.map(({ status }) => status?.level ?? 0))
 }
 
-/** Returns the highest level that all servers know. It is 0 if one of them does not answer. */
+/** The highest feature level that all servers support. 0 if any server does not respond. */
 export function commonLevelIn({ asked }: Standing): number {
   return Math.min(...asked.map(({ status }) => status?.knownLevel ?? 0))
 }
 
-/**
- * Returns whether all servers answer, and know a higher level than the cluster uses, so that the upgrade can be
- * finished.
- */
+/** True if all servers respond and support a higher feature level than the cluster uses. */
 export function canFinishUpgrade(standing: Standing): boolean {
   const common = commonLevelIn(standing)
-  // Servers that know less than this do not know how to finish an upgrade either.
+  // Servers below this feature level cannot finish an upgrade.
   return common >= LEVELS.commands && levelIn(standing) < common
 }
 

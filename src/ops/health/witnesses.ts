@@ -1,7 +1,4 @@
-/**
- * Finds members that run although they do not answer here. The metrics of other members show whether they are connected
- * with them.
- */
+/** Uses peers' connection metrics to find members that are running but unreachable from here. */
 import type { Scrape } from './figures.ts'
 import type { Asked } from './standing.ts'
 
@@ -10,10 +7,7 @@ export function isInDoubt({ status, process }: Asked): boolean {
   return status === undefined && process === undefined
 }
 
-/**
- * Adds to the members which others are connected with them. `scrapes` are the metrics of the servers in the order of
- * `asked`, as far as they are known.
- */
+/** Sets `seenBy` on unreachable members that a peer is connected to. `scrapes` parallels `asked`. */
 export function withWitnesses(asked: readonly Asked[], scrapes: readonly (Scrape | undefined)[]): readonly Asked[] {
   const witnesses = asked.flatMap(({ name }, i) => {
     const metrics = scrapes[i]
